@@ -116,7 +116,8 @@ func (w *webConsole) open(n *Node, p *parts, v view) error {
 	p.port(func() { _ = l.Close() })
 	p.add("console's port", func() { _ = l.Close() })
 	bound := l.Addr().(*net.TCPAddr)
-	w.listener, w.loopback = console.Limit(l), bound.IP.IsLoopback()
+	w.listener = console.Limit(l)
+	w.loopback = bound.IP.IsLoopback()
 	switch {
 	case len(cfg.Names) > 0:
 		host = cfg.Names[0]

@@ -188,7 +188,9 @@ func (c *cluster) doctorOfStoppedNode(name string) {
 	expect("FAIL port-taken admin port", func(cfg *Config) { cfg.Admin = c.members["oslo-1"].cfg.Admin })
 	expect("FAIL disk-full "+m.cfg.Data, func(c *Config) { c.MinFree = 1 << 60 })
 	expect("FAIL server-unknown Server/new", func(cfg *Config) {
-		cfg.Name, cfg.Data, cfg.TLS = "new", filepath.Join(c.dir, "new"), c.issue(trust.Name{Organization: "example", Role: trust.RoleServer, Name: "new"})
+		cfg.Name = "new"
+		cfg.Data = filepath.Join(c.dir, "new")
+		cfg.TLS = c.issue(trust.Name{Organization: "example", Role: trust.RoleServer, Name: "new"})
 	})
 	expect("FAIL cert-expired Server/"+name, func(cfg *Config) {
 		cfg.TLS.Cert, cfg.TLS.Key = path+".crt", path+".key"

@@ -121,7 +121,10 @@ func (c *cluster) hurry() {
 			}
 		case o.GetVirtualServer() != nil:
 			r := o.GetVirtualServer().GetRetry()
-			r.First, r.Second, r.Third, r.Subsequent = ms(100), ms(100), ms(200), ms(200)
+			r.First = ms(100)
+			r.Second = ms(100)
+			r.Third = ms(200)
+			r.Subsequent = ms(200)
 		case o.GetRoutingGroupConnector() != nil:
 			d := o.GetRoutingGroupConnector().GetDetection()
 			d.GlitchInterval, d.ProbeInterval = ms(50), ms(200)

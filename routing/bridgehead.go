@@ -76,7 +76,8 @@ func (t *Table) locals(c *Connector, list []Ranked) []Ranked {
 		case b.Damped:
 			r.Drained, r.damped = true, true
 		default:
-			r.Up, r.Reason = false, "cannot send to "+t.farEnd(c)+": "+since(b.Reason, b.SinceMS)
+			r.Up = false
+			r.Reason = "cannot send to " + t.farEnd(c) + ": " + since(b.Reason, b.SinceMS)
 		}
 		list = append(list, r)
 	}

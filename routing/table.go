@@ -97,7 +97,8 @@ func Build(top Topology) *Table {
 	t.limits = t.sizeLimits()
 	t.classes = newClasses(t)
 	t.paths = make([]atomic.Pointer[spf], t.classes.number())
-	t.trees, t.spreads = new(trees), t.anySpread()
+	t.trees = new(trees)
+	t.spreads = t.anySpread()
 	t.pathsFor(&Message{})
 	return t
 }
@@ -126,7 +127,8 @@ func (t *Table) judgeConnectors() {
 		n.falls = c.Fallback
 		n.scoped = c.Scope == ScopeGroup
 		n.spreads = c.Spread == PerMessage
-		n.bars, n.off = c.restricts(), t.off(c)
+		n.bars = c.restricts()
+		n.off = t.off(c)
 		n.state, n.drain = t.stateOf(c, n.off)
 		if n.group >= 0 && n.group == t.group {
 			t.takeSide(c, int32(i))

@@ -23,7 +23,8 @@ func (t *Table) seenBy(server GUID) *Table {
 		}
 	}
 	v := *t
-	v.top, v.group = top, t.groupIndex(t.top.Servers[home].Group)
+	v.top = top
+	v.group = t.groupIndex(t.top.Servers[home].Group)
 	v.sides = make(map[int32]*side)
 	for i := range v.conns {
 		if v.group >= 0 && v.conns[i].group == v.group {

@@ -129,7 +129,8 @@ func (d departure) exit() Exit {
 		e.Connector = d.Connector
 		e.Cost = d.Cost
 		e.Held = d.held
-		e.Path, e.Over = d.way.t.groupPath(d.way.s, d.way.to), d.way.t.connectorsTo(d.way.s, d.way.to)
+		e.Path = d.way.t.groupPath(d.way.s, d.way.to)
+		e.Over = d.way.t.connectorsTo(d.way.s, d.way.to)
 	}
 	return e
 }

@@ -258,7 +258,8 @@ func (c *cli) act(req *queuev1.ActRequest, f actFlags) error {
 	ask := func(dry bool) (*queuev1.ActResponse, error) {
 		ctx, cancel := context.WithTimeout(c.cmd.Context(), c.timeoutOr(actWithin))
 		defer cancel()
-		req.DryRun, req.Reason = dry, f.reasonFor(dry)
+		req.DryRun = dry
+		req.Reason = f.reasonFor(dry)
 		return queuev1.NewQueueServiceClient(c.conn).Act(ctx, req)
 	}
 	if !f.dryRun && !f.yes {

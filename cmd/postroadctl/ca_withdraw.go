@@ -112,7 +112,8 @@ func certificateInFile(path string) ([]*x509.Certificate, error) {
 func (c *cli) withdraw(whole context.Context, w withdrawing, targets []*trustv1.Withdrawal, known [][]byte) (done bool, err error) {
 	var names []string
 	for _, t := range targets {
-		t.Reason, names = w.reason, append(names, view.Withdrawn(t))
+		t.Reason = w.reason
+		names = append(names, view.Withdrawn(t))
 	}
 	what := strings.Join(names, ", ")
 	req := &trustv1.AddRequest{Withdrawals: targets, Known: known, Own: c.ownCertificate(), Force: w.force, DryRun: true}

@@ -114,7 +114,8 @@ func (p *printer) redraw(ask func() error) error {
 		return ask()
 	}
 	var answer bytes.Buffer
-	p.out, p.columns = &answer, terminalColumns(screen) // the window may have been resized
+	p.out = &answer
+	p.columns = terminalColumns(screen) // the window may have been resized
 	err := ask()
 	p.out = screen
 	fmt.Fprint(screen.Writer, "\x1b[H\x1b[2J")

@@ -97,7 +97,8 @@ const unreachable = "the node cannot be reached: "
 func plain(text string) string {
 	cause, found := transport.Cause(text)
 	if !found && phrase.FaultOf(text) == phrase.FaultRejected && phrase.ConnectionFailed.Begins(text) {
-		cause, found = "remote error: tls: bad certificate", true // it comes after the handshake, in another frame
+		cause = "remote error: tls: bad certificate" // it comes after the handshake, in another frame
+		found = true
 	}
 	if !found {
 		return text

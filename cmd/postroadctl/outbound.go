@@ -41,7 +41,8 @@ func outboundCommand(c *cli, disable bool, cmd *cobra.Command) *cobra.Command {
 		ask := func(dry bool) (*queuev1.OutboundResponse, error) {
 			ctx, cancel := context.WithTimeout(ctx, c.timeoutOr(actWithin))
 			defer cancel()
-			req.DryRun, req.Reason = dry, f.reasonFor(dry)
+			req.DryRun = dry
+			req.Reason = f.reasonFor(dry)
 			return queuev1.NewQueueServiceClient(c.conn).Outbound(ctx, req)
 		}
 		m, err := ask(f.dryRun || !f.yes)

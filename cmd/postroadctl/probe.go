@@ -86,7 +86,8 @@ would bounce or stay in the queue.`,
 		RunE: c.runLong(func(ctx context.Context, args []string) error {
 			ctx, cancel := context.WithTimeout(ctx, c.timeoutOr(dialogueTimeout))
 			defer cancel()
-			req.Address, req.Node = syntax.BareAddress(args[0]), cmp.Or(req.Node, c.passedOn())
+			req.Address = syntax.BareAddress(args[0])
+			req.Node = cmp.Or(req.Node, c.passedOn())
 			m, err := probev1.NewProbeServiceClient(c.conn).Dialogue(ctx, req)
 			if err != nil {
 				return withoutProbes(err)

@@ -95,7 +95,8 @@ func empty(c Config) *World {
 func (w *World) name(kind byte, number int) linkstate.GUID {
 	var g linkstate.GUID
 	binary.BigEndian.PutUint32(g[:], w.random.Uint32())
-	g[4], g[5] = kind, byte(number)
+	g[4] = kind
+	g[5] = byte(number)
 	return g
 }
 

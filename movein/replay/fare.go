@@ -154,7 +154,8 @@ func (t *trial) refusal(c *maillog.Client, r *vserver.Refusal) outcome {
 	o := stopped(maillog.Refused, r.Reason, r.Reply.String())
 	switch {
 	case r.Reply.Code < 400:
-		o.Fate, o.Text = maillog.Discarded, r.Reply.Text()
+		o.Fate = maillog.Discarded
+		o.Text = r.Reply.Text()
 	case r.Reason == reasonOther:
 		o = failure(maillog.Refused, r.Reply.Status, o.Text)
 	case r.Reason == reasonRule:

@@ -112,7 +112,8 @@ func (f *finding) key() causeKey {
 	case f.code == reasonNoPort || f.code == reasonNoClient:
 		k.first = strconv.Itoa(int(f.trial.door.Port()))
 	default:
-		k.fate, k.first = f.now.Fate, f.virtualServer()
+		k.fate = f.now.Fate
+		k.first = f.virtualServer()
 	}
 	return k
 }

@@ -250,7 +250,8 @@ func (r *Replay) Report(log maillog.Summary) *Report {
 			out.Differences = append(out.Differences, c)
 		}
 	}
-	out.Unchecked, out.Devices = r.unchecked(), y.sortedDevices(smartHost)
+	out.Unchecked = r.unchecked()
+	out.Devices = y.sortedDevices(smartHost)
 	return &out
 }
 

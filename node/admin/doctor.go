@@ -68,7 +68,8 @@ func (d *doctorService) unfolded(ctx context.Context, req *doctorv1.ExamineReque
 		resp.Findings = slices.Clone(mine)
 		for name, a := range answers {
 			resp.Findings = append(resp.Findings, doctor.NotRun(name, mine, a.GetFindings())...)
-			resp.Examined, resp.Findings = append(resp.Examined, name), append(resp.Findings, facts.Confine(name, a.GetFindings(), mine, judged)...)
+			resp.Examined = append(resp.Examined, name)
+			resp.Findings = append(resp.Findings, facts.Confine(name, a.GetFindings(), mine, judged)...)
 		}
 		slices.Sort(resp.Examined)
 		resp.Missing = maps.Clone(facts.Silent)
@@ -121,7 +122,8 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 			return examined{a, doctor.OffsetOf(sent, time.UnixMilli(a.GetBeganUnixMs()), time.UnixMilli(a.GetEndedUnixMs()), time.Now())}, err
 		})
 	beside.Wait()
-	c.Unchecked, c.Map = unchecked, d.s.cfg.Node.Topology()
+	c.Unchecked = unchecked
+	c.Map = d.s.cfg.Node.Topology()
 	c.Beside = make(map[string][]*directoryv1.Member)
 	lookups, cancel := context.WithTimeout(ctx, 500*time.Millisecond) // little of the command's time may be left
 	defer cancel()

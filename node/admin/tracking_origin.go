@@ -16,7 +16,8 @@ import (
 func (s *Server) FollowOrigin(ctx context.Context, account string, origin mail.ID) (*trackingv1.SearchResponse, error) {
 	const clocksDiffer = 24 * time.Hour
 	req := &trackingv1.SearchRequest{OriginIds: []string{origin.String()}, SinceUnixUs: origin.Time().Add(-clocksDiffer).UnixMicro(), Limit: maxEvents}
-	t, by := &trackingService{s: s}, "Account/"+url.PathEscape(account) // metadata must be ASCII
+	t := &trackingService{s: s}
+	by := "Account/" + url.PathEscape(account) // metadata must be ASCII
 	t.logSearchBy(ctx, by, req)
 	q := t.inquiry(metadata.AppendToOutgoingContext(ctx, callerName, by), true, searching)
 	var found *trackingv1.SearchResponse

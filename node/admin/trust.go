@@ -58,7 +58,8 @@ func (t Trust) holdings() *trustv1.HoldingsResponse {
 }
 
 func (t *trustService) List(ctx context.Context, req *trustv1.ListRequest) (*trustv1.ListResponse, error) {
-	id, found := t.s.cfg.Trust.Identity, t.s.takeInventory(ctx, req.GetKnown())
+	id := t.s.cfg.Trust.Identity
+	found := t.s.takeInventory(ctx, req.GetKnown())
 	resp := &trustv1.ListResponse{Certificates: found.describe(id), Missing: found.silentNodes, MissingMembers: found.silentMembers}
 	for _, w := range id.Record().Withdrawn {
 		resp.Withdrawals = append(resp.Withdrawals, protoWithdrawal(w))

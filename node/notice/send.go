@@ -51,7 +51,8 @@ func (n *Notifier) tell(ctx context.Context, running *sync.WaitGroup) {
 	waiting := sync.OnceValue(func() func(*doctorv1.Finding, []string) int64 { return n.cluster.Waiting(ctx) })
 	outlets := map[string]*outlet{}
 	for _, ch := range noticeChannels(conf) {
-		o, items := n.outlets[ch.Name], n.watch.Owed(ch.Name, now)
+		o := n.outlets[ch.Name]
+		items := n.watch.Owed(ch.Name, now)
 		if o == nil {
 			o = &outlet{via: n.cfg.Server}
 		}
@@ -159,7 +160,8 @@ func (n *Notifier) finish(ch directory.Channel, o *outlet, items []troubles.Item
 	o.busy, o.via = false, via
 	if outcome.GetError() != "" {
 		pause := n.cfg.Speed.Of(min(troubles.Round<<min(o.failures, 10)/2, longestRetry))
-		o.failures, o.retryAt = o.failures+1, now.Add(max(pause, min(time.Duration(outcome.GetRetryAfterMs())*time.Millisecond, time.Hour)))
+		o.failures++
+		o.retryAt = now.Add(max(pause, min(time.Duration(outcome.GetRetryAfterMs())*time.Millisecond, time.Hour)))
 		n.cfg.Logger.Warn("notice_failed", zap.String("channel", ch.Name), zap.String("error", outcome.GetError()))
 		return false
 	}

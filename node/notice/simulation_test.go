@@ -274,7 +274,11 @@ func TestRandomWorlds(t *testing.T) {
 				order := r.Perm(5)
 				node := func(i int) string { return w.names[order[i]] }
 				w.kill(node(0))
-				w.set(func() { w.old[node(0)], w.unable[node(1)], w.slow = true, true, upTo(12*time.Second) })
+				w.set(func() {
+					w.old[node(0)] = true
+					w.unable[node(1)] = true
+					w.slow = upTo(12 * time.Second)
+				})
 				w.start(node(0))
 				rollingRestart := func() {
 					for _, i := range r.Perm(5) {

@@ -119,7 +119,8 @@ func (m *member) IsSelf(s tls.ConnectionState) bool {
 // passport is what a message carries to the next node.
 func (m *member) passport(t *mail.Transaction, h mail.Hop) string {
 	pass := codec.PassportOf(t.Envelope)
-	pass.Connector, pass.Revision = h.Travel, m.catalog.Revision()
+	pass.Connector = h.Travel
+	pass.Revision = m.catalog.Revision()
 	pass.Resolved = !slices.ContainsFunc(t.Targets, func(to mail.Target) bool { return to.Destination.Inside() })
 	if !h.RefusedFrom.IsZero() && !slices.Contains(pass.Visited, h.RefusedFrom) {
 		pass.Visited = append(slices.Clip(pass.Visited), h.RefusedFrom)

@@ -299,7 +299,8 @@ func (se *settler) redirected(queue string, w *opened, o *Action) *settled {
 	}
 	due := w.ref.Due
 	if o.Verb == VerbRedirect && t.Failed != 0 {
-		due, t.Failed = se.c.now(), 0 // the old host deferred it, so the new one is tried at once
+		due = se.c.now() // the old host deferred it, so the new one is tried at once
+		t.Failed = 0
 	}
 	to := o.to(w.key)
 	if o.class != nil {

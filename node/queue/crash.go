@@ -67,7 +67,8 @@ func (cr *controlRecord) countCrash(id mail.ID, err error) error {
 	cr.mu.Lock()
 	defer cr.mu.Unlock()
 	c := cr.data.Crashed[id.String()]
-	c.Times, c.Last = c.Times+1, cr.c.Now()
+	c.Times++
+	c.Last = cr.c.Now()
 	if e := cr.remember(id, c); e != nil {
 		cr.log.Error("crash_not_noted", zap.Stringer("id", id), zap.Error(e))
 	}

@@ -66,7 +66,8 @@ func newDispatcher(c *Config, in *intake) *dispatcher {
 		disk: make(chan struct{}, diskReaders), alarmed: make(chan struct{}, 1),
 	}
 	d.quiet = sync.NewCond(&d.mu)
-	d.seen.began, d.seen.said = time.Now(), c.now()
+	d.seen.began = time.Now()
+	d.seen.said = c.now()
 	d.serving, d.abort = context.WithCancel(context.Background())
 	d.draining, d.beginDrain = context.WithCancel(context.Background())
 	return d

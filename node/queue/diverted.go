@@ -104,7 +104,8 @@ func (d *diversion) event(env *mail.Envelope, now time.Time) mail.Event {
 		e.Recipients = append(e.Recipients, addressOf(t))
 	}
 	if to := d.action.Address; to.IsZero() {
-		e.Status, e.Detail = mail.StatusNoPermission.String(), d.action.words("discarded")
+		e.Status = mail.StatusNoPermission.String()
+		e.Detail = d.action.words("discarded")
 	} else {
 		e.Kind = mail.EventRedirect
 		e.Linked = d.copy

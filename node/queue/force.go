@@ -27,7 +27,8 @@ func (r *Runner) Retry(ids []string, dry bool) (f Forced) {
 	r.do(func(now int64) {
 		var waited []string
 		f.Links, waited = r.sched.Retry(names, dry, now)
-		f.Queues, f.Messages = len(waited), r.weigh(waited)
+		f.Queues = len(waited)
+		f.Messages = r.weigh(waited)
 	})
 	if slices.Contains(ids, schedule.IDPoison) {
 		f.add(r.retryCrashed(dry))

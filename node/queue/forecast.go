@@ -122,9 +122,11 @@ func (rd *reader) forecastEntry(rec *record, queue string, o *Forecast) error {
 	o.Expires = mail.TimeOf(p.End)
 	o.Notice = mail.TimeOf(p.Notice)
 	o.Notified = ref.Notified
-	o.DeliverBy, o.RetryAfter = mail.TimeOf(ref.By), p.Retry.Interval(ref.Attempts+1)
+	o.DeliverBy = mail.TimeOf(ref.By)
+	o.RetryAfter = p.Retry.Interval(ref.Attempts + 1)
 	if !rec.wantsDelay() {
-		o.Notice, o.Notified = time.Time{}, false // Notified is set even when NOTIFY suppresses the notice
+		o.Notice = time.Time{}
+		o.Notified = false // Notified is set even when NOTIFY suppresses the notice
 	}
 	if rec.tag.Note == nil && !o.InFlight && o.Leaves.After(o.Expires) {
 		o.Blocks = append(o.Blocks,

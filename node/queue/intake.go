@@ -268,7 +268,8 @@ func (in *intake) postpone(it item, reason string, first time.Duration, now int6
 	defer in.mu.Unlock()
 	defer pace.Wake(in.work)
 	in.atRest(it.id)
-	it.attempt, it.slow = it.attempt+1, false // it returns through later, which any worker serves
+	it.attempt++
+	it.slow = false // it returns through later, which any worker serves
 	wait := first
 	if it.poison {
 		wait = time.Hour

@@ -331,7 +331,8 @@ func (se *settler) settlement(d *delivery, p part, outcomes []mail.Outcome, hop 
 		s.requeue(left, cmp.Or(p.held.Due, now.Add(se.dispatcher.retryPolicy(hop).Interval(attempts)).UnixMilli()))
 	}
 	s.commit.Ends = ends(outcomes[p.from:p.to], hop)
-	s.events, s.commit.Notes = events(d, p, outcomes, hop), se.c.outcomeNotes(d, p, outcomes, hop)
+	s.events = events(d, p, outcomes, hop)
+	s.commit.Notes = se.c.outcomeNotes(d, p, outcomes, hop)
 	return se.handOver(se.freezeSuspects(s, d, p, outcomes, now), d, p, hop, now)
 }
 

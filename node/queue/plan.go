@@ -378,7 +378,8 @@ func (pl *planner) announceRules(env *mail.Envelope, targets []mail.Target, grou
 			pl.c.Events(quarantineEvent(env, shown(&message{env, targets}, g.targets), pl.c.Now()))
 		} else if g.part != nil && g.part.Hold != "" {
 			e := eventOf(env, mail.EventFreeze, "QUEUE", pl.c.Now())
-			e.Recipients, e.Detail = shown(&message{env, targets}, g.targets), "as before the takeover; "+schedule.Note(g.part.Note).Text()
+			e.Recipients = shown(&message{env, targets}, g.targets)
+			e.Detail = "as before the takeover; " + schedule.Note(g.part.Note).Text()
 			pl.c.Events(e)
 		}
 		if g.rule == nil {

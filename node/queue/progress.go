@@ -38,7 +38,8 @@ func Progress(st spool.Stored) ([]byte, error) {
 		for _, i := range part.Indexes {
 			t := m.targets[i]
 			if t.Destination.Connector != key.Destination.Connector {
-				t.Destination.Connector, part.Connector = key.Destination.Connector, key.Destination.Connector
+				t.Destination.Connector = key.Destination.Connector
+				part.Connector = key.Destination.Connector
 			}
 			part.Targets = append(part.Targets, t)
 		}

@@ -33,7 +33,8 @@ func (r *fixedBucket) Bucket(dest mail.Destination, class mail.Class, visited []
 func (r *Runner) Rehearse(router Router, sizeLimits []int64, judge func(*mailrule.Rule, Item) filter.Verdict) *Rehearsal {
 	c := *r.c
 	h := &Rehearsal{router: &fixedBucket{Router: router}}
-	c.Router, c.SizeLimits = h.router, func() []int64 { return sizeLimits }
+	c.Router = h.router
+	c.SizeLimits = func() []int64 { return sizeLimits }
 	rules := &ruleSet{c: &c}
 	if judge != nil {
 		for _, rule := range r.Rules() {
@@ -70,7 +71,8 @@ func (h *Rehearsal) Place(env *mail.Envelope, sender mail.Sender, t mail.Target,
 	case len(groups) == 0:
 		at.Failed = &p.Failed[0].Outcome
 	default:
-		at.Key, at.Hop = groups[0].key, h.planner.c.hop(groups[0].key)
+		at.Key = groups[0].key
+		at.Hop = h.planner.c.hop(groups[0].key)
 	}
 	at.Spread = h.router.spread
 	return at

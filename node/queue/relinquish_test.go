@@ -18,7 +18,11 @@ func TestCedeInEveryState(t *testing.T) {
 	g := newRig()
 	away(g)
 	g.agent.answer = reading
-	config := func(c *Config) { c.Store, c.Limits.Window, c.Copied = sp, 4, func(mail.ID) bool { return true } }
+	config := func(c *Config) {
+		c.Store = sp
+		c.Limits.Window = 4
+		c.Copied = func(mail.ID) bool { return true }
+	}
 	var ids []mail.ID
 	accept := func(to ...string) spool.ID {
 		env := envelope(len(ids), to...)

@@ -89,7 +89,9 @@ func TestReturnedMailIsLate(t *testing.T) {
 		g := newRig().start()
 		defer g.stop()
 		env := envelope(1, "b@x")
-		env.FromNode, env.Returns, env.Created = mail.GUID{7}, 50, env.Created.Add(-testPolicy.DelayNotice)
+		env.FromNode = mail.GUID{7}
+		env.Returns = 50
+		env.Created = env.Created.Add(-testPolicy.DelayNotice)
 		g.store.accept(env)
 		g.Enqueue(env.ID, env)
 		pass(30 * time.Minute)

@@ -225,7 +225,8 @@ func (r *record) errors() []string {
 func (r *record) describe() Message {
 	r.decode()
 	m := envelopeMessage(r.env, r.at.ID)
-	m.ID, m.Created = r.id, r.created()
+	m.ID = r.id
+	m.Created = r.created()
 	m.Size = max(m.Size, r.st.BodySize)
 	m.Recipients = r.recipients()
 	m.State = r.state()

@@ -102,7 +102,9 @@ func topology(self string, down ...string) routing.Topology {
 		return c
 	}
 	fax, list := smtp("fax", "FAX:*"), smtp("list", "LIST:*")
-	fax.Kind, list.Kind, list.MaxSize = routing.ForeignConnector, routing.ForeignConnector, 100
+	fax.Kind = routing.ForeignConnector
+	list.Kind = routing.ForeignConnector
+	list.MaxSize = 100
 	dns := smtp("dns", "SMTP:*.org", "X400:*")
 	dns.Targets = []routing.Edge{{Group: guid("oslo"), Cost: 20}}
 	return routing.Topology{
@@ -260,7 +262,8 @@ func TestExplainNames(t *testing.T) {
 	r := New()
 	r.Update(topology("paris-2"), configuration(t))
 	x := r.Explain(foreign("SMTP", "x.net"), mail.Class{}, nil)
-	if x.Result != "node" || x.NextHop != "paris-1" || x.Connector != "internet" || x.Cost != 10 || !slices.Equal(x.Path, []string{"paris"}) {
+	toBridgehead := x.Result == "node" && x.NextHop == "paris-1"
+	if !toBridgehead || x.Connector != "internet" || x.Cost != 10 || !slices.Equal(x.Path, []string{"paris"}) {
 		t.Errorf("explanation %+v", x)
 	}
 	if len(x.Candidates) != 1 || !x.Candidates[0].Chosen || x.Candidates[0].Connector != "internet" || x.Candidates[0].AddressSpace != "SMTP:*.net;10" {
@@ -344,8 +347,10 @@ func TestMap(t *testing.T) {
 	for _, c := range m.Connectors {
 		byName[c.Name] = c
 	}
-	if c := byName["paris-oslo"]; !c.Up || c.SourceGroup != "paris" || c.TargetGroup != "oslo" || c.Cost != 10 || !slices.Equal(c.RemoteBridgeheads, []string{"oslo-1"}) {
-		t.Errorf("paris-oslo %+v", c)
+	toOslo := byName["paris-oslo"]
+	joinsGroups := toOslo.SourceGroup == "paris" && toOslo.TargetGroup == "oslo"
+	if !toOslo.Up || !joinsGroups || toOslo.Cost != 10 || !slices.Equal(toOslo.RemoteBridgeheads, []string{"oslo-1"}) {
+		t.Errorf("paris-oslo %+v", toOslo)
 	}
 	if c := byName["internet"]; c.Up || !strings.Contains(c.Reason, "refused") || len(c.SmartHosts) != 2 || !slices.Equal(c.AddressSpaces, []string{"SMTP:*.net;10"}) {
 		t.Errorf("internet %+v", c)

@@ -90,7 +90,9 @@ func simulate(t *testing.T, mode directoryv1.SecondCopyMode, f func(*testing.T, 
 	synctest.Test(t, func(t *testing.T) {
 		core, logs := observer.New(zap.InfoLevel)
 		c := &cluster{t: t, log: zap.New(core), logs: logs}
-		c.a, c.b, c.c = c.add("a"), c.add("b"), c.add("c")
+		c.a = c.add("a")
+		c.b = c.add("b")
+		c.c = c.add("c")
 		c.configure(mode)
 		defer func() {
 			for _, h := range c.hosts {

@@ -202,7 +202,8 @@ func (k *keeper) kept(id mail.ID) bool {
 
 // remove adds the deletion of a copy and of its progress note to t.
 func remove(t *spool.Transfer, id mail.ID) {
-	t.Out, t.Notes = append(t.Out, spool.ID(id)), append(t.Notes, spool.Note{Key: noteKey(noteProgress, id)})
+	t.Out = append(t.Out, spool.ID(id))
+	t.Notes = append(t.Notes, spool.Note{Key: noteKey(noteProgress, id)})
 }
 
 // commitCopies commits t to the copy spool. Unreadable copies in t.Out are quarantined first, because

@@ -74,7 +74,8 @@ func openOwner(c *Config) *owner {
 	_ = c.Spool.ScanNotes(noteKeeper, "", func(n spool.Note) bool {
 		if g, ok := strings.CutPrefix(n.Key, noteKeeper); ok {
 			p := o.ensurePeer(sixteen([]byte(g)))
-			p.mayHoldMail, p.expected = true, time.Now().Add(bootsWithin)
+			p.mayHoldMail = true
+			p.expected = time.Now().Add(bootsWithin)
 		}
 		return true
 	})

@@ -131,8 +131,10 @@ func TestWhenAllKeepersHang(t *testing.T) {
 		if waited := time.Since(began); waited > copyTimeout(0) {
 			t.Errorf("clients have waited %v of simulated time", waited)
 		}
-		if s := c.a.Status(); s.Refused != 2 || s.AcceptedWithout != 2 || s.Without != 2 || s.Available || c.a.spool.Ledger()[spool.Withdrawn].Messages != 1 {
-			t.Errorf("%+v, ledger %v", s, c.a.spool.Ledger())
+		status := c.a.Status()
+		twoWithoutCopy := status.AcceptedWithout == 2 && status.Without == 2
+		if status.Refused != 2 || !twoWithoutCopy || status.Available || c.a.spool.Ledger()[spool.Withdrawn].Messages != 1 {
+			t.Errorf("%+v, ledger %v", status, c.a.spool.Ledger())
 		}
 		c.b.delay.Store(0)
 		c.c.delay.Store(0)
@@ -217,7 +219,9 @@ func TestSettingsApplyToWaitingMail(t *testing.T) {
 			c.b.keeps(atB)
 			c.c.keeps(atC)
 		}
-		c.a.spec.FailureDomain, c.c.spec.FailureDomain, c.submission = "rack", "rack", require
+		c.a.spec.FailureDomain = "rack"
+		c.c.spec.FailureDomain = "rack"
+		c.submission = require
 		c.configure(off)
 		expect(1, 0)
 		c.configure(prefer)

@@ -294,7 +294,8 @@ func (s *session) performed(req *secondcopyv1.KeepRequest, t *step, whole []*sec
 		if c, has := core.Copy(sixteen(p.GetId())); has {
 			res.Held = append(res.Held, &secondcopyv1.Held{Id: p.GetId(), Digest: c.Digest})
 		} else {
-			res.Refused, s.fullUntil = append(res.Refused, p.GetId()), time.Now().Add(fullFor)
+			res.Refused = append(res.Refused, p.GetId())
+			s.fullUntil = time.Now().Add(fullFor)
 		}
 	}
 	return res

@@ -211,7 +211,9 @@ func TestAddressAfterCutOffSnapshot(t *testing.T) {
 		before = append(before, mailbox(a, a+"@t"), mailbox(z, z+"@t", moved))
 		page = append(page, mailbox(a, a+"@t", moved))
 		after = append(after, mailbox(a, a+"@t"), mailbox(z, z+"@t"))
-		want[moved], want[a+"@t"], want[z+"@t"] = "", a, z
+		want[moved] = ""
+		want[a+"@t"] = a
+		want[z+"@t"] = z
 	}
 	must(t, c.apply(snapshot(1, append(before, organization())...)))
 	must(t, c.apply(directory.Event{Position: at(2), Put: append(page, organization()), Snapshot: true, Begin: true}))

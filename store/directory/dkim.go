@@ -154,7 +154,10 @@ func completeKey(k, current *directoryv1.DKIMKey) (err error) {
 	}
 	k.State = cmp.Or(k.GetState(), KeyCreated)
 	if current.GetState() == KeyRevoked && k.GetPublicKey() == current.GetPublicKey() {
-		k.State, k.Since, k.Due = KeyRevoked, current.GetSince(), "" // whatever a backup says
+		// The key stays revoked, whatever a backup says.
+		k.State = KeyRevoked
+		k.Since = current.GetSince()
+		k.Due = ""
 	}
 	switch {
 	case Destroyed(k):

@@ -13,7 +13,9 @@ import (
 
 func requireVerdict(t *testing.T, err error, refusal string) {
 	t.Helper()
-	if refusal == "" && err != nil || refusal != "" && (err == nil || !strings.Contains(err.Error(), refusal)) {
+	wronglyRefused := refusal == "" && err != nil
+	refusalMissing := refusal != "" && (err == nil || !strings.Contains(err.Error(), refusal))
+	if wronglyRefused || refusalMissing {
 		t.Errorf("the verdict is %v, want %q", err, refusal)
 	}
 }
@@ -74,7 +76,9 @@ func keySteps(t *testing.T, keys, steps string, edit func(*directoryv1.DKIMKey))
 		if step != "deleted" {
 			ch.After = proto.CloneOf(ch.Before)
 			k = ch.After.GetDkimKey()
-			k.State, k.Since, k.Due = state(step), in(0), map[string]string{"seen": in(time.Hour), "retired": in(7 * 24 * time.Hour)}[step]
+			k.State = state(step)
+			k.Since = in(0)
+			k.Due = map[string]string{"seen": in(time.Hour), "retired": in(7 * 24 * time.Hour)}[step]
 			if directory.Destroyed(k) {
 				k.PrivateKey = ""
 			}

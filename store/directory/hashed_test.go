@@ -23,7 +23,9 @@ func TestHashedFormStays(t *testing.T) {
 		t.Fatal(err)
 	}
 	ann, want := objs[0], objs[1]
-	ann.Metadata.Guid, want.Metadata.Guid, ann.Metadata.Generated = "guid", "guid", []string{"ann@example.test"}
+	ann.Metadata.Guid = "guid"
+	want.Metadata.Guid = "guid"
+	ann.Metadata.Generated = []string{"ann@example.test"}
 	if got := directory.Hashed("salt", ann); !proto.Equal(got, want) || !directory.IsHashed(got) || directory.IsHashed(ann) {
 		t.Errorf("got %v, want %v", got, want)
 	}

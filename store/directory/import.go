@@ -346,7 +346,8 @@ func (im *importer) grantAddresses() {
 // grantPrimaries is false if it has skipped a stored recipient, whose addresses are not free after all.
 func (im *importer) grantPrimaries() (settled bool) {
 	for r := range im.made {
-		im.after[r.next.Metadata.Name], im.places[r.next] = r.next, r.place()
+		im.after[r.next.Metadata.Name] = r.next
+		im.places[r.next] = r.place()
 	}
 	im.owners = make(map[string]string, len(im.held))
 	for name, o := range im.after {

@@ -68,7 +68,8 @@ func parseTemplate(text string) (t template, err error) {
 		return t, errors.New("it is the same for everybody")
 	}
 	if last := len(t.parts) - 1; t.domain == "" && t.parts[last].verb == 0 {
-		t.parts, t.tail = t.parts[:last], t.parts[last].text
+		t.tail = t.parts[last].text
+		t.parts = t.parts[:last]
 	}
 	return t, nil
 }

@@ -134,7 +134,8 @@ func (c *conflictCheck) check(ch directory.Change, h *history, file *directoryv1
 		doubtful.Conflicts = h.Except(c.who, seen).Conflicts(ch, proven)
 	case file.GetFile().GetName() == directory.Piped && !outdated && len(h.Except(c.who, h.SeenByPipe()).Conflicts(ch, seen)) == 0:
 		// A script may pipe the same document again and again. Its own changes are no reason to refuse it.
-		doubtful.Conflicts, ch.Conflicts = ch.Conflicts, nil
+		doubtful.Conflicts = ch.Conflicts
+		ch.Conflicts = nil
 	}
 	c.doubtful = append(c.doubtful, doubtful)
 	if !h.pristine && !isMounted(c.ask) {

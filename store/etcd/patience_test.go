@@ -37,7 +37,8 @@ func TestWatchIsPatientWithABusyMember(t *testing.T) {
 		}
 		var waited []time.Duration
 		for _, line := range logs.All() {
-			waited, last = append(waited, line.Time.Sub(last).Truncate(3*time.Second)/time.Second), line.Time // without the pause
+			waited = append(waited, line.Time.Sub(last).Truncate(3*time.Second)/time.Second) // without the pause
+			last = line.Time
 		}
 		if want := []time.Duration{3, 6, 12, 24, 24}; len(waited) < len(want) || !slices.Equal(waited[:len(want)], want) {
 			t.Errorf("requests were given up after %d seconds, want %d", waited, want)

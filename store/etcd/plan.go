@@ -279,7 +279,8 @@ func (p *plan) guardKeys(want, written []*directoryv1.Object) map[string]bool {
 	}
 	if a := directory.PostmasterOf(slices.Collect(maps.Values(config))); a != "" {
 		// Whether somebody has it, or gets what nobody has.
-		keys[p.keys.Address(a)], keys[p.keys.Address(directory.CatchAll(a[strings.LastIndexByte(a, '@')+1:]))] = true, true
+		keys[p.keys.Address(a)] = true
+		keys[p.keys.Address(directory.CatchAll(a[strings.LastIndexByte(a, '@')+1:]))] = true
 	}
 	return keys
 }

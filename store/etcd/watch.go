@@ -181,7 +181,8 @@ func (f *follower) session(ctx context.Context) error {
 // than a moment ago.
 func (f *follower) opened(ctx context.Context, member uint64, afterSnapshot bool) error {
 	f.stream = f.d.streams.Load()
-	f.member, f.version = member, f.d.memberVersion(ctx, member)
+	f.member = member
+	f.version = f.d.memberVersion(ctx, member)
 	from, identity, err := f.d.check(ctx, f.at)
 	if afterSnapshot && from != 0 {
 		// It has all changes behind its newest object, deletions for example. To go back for

@@ -35,7 +35,8 @@ func (r *reading) read() *directoryv1.ImportEntry {
 	to := &directoryv1.Recipient{}
 	r.entry = &directoryv1.ImportEntry{Place: clean(r.Place), Id: r.id(), Dn: NormalDN(cmp.Or(r.DN, r.text(dn))), Recipient: to}
 	r.joinRanges()
-	to.Addresses, to.Alias = r.addresses(), r.text(alias)
+	to.Addresses = r.addresses()
+	to.Alias = r.text(alias)
 	r.entry.Disabled = r.Disabled(r.Record)
 	if strings.Contains(to.Alias, "@") {
 		to.Alias = "" // it is among the addresses
@@ -65,7 +66,8 @@ func (r *reading) read() *directoryv1.ImportEntry {
 		}
 	}
 	r.entry.Keys = append(r.all(login), r.references(key)...)
-	to.DisplayName, to.Person = r.text(displayName), r.person()
+	to.DisplayName = r.text(displayName)
+	to.Person = r.person()
 	to.ExemptFromPolicies, to.Restrictions = r.exempt(), r.restrictions()
 	return r.entry
 }
@@ -82,7 +84,8 @@ const (
 )
 
 func (r *reading) class() class {
-	c, words := r.least, r.all(kind)
+	c := r.least
+	words := r.all(kind)
 	for _, s := range r.sources[kind] {
 		if strings.EqualFold(s.name, "msExchRecipientTypeDetails") && hasBits(r.Values[s.key], ofExchange) {
 			return machine

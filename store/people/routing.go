@@ -49,8 +49,13 @@ func (r *reading) mailbox() *directoryv1.Mailbox {
 		}
 	case qmail && containsFold(modes, "noforward"):
 	default:
-		// qmail-ldap keeps a copy unless deliveryMode says otherwise.
-		box.ForwardTo, box.DeliverAndForward = to[0], qmail && !containsFold(modes, "nolocal") || !qmail && r.flag(deliverAndForward)
+		box.ForwardTo = to[0]
+		if qmail {
+			// qmail-ldap keeps a copy unless deliveryMode says otherwise.
+			box.DeliverAndForward = !containsFold(modes, "nolocal")
+		} else {
+			box.DeliverAndForward = r.flag(deliverAndForward)
+		}
 		if len(to) > 1 {
 			r.note("forwardTo: %q is left out: a mailbox forwards to one address; forward to a group", to[1])
 		}

@@ -291,7 +291,8 @@ func (c *checker) messageKey(k, v []byte) error {
 	case kindEnvelope:
 		m.enveloped = true
 		if m.body, _, err = parseEnvelope(v); err != nil {
-			m.bodyUnknown, c.bodyUnknown = true, true
+			m.bodyUnknown = true
+			c.bodyUnknown = true
 			return err
 		}
 		b := ensure(c.bodies, m.body.id)

@@ -163,7 +163,8 @@ func (w *walker) take(kind byte, rest, k, v []byte) error {
 	switch {
 	case kind == kindEnvelope && len(rest) == 0:
 		if body, envelope, err := parseEnvelope(v); err == nil {
-			w.st.BodySize, w.st.Envelope = body.size, w.keep(envelope)
+			w.st.BodySize = body.size
+			w.st.Envelope = w.keep(envelope)
 		}
 	case kind == kindPlan && len(rest) == 0:
 		w.st.Plan = w.keep(v)

@@ -115,7 +115,8 @@ func decodeQuarantineRecord(v []byte) (*quarantineRecord, error) {
 	}
 	for n := number(); n > 0; n-- {
 		e := Entry{Due: int64(number())}
-		e.Queue, e.Tag = string(text()), text()
+		e.Queue = string(text())
+		e.Tag = text()
 		if rec == nil || n > 1<<20 {
 			return nil, bad
 		}

@@ -161,7 +161,8 @@ var errLeft = errors.New("the table is left as it was")
 
 // repairTable reads a whole table, and replaces it if it is damaged.
 func (rp *repairer) repairTable(h *repairRecord, name string, t salvage.Table) (mended bool, err error) {
-	fs, path := rp.store.disk, rp.store.disk.PathJoin(rp.dir, storeName, name)
+	fs := rp.store.disk
+	path := rp.store.disk.PathJoin(rp.dir, storeName, name)
 	f, err := fs.FS.Open(path)
 	if err != nil {
 		return false, fmt.Errorf("%w: %w", errLeft, err)
@@ -241,7 +242,8 @@ func (h *repairRecord) note(name string, level int, d *salvage.Damage, now time.
 // keep durably hard-links a damaged table into the folder of damaged tables. The replacement is then
 // renamed over the original, so the store never lacks the table.
 func (rp *repairer) keep(path, kept string) error {
-	fs, folder := rp.store.disk, rp.store.disk.PathJoin(rp.dir, damagedFolder)
+	fs := rp.store.disk
+	folder := rp.store.disk.PathJoin(rp.dir, damagedFolder)
 	if err := fs.MkdirAll(folder, 0o700); err != nil {
 		return err
 	}
@@ -270,7 +272,8 @@ func (rp *repairer) archiveRecord(h *repairRecord) error {
 	if err := rp.writeRecord(h); err != nil {
 		return err
 	}
-	fs, folder := rp.store.disk, rp.store.disk.PathJoin(rp.dir, damagedFolder)
+	fs := rp.store.disk
+	folder := rp.store.disk.PathJoin(rp.dir, damagedFolder)
 	if err := fs.Rename(fs.PathJoin(rp.dir, recordName), fs.PathJoin(folder, name)); err != nil {
 		return err
 	}

@@ -101,7 +101,8 @@ func (rp *repairer) reconcile(h *repairRecord) error {
 			return err
 		}
 		if r.batch.Len() >= repairBatch {
-			r.ready, r.batch = append(r.ready, r.batch), rp.store.db.NewBatch()
+			r.ready = append(r.ready, r.batch)
+			r.batch = rp.store.db.NewBatch()
 		}
 	}
 	if err := r.bodies(); err != nil {
@@ -211,7 +212,8 @@ func (r *reconciler) take(tag byte, k, v []byte) error {
 			return err
 		}
 		e := ensure(r.messages, p.ID).pair(entryKey{queue, p.Due})
-		e.queued, e.queueHash = true, hashOf(v)
+		e.queued = true
+		e.queueHash = hashOf(v)
 	case tagSubmitted:
 		id, err := parseSubmittedKey(k)
 		if err != nil {
@@ -260,7 +262,8 @@ func (r *reconciler) takeMessage(m *foundKeys, key messageKey, v []byte) {
 		m.outcomes = append(m.outcomes, key.target)
 	case kindEntry:
 		e := m.pair(key.entry)
-		e.own, e.ownHash = true, hashOf(v)
+		e.own = true
+		e.ownHash = hashOf(v)
 	}
 }
 

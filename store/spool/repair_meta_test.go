@@ -71,7 +71,11 @@ func TestWhatCouldBeReadOfTheSpoolItselfStays(t *testing.T) {
 	}
 	broken := vfs.NewCrashableMem()
 	open := func(fs vfs.FS, o Options) (*Spool, error) {
-		o.FS, o.MemTable, o.pause, o.Recipients, o.tune = fs, 2<<20, func() {}, countTags, small
+		o.FS = fs
+		o.MemTable = 2 << 20
+		o.pause = func() {}
+		o.Recipients = countTags
+		o.tune = small
 		return Open("data", o)
 	}
 	var epoch uint32
@@ -117,7 +121,8 @@ func TestWhatCouldBeReadOfTheSpoolItselfStays(t *testing.T) {
 		}
 		after := fmt.Sprintf("after a crash at %s, number %d", point, at)
 		h := recordOf(t, fs, "data/quarantine")
-		if len(h.Tables) != 1 || h.Tables[0].Blocks != 0 || h.Epoch || h.Ledger || h.Control {
+		oneTableNoBlocks := len(h.Tables) == 1 && h.Tables[0].Blocks == 0
+		if !oneTableNoBlocks || h.Epoch || h.Ledger || h.Control {
 			t.Fatalf("%s: the record is %+v", after, h)
 		}
 		if c, err := s.Control(); err != nil || string(c) != "newer" {

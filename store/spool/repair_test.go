@@ -161,7 +161,10 @@ func TestNextStartRepairs(t *testing.T) {
 
 // openSmallBlocks opens a spool of small blocks.
 func openSmallBlocks(fs vfs.FS, o Options) (*Spool, error) {
-	o.FS, o.MemTable, o.pause, o.Recipients = fs, 2<<20, func() {}, countTags
+	o.FS = fs
+	o.MemTable = 2 << 20
+	o.pause = func() {}
+	o.Recipients = countTags
 	o.tune = func(p *pebble.Options) {
 		p.DisableAutomaticCompactions = true
 		for i := range p.Levels {

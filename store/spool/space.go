@@ -87,7 +87,8 @@ func (sp *space) measure() {
 
 // judge sets full when less than MinFree is free, and clears it when a quarter more than MinFree is free.
 func (sp *space) judge(free uint64) {
-	least, was := sp.least, sp.full.Load()
+	least := sp.least
+	was := sp.full.Load()
 	if was {
 		least += least / 4
 	}

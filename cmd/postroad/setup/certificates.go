@@ -15,7 +15,8 @@ import (
 func (h *Host) place(member bool) issuer.Place {
 	at := issuer.Place{Node: h.identity("node"), NodeData: h.data()}
 	if member {
-		at.Member, at.MemberData = h.identity("etcd"), h.etcdData()
+		at.Member = h.identity("etcd")
+		at.MemberData = h.etcdData()
 	}
 	return at
 }

@@ -44,7 +44,8 @@ func (s contextSaver) save(ca *trust.Authority, a Answers) (contexts.Context, st
 	if err != nil {
 		return c, "", err
 	}
-	c.Endpoints, c.CADir = []string{"unix:" + s.host.socket(), a.At(portAdmin)}, s.host.etc("ca")
+	c.Endpoints = []string{"unix:" + s.host.socket(), a.At(portAdmin)}
+	c.CADir = s.host.etc("ca")
 	path, err := contexts.Path()
 	if err != nil {
 		return c, "", err

@@ -41,7 +41,8 @@ func (r *rescue) examine(ctx context.Context) error {
 	r.hasData = member.HasData(r.etcdData())
 	r.canStart = !r.beside || r.DryRun
 	r.caFolder = r.etc("ca")
-	r.hasACME, r.hasAuthority = len(r.backup.ACME[r.server]) > 0, r.ownContext() != nil
+	r.hasACME = len(r.backup.ACME[r.server]) > 0
+	r.hasAuthority = r.ownContext() != nil
 	r.lostAdmins = r.findLostAdmins()
 	return cmp.Or(r.noteEtcd(ctx, survivors), ctx.Err())
 }

@@ -32,7 +32,9 @@ func (c *cluster) spawn(stopping context.Context, name string, started func(pid 
 		Say:     func(format string, args ...any) { c.say(format+" (its log: %s)", append(args, log)...) },
 		Command: func() *exec.Cmd {
 			cmd := exec.Command(c.opt.Executable, args...)
-			cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = out, out, []*os.File{c.hold} // see outlast
+			cmd.Stdout = out
+			cmd.Stderr = out
+			cmd.ExtraFiles = []*os.File{c.hold} // see outlast
 			return cmd
 		},
 	}

@@ -57,7 +57,8 @@ func TestFront(t *testing.T) {
 	base := harness.Ports(t, 64)
 	c := harness.Up(t, organization, "--base-port", strconv.Itoa(base))
 	at := func(n int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(base+n)) }
-	plain, proxy, xclient, lmtp := c.Node("relay").SMTP, at(6), at(7), at(8) // after etcd's two ports and the node's four
+	plain := c.Node("relay").SMTP
+	proxy, xclient, lmtp := at(6), at(7), at(8) // after etcd's two ports and the node's four
 
 	// The client's own address, as each protocol tells it, has to reach the trace.
 	for _, f := range []struct {

@@ -110,7 +110,8 @@ func (d *LDAP) open(admin string) {
 		return err
 	})
 	d.t.Cleanup(func() { d.Admin.Close() })
-	d.URL, d.SecureURL = fmt.Sprint("ldap://", d.Relay(Listen(d.t, loopback(0)), 389)), fmt.Sprint("ldaps://", d.Relay(Listen(d.t, loopback(0)), 636))
+	d.URL = fmt.Sprint("ldap://", d.Relay(Listen(d.t, loopback(0)), 389))
+	d.SecureURL = fmt.Sprint("ldaps://", d.Relay(Listen(d.t, loopback(0)), 636))
 }
 
 // Relay passes the connections of a listener to a port of the server, and returns the listener's address.

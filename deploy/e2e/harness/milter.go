@@ -52,7 +52,8 @@ func (m *Milter) start(port int, program string, args ...string) (pid int) {
 	cmd := exec.Command(Program(m.t, program), args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	p := Start(m.t, cmd)
-	m.stop, m.again = p.Kill, func() int { return m.start(port, program, args...) }
+	m.stop = p.Kill
+	m.again = func() int { return m.start(port, program, args...) }
 	p.Await(time.Minute, func() error { return listening(loopback(port)) })
 	return p.PID
 }

@@ -71,7 +71,8 @@ func (p *Postfix) moveServices() map[int]string {
 		if f[1] == "inet" {
 			port := must(strconv.Atoi(strings.Replace(strings.TrimPrefix(f[0], "127.0.0.1:"), "smtp", "25", 1)))
 			p.Port = Ports(p.t, 1)
-			f[0], moved[port] = p.Address(), p.Address()
+			f[0] = p.Address()
+			moved[port] = p.Address()
 			f = append(f, "-o", fmt.Sprintf("syslog_name=postfix/%d", port))
 		}
 		master += strings.Join(f, " ") + "\n"

@@ -32,7 +32,8 @@ func measure(b *testing.B, people int) {
 	}
 	nextRun := func() {
 		const runs = `postroad_source_runs_total{result="ok",source="corp"}`
-		before, tick := w.metric("first", runs), time.Tick(500*time.Millisecond) // asking costs what is measured
+		before := w.metric("first", runs)
+		tick := time.Tick(500 * time.Millisecond) // asking costs what is measured
 		harness.Eventually(b, 5*time.Minute, func() error {
 			<-tick
 			if w.metric("first", runs) == before {

@@ -34,7 +34,9 @@ func (r *recorder) Mail(from string, o *smtp.MailOptions) error {
 }
 
 func (r *recorder) Rcpt(to string, o *smtp.RcptOptions) error {
-	r.m["RCPT"], r.m["NOTIFY"], r.m["ORCPT"] = r.m["RCPT"]+to+" ", r.m["NOTIFY"]+fmt.Sprint(o.Notify), r.m["ORCPT"]+o.OriginalRecipient
+	r.m["RCPT"] += to + " "
+	r.m["NOTIFY"] += fmt.Sprint(o.Notify)
+	r.m["ORCPT"] += o.OriginalRecipient
 	return nil
 }
 

@@ -126,7 +126,9 @@ func (h *host) redate(keyFile string, files ...string) {
 				return text
 			}
 			age := time.Since(c.NotBefore) - 5*time.Minute
-			c.NotBefore, c.NotAfter, c.ExtraExtensions = c.NotBefore.Add(age), c.NotAfter.Add(age), c.Extensions
+			c.NotBefore = c.NotBefore.Add(age)
+			c.NotAfter = c.NotAfter.Add(age)
+			c.ExtraExtensions = c.Extensions
 			block.Bytes, err = x509.CreateCertificate(rand.Reader, c, &x509.Certificate{RawSubject: c.RawIssuer}, c.PublicKey, key.(crypto.Signer))
 			harness.Must(h.t, err)
 			return indent + strings.ReplaceAll(strings.TrimSpace(string(pem.EncodeToMemory(block))), "\n", "\n"+indent)

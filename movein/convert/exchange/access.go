@@ -96,7 +96,8 @@ func (c *conversion) access(o *object, v *directoryv1.VirtualServer, name string
 		a.Windows = c.windows(o)
 	}
 	if v.Relay != nil && a.NoBasic && a.Windows == nil && len(v.Clients) > 0 {
-		v.Preset, v.Relay = directoryv1.Preset_PRESET_RELAY, nil // it says the same with one list to maintain
+		v.Preset = directoryv1.Preset_PRESET_RELAY // it says the same with one list to maintain
+		v.Relay = nil
 	} else if a.Required || a.NoBasic || a.BasicInClear || a.Windows != nil {
 		v.Authentication = a
 	}

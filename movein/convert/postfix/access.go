@@ -26,7 +26,8 @@ func parseVerdict(value string) (v verdict, ok bool) {
 	word, text := cutWord(value)
 	switch word = strings.ToUpper(word); {
 	case word == "REJECT", word == "DEFER", word == "DEFER_IF_PERMIT":
-		v.action, v.temporary = actionRefuse, word != "REJECT" || strings.HasPrefix(replyCodes().FindString(text), "4")
+		v.action = actionRefuse
+		v.temporary = word != "REJECT" || strings.HasPrefix(replyCodes().FindString(text), "4")
 	case len(word) == 3 && replyCodes().FindString(word) == word && text != "":
 		v.action = actionRefuse
 		v.temporary = word[0] == '4'

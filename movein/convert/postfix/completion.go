@@ -32,7 +32,8 @@ func (c *converter) withTags(kind string, spec *directoryv1.MailRule) *directory
 			"Add entries with a pattern to the rules.")
 		return spec
 	}
-	spec.TagSeparators, spec.DropTags = delimiters, !c.propagates(kind)
+	spec.TagSeparators = delimiters
+	spec.DropTags = !c.propagates(kind)
 	return spec
 }
 

@@ -35,7 +35,8 @@ func (l *listener) proxyDovecot(address string) (socket string) {
 	}
 	unit := "dovecot-" + notInUnitName().ReplaceAllString(address, "-")
 	socket = "/run/" + unit + ".sock"
-	l.Files[unit+".socket"], l.Files[unit+".service"] = fmt.Sprintf(proxySocketUnit, socket), fmt.Sprintf(proxyServiceUnit, address)
+	l.Files[unit+".socket"] = fmt.Sprintf(proxySocketUnit, socket)
+	l.Files[unit+".service"] = fmt.Sprintf(proxyServiceUnit, address)
 	l.Step("Dovecot at " + address + " must let " + l.Server() + " connect, and offer the mechanism plain. Copy " + unit + ".socket and " + unit +
 		".service, which the converter has written next to the folder of --passwords, to /etc/systemd/system, and run `systemctl enable --now " +
 		unit + ".socket`. As with Postfix, the passwords are not encrypted on that way.")

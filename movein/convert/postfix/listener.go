@@ -329,7 +329,8 @@ func (l *listener) convertLimits() {
 	if orNil(rate) == nil {
 		return
 	}
-	rate.Per, rate.Period = directoryv1.RateLimitKey_RATE_LIMIT_KEY_CLIENT, durationpb.New(l.time("anvil_rate_time_unit", time.Second))
+	rate.Per = directoryv1.RateLimitKey_RATE_LIMIT_KEY_CLIENT
+	rate.Period = durationpb.New(l.time("anvil_rate_time_unit", time.Second))
 	l.convertedIfSet("rateLimits", "anvil_rate_time_unit", "smtpd_client_event_limit_exceptions")
 	if l.changed("smtpd_client_event_limit_exceptions") {
 		rate.Except = l.addressList("smtpd_client_event_limit_exceptions").within(l.all).networks()

@@ -50,7 +50,8 @@ func (c *converter) adoptLocalDomains() {
 	}
 	for _, t := range c.router.transports {
 		for _, e := range t.entries {
-			domain, of := e.key, c.classes.of(e.key)
+			domain := e.key
+			of := c.classes.of(e.key)
 			if t.form != indexed || !isDomain(domain) {
 				continue
 			}

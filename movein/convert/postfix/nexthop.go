@@ -328,7 +328,8 @@ func (c *converter) smtpClient(s *service) *smtpClient {
 	client.policies = client.lookupTables("smtp_tls_policy_maps")
 	client.convertMTASTS(level == "dane")
 	if client.yes("smtp_sasl_auth_enable") {
-		client.passwords, client.bySender = client.lookupTables("smtp_sasl_password_maps"), client.yes("smtp_sender_dependent_authentication")
+		client.passwords = client.lookupTables("smtp_sasl_password_maps")
+		client.bySender = client.yes("smtp_sender_dependent_authentication")
 	}
 	return client
 }

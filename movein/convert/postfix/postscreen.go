@@ -81,7 +81,8 @@ func (p postscreen) accessList() (left, denied clients) {
 		case "permit":
 			left = left.minus(matched)
 		case "reject":
-			left, denied = left.minus(matched), denied.plus(left.within(matched))
+			denied = denied.plus(left.within(matched))
+			left = left.minus(matched)
 		default:
 			p.NotPossible(p.label(name)+", "+action, "The converter cannot read this action, so it is left out.", "Write permit, reject or dunno.")
 		}

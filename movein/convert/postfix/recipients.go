@@ -76,7 +76,8 @@ func (r *recipients) add(origin string, addresses, targets []string) *alias {
 	a := &alias{origin: origin, targets: targets}
 	for _, address := range addresses {
 		if address = strings.ToLower(address); r.find(address) == nil && isAddress(address) {
-			a.addresses, r.byAddress[address] = append(a.addresses, address), a
+			a.addresses = append(a.addresses, address)
+			r.byAddress[address] = a
 		} else if holder := r.existingHolders[address]; holder != nil && !slices.Contains(targets, address) {
 			r.NotPossible(origin+", "+address, "The existing Recipient "+holder.name+" has this address, and keeps it.",
 				"Change that Recipient if the mail should go where Postfix sent it.")

@@ -88,7 +88,8 @@ func (l *listener) passage(list restrictionList) passage {
 			p.doubts = append(p.doubts, s.narrowed(left.meeting(s).anonymous))
 		case s.effect == rejectForeign:
 			met := left.meeting(s)
-			p.audience, left = p.minus(met), left.minus(met)
+			p.audience = p.minus(met)
+			left = left.minus(met)
 			stop(met.anonymous)
 		case s.effect == permit && s.conditional():
 			permissions = append(permissions, s)
@@ -100,7 +101,8 @@ func (l *listener) passage(list restrictionList) passage {
 			left = left.minus(left.meeting(s))
 		case s.effect == act && s.verdict.action == actionRefuse:
 			met := left.meeting(s)
-			p.anonymous, left = p.anonymous.minus(met.anonymous), left.minus(met)
+			p.anonymous = p.anonymous.minus(met.anonymous)
+			left = left.minus(met)
 			p.byRule = p.byRule.plus(met.anonymous.within(permitted))
 			stop(met.anonymous)
 		}

@@ -91,7 +91,8 @@ func (r *restrictionReader) read(words []string, base step) {
 		argument := ""
 		words = words[1:]
 		if strings.Contains(word, ":") {
-			word, argument = "check_"+r.stage+"_access", word
+			argument = word
+			word = "check_" + r.stage + "_access"
 		} else if takesArgument(word) && len(words) > 0 {
 			argument, words = words[0], words[1:]
 		}
@@ -110,7 +111,8 @@ func (r *restrictionReader) add(s step, e effect) {
 	s.effect = e
 	switch {
 	case s.trial && e == act && s.verdict.action == actionRefuse:
-		s.effect, s.check = inspect, &directoryv1.Check{Action: s.verdict.written()}
+		s.effect = inspect
+		s.check = &directoryv1.Check{Action: s.verdict.written()}
 	case s.trial && (e == rejectForeign || e == mayReject):
 		return
 	}

@@ -92,7 +92,8 @@ func (r *routes) listKeys() {
 			case isAddress(key):
 				addresses[key] = true
 			case isDomain(domain):
-				patterns[domain], patterns["*."+domain] = true, true
+				patterns[domain] = true
+				patterns["*."+domain] = true
 			}
 		}
 	}

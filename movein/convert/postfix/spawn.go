@@ -53,7 +53,8 @@ func (c *converter) writeUnits(s *service, setting string) (address string) {
 		listen = "/run/" + unit + ".sock"
 	}
 	if lines, ok := s.unitLines(); ok {
-		c.Files[unit+".socket"], c.Files[unit+"@.service"] = fmt.Sprintf(socketUnit, listen), fmt.Sprintf(serviceUnit, lines)
+		c.Files[unit+".socket"] = fmt.Sprintf(socketUnit, listen)
+		c.Files[unit+"@.service"] = fmt.Sprintf(serviceUnit, lines)
 		c.Converted(s.String(), "the systemd units "+unit+".socket and "+unit+"@.service")
 		install := "Install the program there. "
 		if strings.Contains(lines, policydSPFLibrary) {

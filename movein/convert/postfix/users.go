@@ -314,7 +314,8 @@ func (r *recipients) unknownAt(hostNames []string) condition {
 	}
 	var domains []condition
 	delimiters := r.main.get("recipient_delimiter")
-	end, tags := "@", len(r.localDomains()) > 0 && strings.Contains(delimiters, "+") // the separator of a domain without a policy
+	end := "@"
+	tags := len(r.localDomains()) > 0 && strings.Contains(delimiters, "+") // the separator of a domain without a policy
 	for _, name := range hostNames {
 		if r.byAddress["*@"+name] == nil {
 			domains = append(domains, inDomain(filter.Recipient, name))

@@ -130,7 +130,8 @@ func (w *walk) selection(s step) (guard condition, alternatives []condition) {
 		guard = w.describe(met)
 		byAddressAlone := s.when == always && (!w.signIn || met.anonymous.equal(met.signedIn))
 		if byAddressAlone && !strings.HasPrefix(guard.text, "not ") && guard != always {
-			guard, alternatives = always, met.anonymous.alternatives() // a long list can be spread over several rules
+			guard = always
+			alternatives = met.anonymous.alternatives() // a long list can be spread over several rules
 		}
 	}
 	return and(guard, s.unless), alternatives

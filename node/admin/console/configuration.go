@@ -72,7 +72,8 @@ func (p *configPager) show(rows int) int {
 		p.Next = strconv.Itoa(p.number + 1)
 		rows = configPageSize
 	}
-	p.First, p.Last = p.offset()+1, p.offset()+rows
+	p.First = p.offset() + 1
+	p.Last = p.offset() + rows
 	return rows
 }
 

@@ -52,7 +52,8 @@ func editPage(r *request) (*content, error) {
 	switch {
 	case r.Method == http.MethodPost:
 		c.redirect, err = e.submit(r)
-		c.status, e.ComesFrom = e.status(), comesFrom(r, key)
+		c.status = e.status()
+		e.ComesFrom = comesFrom(r, key)
 	case key.Name == "":
 		e.text = "kind: " + key.Kind + "\nname: \nspec:\n"
 		for _, f := range kind.Fields {

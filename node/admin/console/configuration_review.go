@@ -89,7 +89,10 @@ func (v *review) findEffects(r *request, changes []*directoryv1.Change) {
 	}
 }
 
-func (v *review) refuse(err error) { v.err, v.Problem = err, status.Convert(err).Message() }
+func (v *review) refuse(err error) {
+	v.err = err
+	v.Problem = status.Convert(err).Message()
+}
 
 // status is the HTTP status of a page with the review.
 func (v *review) status() int {

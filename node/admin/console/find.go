@@ -112,7 +112,8 @@ func findPage(r *request) (*content, error) {
 	c.missing = searchGaps(m.GetMissing(), m.GetIncomplete())
 	f.Count = syntax.Count(len(m.GetMessages()), "result")
 	if next := m.GetNextUntilUnixUs(); next != 0 {
-		f.Older, f.Reached = strconv.FormatInt(next, 10), time.UnixMicro(next).Format(zonedTime)
+		f.Older = strconv.FormatInt(next, 10)
+		f.Reached = time.UnixMicro(next).Format(zonedTime)
 	}
 	for _, s := range m.GetMessages() {
 		f.Messages = append(f.Messages, newFoundMessage(s))

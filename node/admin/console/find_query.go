@@ -138,7 +138,9 @@ func findMessages(r *request, req *trackingv1.SearchRequest, limit int32) (*trac
 	req.Limit = limit
 	m, err := client.Search(r.Context(), r.conn, req)
 	if err == nil && mayBeID(req.GetText()) && foundNothing(r, m) {
-		req.Message, req.Text, req.SinceUnixUs, req.UntilUnixUs = req.GetText(), "", 0, 0 // an ID is found however old it is
+		req.Message = req.GetText()
+		req.Text = ""
+		req.SinceUnixUs, req.UntilUnixUs = 0, 0 // an ID is found however old it is
 		var old *trackingv1.SearchResponse
 		if old, err = client.Search(r.Context(), r.conn, req); len(old.GetMessages()) > 0 {
 			m = old

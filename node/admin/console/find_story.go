@@ -150,7 +150,8 @@ func (s *story) addSummary(m *trackingv1.MessageSummary, size int64) (waiting []
 	s.Sender = view.Sender(m.GetSender())
 	s.Subject = m.GetSubject()
 	s.Client = m.GetClient()
-	s.Recipients, s.Accepted = view.Some(view.Recipients(m.GetOutcomes()), ", "), time.UnixMicro(m.GetTimeUnixUs()).Format(zonedTime)
+	s.Recipients = view.Some(view.Recipients(m.GetOutcomes()), ", ")
+	s.Accepted = time.UnixMicro(m.GetTimeUnixUs()).Format(zonedTime)
 	if size > 0 {
 		s.Size = syntax.RoundSize(size)
 	}
@@ -217,7 +218,8 @@ func (s *story) addHops(events, waiting []*trackingv1.Event, ahead map[string]in
 	var stays [][]*trackingv1.Event
 	start, end := at(events[0]), at(events[0])
 	for _, e := range events {
-		start, end = min(start, at(e)), max(end, at(e))
+		start = min(start, at(e))
+		end = max(end, at(e))
 		if i := slices.IndexFunc(stays, func(stay []*trackingv1.Event) bool { return sameStay(e)(stay[0]) }); i >= 0 {
 			stays[i] = append(stays[i], e)
 		} else if len(stays) < maxStoryFates {

@@ -38,7 +38,8 @@ func stopSender(f *form) error {
 		effect = "waits in the queues"
 	}
 	if period > 0 {
-		rule.Expires, until = f.r.now.Add(period).UTC().Format(time.RFC3339), f.r.now.Add(period).Format("2 January, 15:04 MST")
+		rule.Expires = f.r.now.Add(period).UTC().Format(time.RFC3339)
+		until = f.r.now.Add(period).Format("2 January, 15:04 MST")
 	}
 	name := verb + "-" + sender
 	if !directory.ValidName(name) {

@@ -66,7 +66,8 @@ func latest[T any](r *request, key string, age time.Duration, ask func(*request)
 			q.done = nil
 		}(r.within(ctx))
 	}
-	done, until := q.done, q.began.Add(grace)
+	done := q.done
+	until := q.began.Add(grace)
 	return func() reading[T] {
 		if done != nil {
 			select {

@@ -88,7 +88,8 @@ func loadMap(r *request) (*content, error) {
 			d.Problems = append(d.Problems, "The map has no site "+site+". The tables list all sites.")
 		}
 	}
-	d.Connectors, d.Servers = connectorRows(r, p, d.Site), siteServerRows(r, m, d.Site)
+	d.Connectors = connectorRows(r, p, d.Site)
+	d.Servers = siteServerRows(r, m, d.Site)
 	return &content{title: "Map", template: "map", data: d, missing: silence(missing, m.GetMissing())}, nil
 }
 

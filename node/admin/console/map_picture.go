@@ -154,7 +154,8 @@ func (p *picture) addLines() {
 	connectors := map[[2]string]*topologyv1.Connector{}
 	busiest := 20.0
 	for _, k := range p.shown.GetConnectors() {
-		connectors[[2]string{k.GetName(), k.GetTargetGroup()}], connectors[[2]string{k.GetName(), ""}] = k, k
+		connectors[[2]string{k.GetName(), k.GetTargetGroup()}] = k
+		connectors[[2]string{k.GetName(), ""}] = k
 		busiest = max(busiest, float64(k.GetMessages()))
 	}
 	thin, thick := 1.5, 6.5

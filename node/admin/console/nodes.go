@@ -203,7 +203,8 @@ func loadNodes(r *request) (*content, error) {
 	m := answers.Value
 	p := nodesPage{Absence: answers.absence(), Faults: verify.NodeFaults(m, r.now), Etcd: etcdTable(m.GetEtcd()),
 		Figures: append([]keyFigure{view.LinkHealthOf(links).NodeFigure(m.GetMissing())}, nodeFigures(m)...)}
-	p.Figures[0].Link, p.Channels = "", readChannels()
+	p.Figures[0].Link = ""
+	p.Channels = readChannels()
 	for _, name := range names {
 		p.Columns = append(p.Columns,
 			column{Column: view.Column{Name: strings.ToUpper(name)}, Link: address(r.URL.Path, r.URL.Query(), []string{"sort", name})})

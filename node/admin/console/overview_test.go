@@ -130,7 +130,9 @@ func TestOverviewFollowsLinkStateWhileOtherAnswersHang(t *testing.T) {
 	r := newRig(t, f)
 	r.get(trust.RoleViewer, "/").has("All nodes and connectors are up.", "The nodes are being asked.").lacks("All is well", "No mail waits")
 	m := ringOfSites(3)
-	m.Groups[1].Servers[0].State, m.Connectors[0].Up, m.Connectors[1].Up = "down", false, false
+	m.Groups[1].Servers[0].State = "down"
+	m.Connectors[0].Up = false
+	m.Connectors[1].Up = false
 	f.set(topologyv1.TopologyService_Show_FullMethodName, m)
 	r.get(trust.RoleViewer, "/").has("Node site-01-1 is down, and 2 connectors are down.")
 }

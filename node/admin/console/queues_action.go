@@ -241,7 +241,8 @@ func (a *queueAction) requests(common *queuev1.ActRequest) ([]*queuev1.ActReques
 		req := groups[key]
 		if req == nil {
 			req = proto.CloneOf(common)
-			req.Node, groups[key] = node, req
+			req.Node = node
+			groups[key] = req
 		}
 		if message == "" {
 			req.Queues = append(req.Queues, queue)

@@ -65,8 +65,10 @@ func queuedMessagesPage(r *request) (*content, error) {
 		if msg.GetHold() != "" {
 			row.Preview = link("/queues/held", "node", msg.GetNode(), "id", msg.GetQueueId())
 		}
-		row.Cell["SENDER"], row.Cell["RECIPIENTS"] = view.Sender(msg.GetSender()), view.Few(msg.GetRecipients())
-		row.Cell["SIZE"], row.Cell["AGE"] = syntax.RoundSize(msg.GetSize()), view.RoughSpan(max(0, r.now.Sub(time.UnixMilli(msg.GetReceivedUnixMs()))))+" ago"
+		row.Cell["SENDER"] = view.Sender(msg.GetSender())
+		row.Cell["RECIPIENTS"] = view.Few(msg.GetRecipients())
+		row.Cell["SIZE"] = syntax.RoundSize(msg.GetSize())
+		row.Cell["AGE"] = view.RoughSpan(max(0, r.now.Sub(time.UnixMilli(msg.GetReceivedUnixMs())))) + " ago"
 	}
 	return c, nil
 }

@@ -67,7 +67,8 @@ func newFlowChart(title string, top reading[*trackingv1.TopResponse]) flowChart 
 	c.Width = 10 * len(series)
 	c.Top = view.Thousands(scale)
 	c.Middle = view.Thousands(scale / 2)
-	c.In, c.Out = view.Thousands(sum.GetRecipients()), view.Thousands(out(sum))
+	c.In = view.Thousands(sum.GetRecipients())
+	c.Out = view.Thousands(out(sum))
 	if sum.GetFailed() > 0 {
 		c.Failed = view.Thousands(sum.GetFailed())
 	}

@@ -48,7 +48,8 @@ func Orders(orders []Order, now time.Time) (found []Finding) {
 			found = append(found, f)
 			continue
 		}
-		f.Text, f.Cure = sentence(f.Text+": "+o.Problem), o.cure()
+		f.Text = sentence(f.Text + ": " + o.Problem)
+		f.Cure = o.cure()
 		switch {
 		case !o.Next.After(now):
 		case o.Cause == "peer":

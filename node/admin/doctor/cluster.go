@@ -163,7 +163,8 @@ func offerWayBack(found []Finding, k *topologyv1.Connector) {
 		from, to, k.GetCost()))
 	for j, f := range found {
 		if f.Code == GroupCutOff && f.Object == "RoutingGroup/"+from && slices.Contains(f.DependsOn, "RoutingGroup/"+to) {
-			found[i].Result, found[j].DependsOn = Fail, append(f.DependsOn, connector(k))
+			found[i].Result = Fail
+			found[j].DependsOn = append(f.DependsOn, connector(k))
 		}
 	}
 }
@@ -181,7 +182,8 @@ func (c ClusterFacts) finding(v validation, d verify.Detail, names dependencies)
 	}
 	switch f.Code {
 	case NodeTakesNoMail, ServerDown:
-		f.Object, f.Nodes = server(d.Object), []string{d.Object}
+		f.Object = server(d.Object)
+		f.Nodes = []string{d.Object}
 		_, group := serverOf(c.Map, d.Object)
 		f.DependsOn = union(f.DependsOn, slices.DeleteFunc(names.in(group.GetName()), func(o string) bool { return strings.HasPrefix(o, server("")) }))
 	case LinkDown, LinkOneWay, ConnectorUnused:

@@ -139,7 +139,8 @@ func (l layout) bypass(host string, whole map[way]bool) (links []way) {
 		if i < 0 {
 			return nil
 		}
-		links, l.connectors = append(links, cuts[i]), append(l.connectors, l.link(cuts[i]), l.link(cuts[i].back()))
+		links = append(links, cuts[i])
+		l.connectors = append(l.connectors, l.link(cuts[i]), l.link(cuts[i].back()))
 	}
 	return links
 }

@@ -55,7 +55,8 @@ func Holds(node string, holds []Hold) (found []Finding) {
 			f.Cure = instruction(h.Cure)
 			f.Paste = "postroadctl queue list"
 		case h.All:
-			f.Result, f.Text = Fail, fmt.Sprintf("All mail is held, because %s. %s The last error was: %s", h.Text, h.bounces(node), sentence(h.Reply))
+			f.Result = Fail
+			f.Text = fmt.Sprintf("All mail is held, because %s. %s The last error was: %s", h.Text, h.bounces(node), sentence(h.Reply))
 		default:
 			f.Result = Fail
 			f.Text = fmt.Sprintf("%s held, because %s. %s The last error was: %s",

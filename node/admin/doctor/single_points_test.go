@@ -39,7 +39,9 @@ func randomMap(r *rand.Rand) *topologyv1.ShowResponse {
 		case r.IntN(8) == 0:
 			k.TargetGroup = to.Name
 		default:
-			k.Kind, k.TargetGroup, k.RemoteBridgeheads = "RoutingGroupConnector", to.Name, some(to)
+			k.Kind = "RoutingGroupConnector"
+			k.TargetGroup = to.Name
+			k.RemoteBridgeheads = some(to)
 		}
 		m.Connectors = append(m.Connectors, k)
 	}

@@ -92,7 +92,8 @@ func JudgeDomains(faces Faces, domains []Domain, leftOut int) (found []Finding) 
 		found = unserved(faces, domains)
 	}
 	if len(faces.Senders()) == 0 {
-		skipped[SPFRecord], skipped[SPFAddress] = faces.whyNoSender(), faces.whyNoSender()
+		skipped[SPFRecord] = faces.whyNoSender()
+		skipped[SPFAddress] = faces.whyNoSender()
 	}
 	if !faces.OnInternet() {
 		skipped[DMARC] = "The node is not known to be on the Internet."
@@ -224,7 +225,8 @@ func (d Domain) judgeMX(faces Faces) []Finding {
 		f.DependsOn = dead
 		f.Cure = "Publish an address for that host, or replace its MX record with this one."
 		if slices.Equal(dead, []string{faces.Receivers()[0].Name}) {
-			f.Cure, f.Paste = "Publish the public address of that host.", addressRecords(dead[0], addressesWhere(faces.Receivers()[0].Local, Public))
+			f.Cure = "Publish the public address of that host."
+			f.Paste = addressRecords(dead[0], addressesWhere(faces.Receivers()[0].Local, Public))
 		} else if len(dead) < len(names) {
 			f.Cure = "Publish an address for that host, or remove its MX record."
 			f.Paste = ""

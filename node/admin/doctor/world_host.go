@@ -172,7 +172,8 @@ func JudgeFaces(all Faces) (found []Finding) {
 		sendsFromPublic := f.Sends && slices.ContainsFunc(f.Local, Public)
 		canCompare := f.Exposed() || sendsFromPublic
 		if !slices.Contains(judged, f.Name) && canCompare {
-			judged, found = append(judged, f.Name), append(found, f.judgeAddress()...)
+			judged = append(judged, f.Name)
+			found = append(found, f.judgeAddress()...)
 		}
 		for _, r := range f.Reverse {
 			found = append(found, f.judgeReverse(r)...)

@@ -119,7 +119,9 @@ func thirtyGroups() *topologyv1.ShowResponse {
 func TestBeyondAPartitionIsNeitherUpNorDown(t *testing.T) {
 	m := &topologyv1.ShowResponse{Node: "paris-1", Connectors: both("berlin", "oslo", 10),
 		Groups: []*topologyv1.Group{group("berlin", "berlin-1 down"), group("oslo", "oslo-1")}}
-	m.Connectors[0].Up, m.Connectors[0].Reason, m.Connectors[0].Bridgeheads[0].Up = false, "server is down", false
+	m.Connectors[0].Up = false
+	m.Connectors[0].Reason = "server is down"
+	m.Connectors[0].Bridgeheads[0].Up = false
 	for i := range 2 {
 		m.Groups[i].Servers[0].BeyondPartition, m.Connectors[i].BeyondPartition = true, true
 	}
@@ -129,8 +131,9 @@ func TestBeyondAPartitionIsNeitherUpNorDown(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := strings.Join(strings.Fields(b.String()), " ")
-		if !strings.Contains(got, "berlin-1 unknown") || !strings.Contains(got, "oslo-1 unknown") || !strings.Contains(got, "UNKNOWN") ||
-			strings.Contains(got, "DOWN") || strings.Contains(got, "UP") || strings.Contains(got, "is down") {
+		saysUnknown := strings.Contains(got, "berlin-1 unknown") && strings.Contains(got, "oslo-1 unknown") && strings.Contains(got, "UNKNOWN")
+		saysUpOrDown := strings.Contains(got, "DOWN") || strings.Contains(got, "UP") || strings.Contains(got, "is down")
+		if !saysUnknown || saysUpOrDown {
 			t.Errorf("%s:\n%s", ext, &b)
 		}
 	}

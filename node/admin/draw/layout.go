@@ -244,6 +244,7 @@ func apart(a, b *rect, space func(i, j int) (x, y float64), i, j int) bool {
 	} else {
 		push.y = math.Copysign(y/2+1, a.mid.y-b.mid.y)
 	}
-	a.mid, b.mid = a.mid.plus(push), b.mid.minus(push)
+	a.mid = a.mid.plus(push)
+	b.mid = b.mid.minus(push)
 	return true
 }

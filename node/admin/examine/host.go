@@ -211,7 +211,8 @@ func (h Host) publicCertificates(conf *directory.Configuration) (all []doctor.Ce
 		for _, p := range pairs {
 			c := doctor.Certificate{Object: "VirtualServer/" + v.Name, Use: doctor.UsePublic, File: p.GetCertificateFile()}
 			if pair, err := tls.LoadX509KeyPair(c.File, p.GetKeyFile()); err != nil {
-				c.Err, covered = fmt.Sprintf("certificate %s with key %s: %v", c.File, p.GetKeyFile(), err), true // its names are not known
+				c.Err = fmt.Sprintf("certificate %s with key %s: %v", c.File, p.GetKeyFile(), err)
+				covered = true // its names are not known
 				all = append(all, c)
 			} else {
 				covered = covered || pair.Leaf.VerifyHostname(fqdn) == nil

@@ -57,7 +57,8 @@ func (w *world) nextHops(ctx context.Context, kind mail.HopKind) (all []doctor.N
 	var hops []mail.Hop
 	index := map[string]int{}
 	for _, e := range w.exits() {
-		h, opening := e.Hop, w.conf.Opening(e.Hop.Connector)
+		h := e.Hop
+		opening := w.conf.Opening(e.Hop.Connector)
 		spare := h.Kind == mail.HopMX && !h.ByHand && len(h.Options.Smart) > 0
 		if spare {
 			h.Kind = mail.HopSmartHost
@@ -118,7 +119,8 @@ func (w *world) answersOf(ctx context.Context, h mail.Hop) (answers []doctor.Hos
 		case c.Failed == deliver.PhaseTLS:
 			a.Code = doctor.SmartHostTLS
 		case c.Failed == deliver.PhaseAuth:
-			a.Code, refused = doctor.SmartHostLogin, c.Outcome.Reply != nil || ctx.Err() != nil // Hosts delay their refusals.
+			a.Code = doctor.SmartHostLogin
+			refused = c.Outcome.Reply != nil || ctx.Err() != nil // Hosts delay their refusals.
 		}
 		answers = append(answers, a)
 	}

@@ -60,7 +60,8 @@ func newEntrance(conf *directory.Configuration, server string, req *topologyv1.E
 	}
 	e.servers = servers
 	if req.GetVirtualServer() != "" || req.GetClient() != "" && len(servers) == 1 {
-		env.VirtualServer, e.given = servers[0].GUID, append(e.given, filter.VirtualServer)
+		env.VirtualServer = servers[0].GUID
+		e.given = append(e.given, filter.VirtualServer)
 	}
 	if text := req.GetClient(); text != "" {
 		ip, err := netip.ParseAddr(strings.Trim(text, "[]"))

@@ -82,7 +82,9 @@ func (qs *mailQueues) orderOf(req *queuev1.ActRequest, who string) (queue.Action
 	case queuev1.Action_ACTION_THAW:
 		o.Verb = queue.VerbThaw
 	case queuev1.Action_ACTION_DELETE:
-		o.Verb, o.Report, o.Status = queue.VerbDelete, req.GetReport(), mail.StatusNotAccepting // as Exchange 2000 does for deleted mail
+		o.Verb = queue.VerbDelete
+		o.Report = req.GetReport()
+		o.Status = mail.StatusNotAccepting // as Exchange 2000 does for deleted mail
 	case queuev1.Action_ACTION_REDIRECT:
 		o.Verb = queue.VerbRedirect
 		way, err := qs.orders.Way(req.GetTo())

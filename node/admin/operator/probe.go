@@ -80,7 +80,8 @@ func (tp *topology) Dialogue(ctx context.Context, req *probev1.DialogueRequest) 
 	case place.Key.Hold != "":
 		return concluded(resp, mail.Outcome{Text: "a mail rule holds such mail; `postroadctl route explain` names the rule"}), nil
 	case hop.Kind == mail.HopNode:
-		resp.NextNode, resp.Handover = hop.Name, &probev1.Handover{Connector: hop.Travel[:], Resolved: !target.Destination.Inside()}
+		resp.NextNode = hop.Name
+		resp.Handover = &probev1.Handover{Connector: hop.Travel[:], Resolved: !target.Destination.Inside()}
 		for _, g := range q.Envelope.Visited {
 			resp.Handover.Visited = append(resp.Handover.Visited, g[:])
 		}

@@ -120,7 +120,8 @@ func (sc *secondCopies) KeptCopies(message string) (list []*queuev1.KeptCopy) {
 			c.MessageId = e.MessageID
 			c.Sender = e.From.String()
 			c.Size = e.Size
-			c.SilentMs, c.TakeOverAfterMs = o.Silent.Milliseconds(), sc.nextTakeover(o.Owner, o.Silent).Milliseconds()
+			c.SilentMs = o.Silent.Milliseconds()
+			c.TakeOverAfterMs = sc.nextTakeover(o.Owner, o.Silent).Milliseconds()
 		}
 		list = append(list, c)
 	}

@@ -199,12 +199,18 @@ func TestDutyOfRotatingKeys(t *testing.T) {
 		}
 	}
 	seen := func(_, next *directoryv1.DKIMKey) keys {
-		next.State, next.Since, next.Due = directory.KeySeen, in(0), in(time.Hour)
+		next.State = directory.KeySeen
+		next.Since = in(0)
+		next.Due = in(time.Hour)
 		return keys{"next": next}
 	}
 	switches := func(old, next *directoryv1.DKIMKey) keys {
-		old.State, old.Since, old.Due = directory.KeyRetired, in(0), in(7*24*time.Hour)
-		next.State, next.Since, next.Due = directory.KeySigning, in(0), ""
+		old.State = directory.KeyRetired
+		old.Since = in(0)
+		old.Due = in(7 * 24 * time.Hour)
+		next.State = directory.KeySigning
+		next.Since = in(0)
+		next.Due = ""
 		return keys{"old": old, "next": next}
 	}
 	conf, _ := current(r.admin)

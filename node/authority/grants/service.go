@@ -106,7 +106,8 @@ func (s *Service) grant(ctx context.Context, conf *directory.Configuration, asks
 	if err != nil {
 		return nil, err
 	}
-	a.Person.Organization, a.Until = s.Identity.Name.Organization, time.Now().Add(s.SessionLife)
+	a.Person.Organization = s.Identity.Name.Organization
+	a.Until = time.Now().Add(s.SessionLife)
 	a.shorten(a.Account)
 	s.Log.Info("console_session_granted", zap.String("who", a.Person.Name), zap.String("role", string(a.Person.Role)),
 		zap.String("server", asks.Node), zap.String("object", a.Kind+"/"+a.Object), zap.String("account", a.Account.ID),

@@ -218,7 +218,8 @@ func (i *Issuer) admit(ctx context.Context, req *issuerv1.JoinRequest) (*issuerv
 		return nil, fmt.Errorf("the certificate that this token gave was withdrawn; "+newToken, server.Name)
 	}
 	if first {
-		g.UsedBy, g.UsedAt = keys, now.Truncate(time.Second) // as certificates have it
+		g.UsedBy = keys
+		g.UsedAt = now.Truncate(time.Second) // as certificates have it
 	}
 	err = i.change(func(b *book) {
 		b.Tokens[server.Name] = g

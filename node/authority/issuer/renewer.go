@@ -130,7 +130,8 @@ func (r *Renewer) renew(ctx context.Context) error {
 		reply, err := r.ask(ctx, addresses[n])
 		switch to := reply.GetReferral(); {
 		case to != "" && !slices.Contains(addresses[:n+1], to):
-			addresses, first = slices.Insert(addresses, n+1, to), nil // the fault of the real issuer counts
+			addresses = slices.Insert(addresses, n+1, to)
+			first = nil // the fault of the real issuer counts
 		case to != "":
 		case err == nil:
 			return r.Identity.Renewed(trust.ParseCertificates(reply.GetRenewed().GetChain()))

@@ -124,7 +124,8 @@ func (f *recordFollower) look(ctx context.Context, a *admission) {
 			return
 		}
 	}
-	f.revision, f.stale = kv.ModRevision, a.identity.Changed()
+	f.revision = kv.ModRevision
+	f.stale = a.identity.Changed()
 	if err = learn(a.identity, kv.Value); err != nil && !f.failed {
 		a.log.Error("etcd_trust_record_fault", zap.Error(err))
 	}

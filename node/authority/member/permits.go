@@ -41,7 +41,8 @@ func (a *admission) asker(ctx context.Context) (judge.Case, error) {
 		if asks.Signer, err = trust.Signer([]byte(delegations[0])); err != nil {
 			return asks, protocol.Denied(err)
 		}
-		asks.Permit, asks.Roots = &permit, a.identity.Roots()
+		asks.Permit = &permit
+		asks.Roots = a.identity.Roots()
 	}
 	return asks, nil
 }

@@ -164,7 +164,8 @@ func (m *Maker) report(e *Escrow, path string, failure error) {
 		m.status.Fault = failure.Error()
 	}
 	if e != nil {
-		m.status.Key, m.status.RootOutdated = e.Key, e.Root() != newestRoot(m.identity.Roots())
+		m.status.Key = e.Key
+		m.status.RootOutdated = e.Root() != newestRoot(m.identity.Roots())
 	}
 	if path != "" {
 		m.newest = path

@@ -257,7 +257,8 @@ func (a *Authority) sign(template *x509.Certificate, name Name, key crypto.Publi
 	if template.SerialNumber, err = newSerial(); err != nil {
 		return nil, err
 	}
-	template.NotBefore, template.URIs = now.Add(-clockSkew), []*url.URL{name.url()}
+	template.NotBefore = now.Add(-clockSkew)
+	template.URIs = []*url.URL{name.url()}
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key, a.key)
 	if err != nil {
 		return nil, err

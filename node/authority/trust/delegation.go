@@ -151,7 +151,8 @@ func (id *Identity) PermitOrGrant(written []byte, node *x509.Certificate, now ti
 			o.Until.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	}
 	// An older postroadctl does not mark the permits of a session, but only those last so long.
-	o.By, o.Session = by, o.Session || o.Digest == nil && o.Until.After(now.Add(2*delegationLife))
+	o.By = by
+	o.Session = o.Session || o.Digest == nil && o.Until.After(now.Add(2*delegationLife))
 	return o, nil
 }
 

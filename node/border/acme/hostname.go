@@ -81,7 +81,8 @@ func (h *hostName) follow(ctx context.Context, s *directoryv1.ACME) {
 		for pace.Sleep(ctx, h.step(ctx, s)) {
 		}
 	})
-	h.settings, h.stop = s, func() { cancel(); running.Wait() }
+	h.settings = s
+	h.stop = func() { cancel(); running.Wait() }
 }
 
 // step runs one round, records its problem, and returns the pause before the next round.
@@ -307,7 +308,8 @@ func (h *hostName) attempt(ctx context.Context, a *authority, solvers map[string
 	case ctx.Err() != nil:
 		return record
 	default:
-		record.Problem, record.Next = problemOf(err), time.Now().Add(max(backoff(record.Failures), time.Until(a.retryAfter)))
+		record.Problem = problemOf(err)
+		record.Next = time.Now().Add(max(backoff(record.Failures), time.Until(a.retryAfter)))
 	}
 	if err := cmp.Or(h.save(), h.folder.saveAttempt(record)); err != nil {
 		return attempt{Problem: problemf(causeStorage, "%v", err)}

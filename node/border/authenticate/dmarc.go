@@ -95,7 +95,8 @@ func (t *tree) at(ctx context.Context, name string) (*record, error) {
 		var found []*record
 		for _, text := range texts {
 			if r := parseRecord(text); r != nil {
-				r.name, found = name, append(found, r)
+				r.name = name
+				found = append(found, r)
 			}
 		}
 		if len(found) == 1 {

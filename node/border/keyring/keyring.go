@@ -214,7 +214,8 @@ func (g *Keyring) step(ctx context.Context, conf *directory.Configuration, told 
 	}
 	reasons := map[string]string{}
 	for _, k := range r.keys {
-		reason, cure := k.dns.problem, r.nextStep(k)
+		reason := k.dns.problem
+		cure := r.nextStep(k)
 		switch {
 		case !k.meant:
 		case k.changed && err != nil:

@@ -28,7 +28,8 @@ func (g *Keyring) RotateSRS(ctx context.Context, req *directoryv1.RotateSRSReque
 	} else if err == nil && now.Sub(last) > srs.Lifetime && len(s.Secrets) > 1 {
 		s.Secrets = s.Secrets[:1] // what the others signed has expired
 	}
-	s.Secrets, s.Rotated = append([]string{rand.Text()}, s.Secrets...), now.UTC().Format(time.RFC3339)
+	s.Secrets = append([]string{rand.Text()}, s.Secrets...)
+	s.Rotated = now.UTC().Format(time.RFC3339)
 	if _, _, _, err := g.cfg.Directory.Apply(ctx, objs, false); err != nil {
 		return nil, err
 	}

@@ -67,11 +67,13 @@ func macrosOf(c Client, version string) macros {
 		m["client_resolve"] = "FAIL"
 	}
 	if c.Local.IsValid() {
-		m["daemon_addr"], m["daemon_port"] = c.Local.Addr().Unmap().String(), strconv.Itoa(int(c.Local.Port()))
+		m["daemon_addr"] = c.Local.Addr().Unmap().String()
+		m["daemon_port"] = strconv.Itoa(int(c.Local.Port()))
 	}
 	if c.TLSVersion != 0 {
 		m["tls_version"] = strings.Replace(tls.VersionName(c.TLSVersion), " ", "v", 1)
-		m["cipher"], m["cipher_bits"] = tls.CipherSuiteName(c.Cipher), "256"
+		m["cipher"] = tls.CipherSuiteName(c.Cipher)
+		m["cipher_bits"] = "256"
 		if strings.Contains(m["cipher"], "_128_") {
 			m["cipher_bits"] = "128"
 		}

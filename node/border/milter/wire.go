@@ -49,7 +49,8 @@ func (w *wire) Dial(_, _ string) (net.Conn, error) { return w, nil }
 
 // begin starts the clock of a step.
 func (w *wire) begin(timeout time.Duration) {
-	w.timeout, w.end = timeout, time.Now().Add(max(timeout, maxProgress*timeout))
+	w.timeout = timeout
+	w.end = time.Now().Add(max(timeout, maxProgress*timeout))
 	w.arm()
 }
 

@@ -112,7 +112,8 @@ func (r *Runner) attach(s *session) error {
 		n.drop(errReplaced, r.conf.Now())
 		r.stepLocked(func(m *linkstate.Machine, now time.Time) []linkstate.Effect { return m.PeerLost(s.peer, now) })
 	}
-	n.session, n.since = s, r.conf.Now()
+	n.session = s
+	n.since = r.conf.Now()
 	r.log.Info("gossip_peer_up", r.server("peer", s.peer), zap.String("address", n.address), zap.String("carrier", string(s.carrier)))
 	r.stepLocked(func(m *linkstate.Machine, now time.Time) []linkstate.Effect {
 		return m.PeerUp(s.peer, min(s.protocol, r.protocol), now)

@@ -55,7 +55,8 @@ func (d *Dialer) addresses(ctx context.Context, name string) (addrs []netip.Addr
 	d.mu.Lock()
 	h := d.host(name)
 	d.ask(h)
-	ended, patience := h.pending, time.Until(h.asked.Add(h.patience()))
+	ended := h.pending
+	patience := time.Until(h.asked.Add(h.patience()))
 	d.mu.Unlock()
 	select {
 	case <-ended:

@@ -91,7 +91,8 @@ func (b *builder) server(s directory.Server) routing.Server {
 		out.Drain = max(out.Drain, drain(r.Drain))
 	}
 	if r.Status >= linkstate.Down {
-		out.Up, out.Reason = false, b.downReason(r)
+		out.Up = false
+		out.Reason = b.downReason(r)
 	} else {
 		out.Refusal = r.Refusal
 		out.SlowDisk = r.SlowDisk

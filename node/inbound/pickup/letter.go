@@ -168,7 +168,8 @@ func (l *Letter) addressed(fields []string) (rest []string, err error) {
 			if e, err = record(value); err != nil {
 				return nil, fmt.Errorf("X-Envelope: %w", err)
 			}
-			l.Envelope, e.Inherited = e, nil // X-Receiver says who gets it
+			l.Envelope = e
+			e.Inherited = nil // X-Receiver says who gets it
 		default:
 			rest = fields[i:]
 			i = len(fields)

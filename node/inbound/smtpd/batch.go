@@ -29,7 +29,8 @@ func (c *Conn) commit() {
 		return
 	}
 	out := c.out
-	c.held, c.out = c.held[:0], nil // if Commit panics, no 250 is left to write
+	c.held = c.held[:0]
+	c.out = nil // if Commit panics, no 250 is left to write
 	if c.broken {
 		return // the client cannot hear of them, so it sends them again
 	}

@@ -99,7 +99,8 @@ func (b *body) step() ([]byte, error) {
 		}
 	case err == io.EOF && b.fault == nil && b.signIn != nil:
 		// Content may take hours, and the client must still have the right to send it.
-		b.end, b.fault = err, b.signIn.Revoked()
+		b.end = err
+		b.fault = b.signIn.Revoked()
 		return block, cmp.Or(b.fault, err)
 	default:
 		b.end = err

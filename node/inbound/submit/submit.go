@@ -181,7 +181,8 @@ func (t *Submitter) write(body io.Writer, s *mail.Submission, content io.Reader)
 	}
 	e := s.Envelope
 	e.Hops, e.Returns = h.received, h.own
-	e.BodyHash, e.Subject = h.bodyHash, h.subjectText()
+	e.BodyHash = h.bodyHash
+	e.Subject = h.subjectText()
 	if e.SentSize == 0 {
 		e.SentSize = read
 		if !e.FromNode.IsZero() { // of an older version, which does not say what it has added

@@ -158,7 +158,8 @@ func items(s string) (all []item) {
 		case c == '"':
 			n := ends.Quoted(s[i:])
 			b.WriteString(s[i : i+n])
-			i, wordEnd = i+n-1, i+n
+			wordEnd = i + n
+			i = wordEnd - 1
 		case c == '(':
 			if n := ends.Comment(s[i:]); n > 0 {
 				i += n - 1
@@ -168,7 +169,8 @@ func items(s string) (all []item) {
 		case c == '<' && i < last:
 			n := bracketed(s[i:], &ends)
 			b.WriteString(s[i : i+n])
-			i, wordEnd = i+n-1, i+n
+			wordEnd = i + n
+			i = wordEnd - 1
 			// Some leave the comma out: "<a@x> <b@x>".
 			for i+1 < len(s) && strings.IndexByte(" \t,;", s[i+1]) >= 0 {
 				i++
@@ -264,7 +266,8 @@ func mailbox(item string) (m Mailbox, found bool, err error) {
 	} else if !strings.Contains(text, "@") {
 		return m, false, nil
 	} else if i := strings.LastIndexAny(text, " \t:"); i >= 0 && !strings.HasSuffix(text, "]") && !strings.HasPrefix(text, `"`) {
-		m.Name, text = strings.TrimRight(text[:i], ": \t"), text[i+1:] // "Team: ada@x", or a name without brackets
+		m.Name = strings.TrimRight(text[:i], ": \t") // "Team: ada@x", or a name without brackets
+		text = text[i+1:]
 		if strings.Contains(m.Name, "@") {
 			return m, false, fmt.Errorf("%q: put a comma between addresses", item)
 		}

@@ -72,13 +72,15 @@ func Author(value string) (m Mailbox, exact bool) {
 	if list, ok := byTheLetter(value); ok && len(list) > 0 {
 		return list[0], true
 	}
-	name, address := Text(value), "" // some devices encode the address together with the name
+	name := Text(value) // some devices encode the address together with the name
+	address := ""
 	if i := strings.LastIndexByte(name, '<'); i >= 0 {
 		address, _, _ = strings.Cut(name[i+1:], ">")
 		name = name[:i]
 	} else if found := addressLike().FindAllStringIndex(name, -1); found != nil {
 		last := found[len(found)-1]
-		name, address = name[:last[0]]+name[last[1]:], name[last[0]:last[1]]
+		address = name[last[0]:last[1]]
+		name = name[:last[0]] + name[last[1]:]
 	}
 	m.Address, _ = mail.ParseAddress(strings.Trim(address, " \t\"'")) // zero if there is none
 	m.Name = strings.Trim(OneLine(unquoted(strings.TrimSpace(name))), ` "',;>`)

@@ -77,7 +77,8 @@ const maxFolded = 76
 
 // fold appends a value to the name of its field. Long lines are broken before a blank.
 func fold(field []byte, value string) []byte {
-	name, line := len(field), 0 // line: where the last one begins
+	name := len(field)
+	line := 0 // This is where the last line begins.
 	for word := range strings.SplitSeq(value, " ") {
 		last := field[len(field)-1]
 		if n := len(strings.TrimSpace(word)); n > 0 && last != '\n' && len(field) > name && len(field)-line+n >= maxFolded {

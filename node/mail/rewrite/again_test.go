@@ -14,7 +14,9 @@ import (
 func stored(set rewrite.Set, m rewrite.Message) rewrite.Message {
 	res := set.Apply(rewrite.Arrival, m)
 	env := *m.Envelope
-	env.From, env.RewriteTrail, env.Resolved = res.Sender, res.Trail(m), true
+	env.From = res.Sender
+	env.RewriteTrail = res.Trail(m)
+	env.Resolved = true
 	m.Envelope = &env
 	m.Sender = res.Sender
 	m.Recipients = res.Recipients[len(res.Recipients)-1:]

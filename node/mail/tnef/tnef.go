@@ -161,7 +161,8 @@ func (o *object) bodies(page uint32) (files []File, err error) {
 	if html := o.properties[propHTML]; len(html.data) > 0 {
 		f := File{Name: "message.html", Type: "text/html; charset=" + charset(cmp.Or(o.properties.number(propInternetCodePage), page)), Content: plain(html.data)}
 		if html.kind != typeBinary {
-			f.Type, f.Content = "text/html; charset=utf-8", html.utf8(page)
+			f.Type = "text/html; charset=utf-8"
+			f.Content = html.utf8(page)
 		}
 		files = append(files, f)
 	}

@@ -84,7 +84,8 @@ func unbracket(text string) string {
 func teams(m message) []byte {
 	var body []object
 	add := func(text, spacing string, style object) {
-		style["type"], style["text"] = "TextRun", unbracket(text)
+		style["type"] = "TextRun"
+		style["text"] = unbracket(text)
 		body = append(body, object{"type": "RichTextBlock", "spacing": spacing, "inlines": []object{style}})
 	}
 	for _, n := range m.Notices {

@@ -97,7 +97,8 @@ func ranked(notices []Notice) (order []int) {
 // first returns the message with at most n of its notices.
 func (m message) first(n int) message {
 	n = min(n, len(m.Notices))
-	m.Notices, m.Omitted = m.Notices[:n], m.Omitted+len(m.Notices)-n
+	m.Omitted += len(m.Notices) - n
+	m.Notices = m.Notices[:n]
 	return m
 }
 

@@ -156,7 +156,8 @@ func (w *Watch) sight(f *doctorv1.Finding, before map[string]*sighting, now time
 		one.Nodes = slices.Clone(f.GetNodes()[i:min(i+1, len(f.GetNodes()))])
 		one.DependsOn = nil
 		if slices.Contains(f.GetDependsOn(), doctor.OutsideQueues) && w.log.SilenceOf(one, now) == nil { // some domain is always away
-			one.Object, one.Text = doctor.OutsideQueues, f.GetObject()+": "+f.GetText()
+			one.Object = doctor.OutsideQueues
+			one.Text = f.GetObject() + ": " + f.GetText()
 		}
 		key := keyOf(one, one.GetResult())
 		if w.seen[key] != nil { // the same check has found several things about the object

@@ -78,7 +78,8 @@ func (l *listing) addNetworks() {
 				if p.IsSingleIP() {
 					text = p.Addr().String()
 				}
-				l.networks[p], l.lengths = &trackingv1.Allowed{Addresses: []string{text}}, append(l.lengths, p.Bits())
+				l.networks[p] = &trackingv1.Allowed{Addresses: []string{text}}
+				l.lengths = append(l.lengths, p.Bits())
 			}
 			if n := l.networks[p]; !slices.Contains(n.VirtualServers, v.Name) {
 				n.VirtualServers = append(n.VirtualServers, v.Name)
@@ -169,7 +170,8 @@ func (l *listing) addSenders() {
 		}
 	}
 	for _, ip := range slices.SortedFunc(maps.Keys(l.senders), netip.Addr.Compare) {
-		m, around := l.senders[ip], l.networksOf(ip)
+		m := l.senders[ip]
+		around := l.networksOf(ip)
 		d, named := l.conf.DeviceAt(ip)
 		if named {
 			addMail(l.devices[d.Name], m)
@@ -216,7 +218,8 @@ func (l *listing) addRefused() {
 			continue // it has been allowed since
 		}
 		d, named := l.conf.DeviceAt(ip)
-		c.Device, c.Allowable = d.Name, exists && !named && !c.MayRelay && l.entrances.CouldServe(v.Name, ip)
+		c.Device = d.Name
+		c.Allowable = exists && !named && !c.MayRelay && l.entrances.CouldServe(v.Name, ip)
 		if named {
 			l.devices[d.Name].Refused = true
 		} else {

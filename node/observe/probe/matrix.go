@@ -174,7 +174,8 @@ func (t *test) send(ctx context.Context, cells []*probev1.Cell) (sent []*flight)
 					f.trip.Reason = node + " did not take the probe: " + refusal
 					continue
 				}
-				f.late, sent = time.Now().Add(t.wait), append(sent, f)
+				f.late = time.Now().Add(t.wait)
+				sent = append(sent, f)
 			}
 		})
 	}
@@ -237,7 +238,8 @@ func (o *observer) measure(began time.Time, took time.Duration, theirs time.Time
 	if o.fastest != 0 && took >= o.fastest {
 		return
 	}
-	o.fastest, o.ahead = took, theirs.Sub(began.Add(took/2))
+	o.fastest = took
+	o.ahead = theirs.Sub(began.Add(took / 2))
 	if o.ahead.Abs() <= took/2 {
 		o.ahead = 0
 	}

@@ -131,7 +131,8 @@ func (p *Prober) Received(e *mail.Envelope) {
 	defer p.mu.Unlock()
 	if len(p.stays) < maxStays {
 		p.changes++
-		s.change, p.stays[e.ID] = p.changes, s
+		s.change = p.changes
+		p.stays[e.ID] = s
 	}
 }
 

@@ -38,7 +38,8 @@ func (p *period) count(e *mail.Event, seen *seen) {
 func (p *period) entered(e *mail.Event) {
 	var c counts
 	if e.Tally.Counts&mail.CountsMessage != 0 {
-		c[messages], c[octets] = 1, e.Size
+		c[messages] = 1
+		c[octets] = e.Size
 	}
 	eachDomain(e.Recipients, func(domain string, n int64) {
 		c[recipients] = n
@@ -156,10 +157,12 @@ func (s *seen) once(e *mail.Event, name string, c counts) counts {
 	_, recent := s.now[key]
 	_, earlier := s.before[key]
 	if !recent && !earlier {
-		c[messages], c[octets] = 1, e.Size
+		c[messages] = 1
+		c[octets] = e.Size
 	}
 	if s.now == nil || len(s.now) >= remembered {
-		s.now, s.before = make(map[uint64]struct{}), s.now
+		s.before = s.now
+		s.now = make(map[uint64]struct{})
 	}
 	s.now[key] = struct{}{}
 	return c

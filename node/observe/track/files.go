@@ -82,7 +82,8 @@ func list(dir string) ([]file, error) {
 		if err != nil {
 			return nil, err
 		}
-		x.path, x.size = filepath.Join(dir, d.Name()), info.Size()
+		x.path = filepath.Join(dir, d.Name())
+		x.size = info.Size()
 		all = append(all, x)
 	}
 	slices.SortFunc(all, func(a, b file) int {
@@ -295,7 +296,8 @@ type writer struct {
 // dayOf names the day of an event; most are of the day of the one before.
 func (w *writer) dayOf(t time.Time) string {
 	if at := t.Unix(); w.day == "" || at < w.began || at >= w.began+secondsOfDay {
-		w.day, w.began = dayOf(t), t.Truncate(secondsOfDay*time.Second).Unix()
+		w.day = dayOf(t)
+		w.began = t.Truncate(secondsOfDay * time.Second).Unix()
 	}
 	return w.day
 }

@@ -146,7 +146,9 @@ func (g *traffic) message() {
 		e.Recipients = append(e.Recipients, g.colleague())
 	}
 	if share < 20 { // from another node
-		e.Origin, e.Sender, e.MessageID = g.id(), g.colleague(), g.messageID("corp.example")
+		e.Origin = g.id()
+		e.Sender = g.colleague()
+		e.MessageID = g.messageID("corp.example")
 		g.step(&e, time.Millisecond, mail.EventReceive, "SMTP", "berlin-1", "", "")
 	} else {
 		if g.IntN(4) == 0 {
@@ -167,7 +169,9 @@ func (g *traffic) message() {
 }
 
 func (g *traffic) outbound(e *mail.Event, address, domain string, site uint64, n int) {
-	e.Sender, e.MessageID, e.Recipients = g.colleague(), g.messageID("corp.example"), []string{address}
+	e.Sender = g.colleague()
+	e.MessageID = g.messageID("corp.example")
+	e.Recipients = []string{address}
 	for range n - 1 {
 		e.Recipients = append(e.Recipients, word(g.Uint64N(1e6))+"@"+domain)
 	}

@@ -63,7 +63,8 @@ func newSender(c *Config, w directory.Webhook) *sender {
 		if prefix == s.prefix && isEvent {
 			s.backlog.add(k, now)
 		} else if prefix == s.prefix && len(n.Value) == 16 {
-			s.dropped, s.lastDrop = int64(binary.BigEndian.Uint64(n.Value)), time.UnixMilli(int64(binary.BigEndian.Uint64(n.Value[8:])))
+			s.dropped = int64(binary.BigEndian.Uint64(n.Value))
+			s.lastDrop = time.UnixMilli(int64(binary.BigEndian.Uint64(n.Value[8:])))
 		}
 		return prefix == s.prefix
 	})

@@ -24,7 +24,8 @@ var (
 // greet runs the opening dialog: greeting, EHLO, STARTTLS, EHLO, AUTH, as the
 // hop asks. With implicit TLS the handshake comes first instead.
 func (a *Agent) greet(ctx context.Context, p *peer) error {
-	limit, implicit := p.limits.Greeting, p.implicitTLS()
+	limit := p.limits.Greeting
+	implicit := p.implicitTLS()
 	if implicit {
 		p.phase = PhaseTLS
 		if err := a.beginWithTLS(ctx, p, limit); err != nil {
@@ -222,7 +223,8 @@ func (a *Agent) tlsForMember(p *peer, stranger *tls.Config) *tls.Config {
 		err := admits(s)
 		switch {
 		case err == nil:
-			p.node, p.self = true, a.opts.Members.IsSelf(s)
+			p.node = true
+			p.self = a.opts.Members.IsSelf(s)
 			p.nodeName = s.PeerCertificates[0].Subject.CommonName
 			return nil
 		case a.opts.Connections.Withdrawn(s.PeerCertificates) != nil:

@@ -62,7 +62,8 @@ func (pr *prover) inspect(ctx context.Context, at endpoint) Inspection {
 		in.Has = "failed"
 		details = append(details, failed.Error())
 	case err != nil:
-		in.Has, details = "unknown", append(details, strings.TrimPrefix(err.Error(), at.remote()+": "))
+		in.Has = "unknown"
+		details = append(details, strings.TrimPrefix(err.Error(), at.remote()+": "))
 	case p.tls:
 		in.Has = cmp.Or(d.proof, "tls")
 	}

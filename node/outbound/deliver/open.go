@@ -77,7 +77,8 @@ var errPlainNext = errors.New("TLS failed")
 // and skips STARTTLS at that address for a while.
 func (a *Agent) connect(ctx context.Context, hop mail.Hop, at endpoint) (*peer, error) {
 	knownWeak := a.unreliable.weakSuites.holds(at.address, a.opts.Clock())
-	at.weakSuites, at.smallPackets = knownWeak, a.unreliable.stalling.holds(at.address, a.opts.Clock())
+	at.weakSuites = knownWeak
+	at.smallPackets = a.unreliable.stalling.holds(at.address, a.opts.Clock())
 	p, err := a.connectOnce(ctx, hop, at)
 	for a.adapt(err, &hop, &at) {
 		p, err = a.connectOnce(ctx, hop, at)
@@ -137,7 +138,8 @@ func (a *Agent) connectOnce(ctx context.Context, hop mail.Hop, at endpoint) (*pe
 	}
 	if err != nil {
 		o := mail.Defer(mail.StatusNoAnswer, "the host is not responding: "+dialed(err))
-		o.Remote, o.At = at.remote(), a.opts.Clock()
+		o.Remote = at.remote()
+		o.At = a.opts.Clock()
 		tap.Say(dialog.Close, o.Text)
 		return nil, &ConnectError{Outcome: o, Temporary: true, Err: err}
 	}

@@ -124,7 +124,8 @@ func (s *session) result() error {
 	}
 	o := *s.failed
 	s.peer.tap.Closed(o.Text)
-	o.Remote, o.At = s.peer.remote, s.agent.opts.Clock()
+	o.Remote = s.peer.remote
+	o.At = s.agent.opts.Clock()
 	s.agent.log.Info("connection_lost", zap.String("next_hop", s.peer.hop.Name), zap.String("remote", o.Remote),
 		zap.Int("transactions", s.taken), zap.Int("finished", s.finished), zap.String("reason", o.Text))
 	if s.ours {

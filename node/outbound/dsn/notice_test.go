@@ -43,8 +43,8 @@ func TestNotice(t *testing.T) {
 	for name, n := range notices() {
 		content, env := n.Write()
 		compare(t, filepath.Join("testdata", name+".eml"), content)
-		if !env.Null() || !env.System || len(env.Recipients) != 1 || env.Recipients[0].Address != n.Postmaster ||
-			env.Recipients[0].Notify != mail.NotifyNever || env.Size != int64(len(content)) {
+		quietlyToPostmaster := len(env.Recipients) == 1 && env.Recipients[0].Address == n.Postmaster && env.Recipients[0].Notify == mail.NotifyNever
+		if !env.Null() || !env.System || !quietlyToPostmaster || env.Size != int64(len(content)) {
 			t.Errorf("%s: envelope %+v", name, env)
 		}
 	}
@@ -54,7 +54,9 @@ func TestNotice(t *testing.T) {
 func TestNoticeOfAnything(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := notices()["aside-content"]
-		n.Reason, n.MessageID, n.Sender = rapid.String().Draw(t, "reason"), rapid.String().Draw(t, "message id"), rapid.StringN(0, 3000, -1).Draw(t, "sender")
+		n.Reason = rapid.String().Draw(t, "reason")
+		n.MessageID = rapid.String().Draw(t, "message id")
+		n.Sender = rapid.StringN(0, 3000, -1).Draw(t, "sender")
 		n.Recipients = rapid.SliceOf(rapid.String()).Draw(t, "recipients")
 		n.Crashed = rapid.Bool().Draw(t, "crashed")
 		content, env := n.Write()

@@ -148,7 +148,8 @@ func (s *session) data() (reply string, err error) {
 	if err := s.reply("354 Go ahead"); err != nil {
 		return "", err
 	}
-	content, limit := s.DotReader(), cmp.Or(s.Config.MaxMessageSize, DefaultMaxMessageSize) // the reader also turns CRLF into LF
+	content := s.DotReader() // the reader also turns CRLF into LF
+	limit := cmp.Or(s.Config.MaxMessageSize, DefaultMaxMessageSize)
 	size, err := io.Copy(file, io.LimitReader(content, limit))
 	var excess int64
 	if err == nil && size == limit {

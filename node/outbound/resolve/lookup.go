@@ -94,7 +94,8 @@ func (r *Resolver) askFor(ctx context.Context, key question, now time.Time) (ans
 		if err != nil {
 			return answer{}, temporary(name, "%v", err)
 		}
-		a.server, a.secure = server, a.secure && m.AuthenticatedData && r.trusts(server)
+		a.server = server
+		a.secure = a.secure && m.AuthenticatedData && r.trusts(server)
 		alias := a.add(m, q, now)
 		if alias == "" {
 			break

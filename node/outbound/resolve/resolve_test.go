@@ -49,7 +49,9 @@ func TestMX(t *testing.T) {
 		"deadbetter.example. 300 MX 10 gone.example.", "deadbetter.example. 300 MX 20 me.example.",
 	)
 	z.change(func() {
-		z.code["servfail.example."], z.code["refused.example."], z.code["flaky.example."] = dns.RcodeServerFailure, dns.RcodeRefused, dns.RcodeServerFailure
+		z.code["servfail.example."] = dns.RcodeServerFailure
+		z.code["refused.example."] = dns.RcodeRefused
+		z.code["flaky.example."] = dns.RcodeServerFailure
 		z.mute["silent.example."] = true
 	})
 	for domain, want := range map[string]string{

@@ -52,7 +52,8 @@ func newNameServers(o Options) (*nameServers, error) {
 	if s.list = named(text); len(s.list) == 0 {
 		return nil, errors.New("DNS servers: none is configured; name at least one")
 	}
-	s.text, s.looked = text, o.Clock()
+	s.text = text
+	s.looked = o.Clock()
 	return s, nil
 }
 

@@ -237,7 +237,8 @@ func (p *policies) accountFor(h mail.Hop) *site {
 func (s *Scheduler) applyAccount(st *site, now int64) {
 	a := st.account
 	a.countSharers(now)
-	st.rule.Connections, st.rule.PerHour = a.share(a.Connections), 60*a.share(a.MessagesPerMinute)
+	st.rule.Connections = a.share(a.Connections)
+	st.rule.PerHour = 60 * a.share(a.MessagesPerMinute)
 	s.applyRule(st, now)
 	if a.hindrance(now) != unhindered {
 		s.pause(st, now)
@@ -265,7 +266,8 @@ func (s *Scheduler) Admit(id ConnID, recipients int, now int64) int {
 		n = a.piece(recipients)
 		a.next = 1
 		use := Use{Messages: 1, Recipients: n}
-		a.flying, c.flying = a.flying.plus(use), c.flying.plus(use)
+		a.flying = a.flying.plus(use)
+		c.flying = c.flying.plus(use)
 		s.counts.add(&a.Account, use, Use{}, now)
 	} else {
 		c.account.limit.choosers.owed = c.link
@@ -286,7 +288,8 @@ func (s *Scheduler) Spent(id ConnID, recipients, accepted int, now int64) {
 func (p *policies) book(c *conn, tried, accepted Use, now int64) {
 	a := c.account.account
 	landed := Use{Messages: -tried.Messages, Recipients: -tried.Recipients}
-	a.flying, c.flying = a.flying.plus(landed), c.flying.plus(landed)
+	a.flying = a.flying.plus(landed)
+	c.flying = c.flying.plus(landed)
 	tried.At = now
 	a.minute = a.minute.with(tried, minute, minuteGrain)
 	p.counts.add(&a.Account, landed, accepted, now)

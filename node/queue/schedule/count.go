@@ -97,7 +97,8 @@ func (cs *counts) add(a *Account, flying, accepted Use, now int64) {
 	}
 	c := cs.all[i]
 	accepted.At = now
-	c.flying, c.Day = c.flying.plus(flying), c.Day.with(accepted, day, dayGrain)
+	c.flying = c.flying.plus(flying)
+	c.Day = c.Day.with(accepted, day, dayGrain)
 	c.Group = a.Group
 	c.Version = c.Version + 1
 	cs.touch(c, now)

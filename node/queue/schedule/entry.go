@@ -237,7 +237,8 @@ func (s *Scheduler) admit(e *entry, now int64) {
 	}
 	if !q.more && q.window.len() >= s.room() {
 		// The window is full: the rest stays on disk.
-		q.more, q.cursor = true, q.lastPosition()
+		q.more = true
+		q.cursor = q.lastPosition()
 	}
 	if q.more && e.Position().Compare(q.cursor) > 0 {
 		if q.filling {

@@ -65,7 +65,8 @@ func (s *Scheduler) Forecast(name string, ref Ref, note *Note, now int64) (p For
 		}
 	}
 	l := q.link
-	p.Connections, p.Retry = len(l.conns), s.policyOf(q)
+	p.Connections = len(l.conns)
+	p.Retry = s.policyOf(q)
 	if q.lanes != nil {
 		p.Clients = 1 + l.rotas[rank(q.key.Class.Priority)].others(ref.Client, now)
 	}

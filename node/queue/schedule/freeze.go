@@ -163,7 +163,8 @@ func (f *freezes) explainFrozen(q *queue, i *Info) {
 	case q.pattern != nil:
 		i.WaitingFor = "`queue thaw " + q.pattern.Pattern.Flags() + "`: " + note.Text() + goesOn
 	default:
-		i.Wait, i.WaitingFor = WaitOutbound, "`node outbound enable`: "+note.Text()+goesOn
+		i.Wait = WaitOutbound
+		i.WaitingFor = "`node outbound enable`: " + note.Text() + goesOn
 	}
 }
 

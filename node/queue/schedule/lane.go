@@ -37,7 +37,8 @@ func (s *stretch) add(p Position, filling bool) {
 		s.last = p
 	}
 	if !s.covers(p) {
-		s.open, s.after = true, p.previous()
+		s.open = true
+		s.after = p.previous()
 	}
 	if filling && (!s.raced || p.Compare(s.racedAt) < 0) {
 		s.raced, s.racedAt = true, p
@@ -51,7 +52,8 @@ func (s *stretch) read(after, last Position) {
 	}
 	s.raced = false
 	if s.covers(last) && s.after.Compare(after) >= 0 {
-		s.after, s.open = last, last.Compare(s.last) < 0
+		s.after = last
+		s.open = last.Compare(s.last) < 0
 	}
 }
 
@@ -93,7 +95,8 @@ type lanes struct {
 
 // arrange gives a queue lanes if its link is limited, and removes them if not.
 func (s *Scheduler) arrange(q *queue) {
-	ls, limited := q.lanes, q.link.limited()
+	ls := q.lanes
+	limited := q.link.limited()
 	if ls == nil && !limited {
 		return
 	}
@@ -176,7 +179,8 @@ func (m *entries) review(ln *lane) {
 		delete(ls.of, ln.client)
 		m.laneCount--
 	case !ln.listed && m.hungry(ln):
-		ln.listed, ls.hungry = true, append(ls.hungry, ln)
+		ln.listed = true
+		ls.hungry = append(ls.hungry, ln)
 	}
 }
 
@@ -201,7 +205,8 @@ func (m *entries) mayOpenLane(q *queue, due, now int64) bool {
 
 // sortIn puts an entry that is on disk into its lane, or records in which stretch it stays. It reports whether the entry is in memory.
 func (s *Scheduler) sortIn(e *entry, now int64) bool {
-	q, p := e.queue, e.Position()
+	q := e.queue
+	p := e.Position()
 	ln := q.lanes.of[e.Client]
 	stays := &q.lanes.unsorted
 	switch {
@@ -230,7 +235,8 @@ func (s *Scheduler) staysOnDisk(ln *lane, e *entry) bool {
 
 // trim forgets the last entry of a lane that holds too many. A postponed entry stays, because only memory has its time.
 func (m *entries) trim(ln *lane) {
-	q, e := ln.queue, ln.waiting.back()
+	q := ln.queue
+	e := ln.waiting.back()
 	if m.excess(ln) <= 0 || e.quietUntil != 0 {
 		return
 	}
@@ -259,7 +265,8 @@ func (s *Scheduler) nextPage(q *queue, now int64) (after Position, limit int) {
 	}
 	// The page grows while the lane stays hungry, because its entries may lie far apart.
 	ln := ls.hungry[0]
-	ls.hungry, ln.stride = append(ls.hungry[1:], ln), min(max(2*ln.stride, s.depth(q)), most)
+	ls.hungry = append(ls.hungry[1:], ln)
+	ln.stride = min(max(2*ln.stride, s.depth(q)), most)
 	return ln.onDisk.after, ln.stride
 }
 

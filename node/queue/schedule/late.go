@@ -70,7 +70,8 @@ func (p *policies) working(q *queue) bool {
 // spareDue extends the life of an expired entry that is due on a working route, and reports whether the entry then needs
 // neither a bounce nor a delay notice. On a link that its schedule has closed, only mail that arrived late is spared.
 func (d *deadlines) spareDue(e *entry, now int64) bool {
-	l, c := e.queue.link, d.policyOf(e.queue)
+	l := e.queue.link
+	c := d.policyOf(e.queue)
 	from, opens := l.opening(now).Chance(now)
 	cameLate := e.sparedUntil != 0 || e.Failed == 0 && d.late(e, e.Due)
 	if e.at > now || now < d.end(e) || !d.mayWait(e, now) || !opens {

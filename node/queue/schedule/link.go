@@ -76,7 +76,8 @@ func (s *Scheduler) link(q *queue) *link {
 	l := &link{key: key, hop: hop, by: s.sender(hop), queues: map[*queue]struct{}{}, conns: map[ConnID]*conn{}, triggered: q.triggeredFor(hop)}
 	l.timer = timer{index: -1, link: l}
 	l.concurrency = newConcurrency(l.perLink())
-	l.line, l.account = s.lines[hop.Connector], s.accountFor(hop)
+	l.line = s.lines[hop.Connector]
+	l.account = s.accountFor(hop)
 	s.links[key] = l
 	return l
 }
@@ -192,7 +193,8 @@ func (s *Scheduler) connect(l *link, now int64) {
 		s.effect(Effect{Kind: EffectLookUp, Conn: c.id, Hop: l.hop})
 		return
 	}
-	l.lastTry, c.paid = now, s.pay(l, now)
+	c.paid = s.pay(l, now)
+	l.lastTry = now
 	s.effect(Effect{Kind: EffectDial, Conn: c.id, Hop: l.hop, Verdict: verdict})
 }
 

@@ -26,7 +26,8 @@ type Held struct {
 // rest marks the alarm as resting, and returns the time of the next attempt for an entry that it holds. The entry waits one
 // interval for each held entry.
 func (a *alarm) rest(interval time.Duration, now int64) int64 {
-	a.resting, a.probeAt = true, now+interval.Milliseconds()
+	a.resting = true
+	a.probeAt = now + interval.Milliseconds()
 	return now + max(interval.Milliseconds(), min(interval.Milliseconds()*int64(len(a.held)), longestRest))
 }
 

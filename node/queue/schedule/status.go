@@ -49,7 +49,8 @@ func (s *Scheduler) info(q *queue, now int64) Info {
 		st.explain(&i)
 	}
 	if i.Alarm = s.alarmOf(q); i.Alarm != nil && i.State != Frozen && i.State != Active {
-		i.Wait, i.WaitingFor = WaitOther, strings.TrimSuffix(i.Alarm.waitText()+"; "+i.WaitingFor, "; ")
+		i.Wait = WaitOther
+		i.WaitingFor = strings.TrimSuffix(i.Alarm.waitText()+"; "+i.WaitingFor, "; ")
 	}
 	return i
 }
@@ -100,7 +101,8 @@ func (s *Scheduler) explain(q *queue, i *Info, now int64) {
 	case l.awaitedSite() != nil && len(l.conns) == len(l.idle):
 		i.WaitingFor = l.awaitedSite().waitText(now)
 	case len(l.conns) > 0:
-		i.State, i.WaitingFor = Active, cmp.Or(l.stallText(), l.bandwidthText(now))
+		i.State = Active
+		i.WaitingFor = cmp.Or(l.stallText(), l.bandwidthText(now))
 	case l.waitsAt != nil:
 		i.WaitingFor = "a free connection: " + s.limitText(l)
 	}
@@ -199,7 +201,8 @@ func (s *Scheduler) delayReason(q *queue, returned bool, now int64) DelayReason 
 		t.Status = mail.StatusNotAccepting
 		t.Text = "held until the time that its sender asked for"
 	case l.closed(now):
-		t.Status, t.Text = mail.StatusNotAccepting, l.closedText(now)
+		t.Status = mail.StatusNotAccepting
+		t.Text = l.closedText(now)
 	case l.awaitedSite() != nil:
 		t.Text = "it waits for " + l.awaitedSite().waitText(now)
 	case l.waitsAt != nil:

@@ -363,7 +363,8 @@ func intValue(v any, low, high int64) (int64, error) {
 	}
 	i, err := strconv.ParseInt(n.String(), 10, 64)
 	if f, _ := n.Float64(); err != nil && f == math.Trunc(f) && math.Abs(f) < 1<<53 {
-		i, err = int64(f), nil // languages without whole numbers write 1.0 and 1e3
+		i = int64(f) // languages without whole numbers write 1.0 and 1e3
+		err = nil
 	}
 	if !ok || err != nil || i < low || i > high {
 		return 0, fmt.Errorf("must be a whole number from %d to %d", low, high)

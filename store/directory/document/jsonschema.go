@@ -30,7 +30,8 @@ func NodeSchema() (map[string]any, error) {
 	var fields []Explanation
 	err := json.Unmarshal(nodeFields, &fields)
 	s := blockSchema(fields, nil)
-	s["$schema"], s["title"] = schemaDraft, "Postroad node.yaml"
+	s["$schema"] = schemaDraft
+	s["title"] = "Postroad node.yaml"
 	return s, err
 }
 
@@ -46,7 +47,8 @@ func ObjectSchema() map[string]any {
 		summary, _, _ := strings.Cut(kind.Text, ". ")
 		kinds.Values = append(kinds.Values, Explanation{Name: kind.Name, Text: strings.TrimSuffix(summary, ".") + "."})
 		spec := blockSchema(kind.Fields, directory.SpecField(kind.Name).Message())
-		spec["description"], definitions[kind.Name] = kind.Text, spec
+		spec["description"] = kind.Text
+		definitions[kind.Name] = spec
 		then := jsonSchema{"properties": jsonSchema{"spec": jsonSchema{"$ref": "#/definitions/" + kind.Name}}}
 		if spec["required"] != nil {
 			then["required"] = []string{"spec"}
