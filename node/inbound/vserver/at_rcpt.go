@@ -15,8 +15,9 @@ import (
 // This file answers the RCPT command. Each method whose only parameter is a *rules is an entry of rcptOrder in
 // order.go. It returns nil to pass the recipient on to the next entry, or the refusal.
 //
-// A stranger is a client that is neither signed in as a user nor a node of this cluster. A turned connection is one
-// that this node opened to fetch mail from a provider (ATRN). "Our" domains are those of the organisation.
+// A stranger is a client that is neither signed in as a user nor a node of this cluster. A trusted client may relay
+// because of its address or host name. A turned connection is one that this node opened to fetch mail from a provider
+// (ATRN). "Our" domains are those of the organisation.
 
 // rcptCommand is the RCPT command that the entries of rcptOrder are deciding on.
 type rcptCommand struct {
@@ -94,8 +95,9 @@ func (s *session) controlRelay(r *rules) error {
 	return r.controlRelay(s.v.deps.Directory, s.rcpt.conf, s.client, s.rcpt.Address)
 }
 
-// requireKnownRecipient refuses an address in our domains that no recipient has. If rewrite rules will replace the
-// address, it records the new address in s.rcpt.expected and judges that one instead.
+// requireKnownRecipient refuses an address in our domains that no recipient has, unless the domain is shared or
+// recipientFilter.acceptUnknown is set. If rewrite rules will replace the address, it records the new address in
+// s.rcpt.expected and judges that one instead.
 func (s *session) requireKnownRecipient(r *rules) error {
 	dir := s.v.deps.Directory
 	conf := s.rcpt.conf

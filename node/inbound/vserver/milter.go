@@ -105,7 +105,8 @@ func (s *session) milterRcpt(*rules) error {
 	return milterDenial(s.milters.Rcpt(s.rcpt.Recipient))
 }
 
-// tellMiltersOfRefusal tells the milters of a recipient that was refused before they were asked.
+// tellMiltersOfRefusal tells the milters of a recipient that was refused before they were asked. Only milters that
+// have requested such recipients (SMFIP_RCPT_REJ) hear of it, and they cannot change the reply.
 func (s *session) tellMiltersOfRefusal(to mail.Address, refused error) {
 	d, ok := errors.AsType[*denial](refused)
 	if !ok || s.milters == nil {
@@ -128,7 +129,8 @@ func (s *session) milterContent(sub *mail.Submission, d *draft.Draft) (err error
 
 // runMilters shows a message to the milters, applies their changes to the draft and the envelope, and returns the
 // recipients that they have removed. It returns errDiscarded if a milter drops the message. mayAdd, which may be nil,
-// judges each recipient that a milter adds.
+// judges each recipient that a milter adds, and an error from it counts as a failure of that milter. sub.Above is the
+// number of header fields that stay above our Received field, and milters can change that number.
 func (deps *Deps) runMilters(milters *milter.Session, sub *mail.Submission, d *draft.Draft, mayAdd func(mail.Address) error) ([]mail.Recipient, error) {
 	e := sub.Envelope
 	sub.ID = e.ID
@@ -217,7 +219,8 @@ func removedRecipients(before, after []mail.Recipient) []mail.Recipient {
 	return slices.DeleteFunc(slices.Clone(before), func(r mail.Recipient) bool { return kept[r.Address] })
 }
 
-// vetAddedRecipient returns an error if a milter adds an address in our domains that no recipient has. The address is
+// vetAddedRecipient returns an error if a milter adds an address in our domains that no recipient has. The milter has
+// then failed: none of its changes are made, and its setting onFailure decides on the whole message. The address is
 // judged as if a node had sent it, because a milter may relay.
 func (s *session) vetAddedRecipient(r *rules, a mail.Address) error {
 	if d, ok := errors.AsType[*denial](r.accept(s.v.deps.Directory, client{isNode: true}, a)); ok && d.reason == reasonUnknown {
