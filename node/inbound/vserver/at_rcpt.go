@@ -70,8 +70,8 @@ func (s *session) readRecipient(to string, opts *smtp.RcptOptions) error {
 }
 
 // serveOnlyRelayClients applies relay.only: a stranger that may not relay is refused for recipients in our own domains
-// too. Otherwise a printer would delete its scan after the 250, and the provider behind this relay would then refuse
-// the sender.
+// too. The setting is for a relay that passes all mail on to a provider. Without it, an unlisted printer would get a 250
+// and delete its scan, and the scan would be lost if the provider then refused the printer's sender address.
 func (s *session) serveOnlyRelayClients(r *rules) error {
 	if !r.relay.onlyRelayClients || !s.client.isStranger() || s.conn.Turned() {
 		return nil
@@ -167,7 +167,7 @@ func (s *session) logDryRunLists(lists []*blockList) {
 
 // precheckRecipient refuses a recipient whose mail could only bounce, as with a full mailbox or a missing route. The
 // client then tells its own sender, and no bounce goes to a forged address. Mail from another node has no precheck,
-// because it had one where it entered.
+// because it had one where it entered. There is also no precheck if rewrite rules may still change the sender.
 func (s *session) precheckRecipient(r *rules) error {
 	if s.precheck == nil {
 		return nil

@@ -165,7 +165,7 @@ func (deps *Deps) runMilters(milters *milter.Session, sub *mail.Submission, d *d
 }
 
 // submitRemaining stores the message for the recipients that the milters have left, and records those that they have
-// removed.
+// removed. At least one recipient is left, because a milter that removes them all has discarded the message.
 func (s *session) submitRemaining(sub *mail.Submission, content io.Reader) error {
 	if len(s.removedByMilters) == 0 {
 		return s.submit(sub, content)
@@ -188,8 +188,8 @@ func (deps *Deps) submitWithRemovalEvents(removed []mail.Recipient, sub *mail.Su
 }
 
 // completeHeader removes and adds the header fields that storing the message would, so that milters see and sign the
-// final header. sub.Original means that the client has written the message, and sub.Complete that missing fields may be
-// added.
+// final header. sub.Complete allows missing fields to be added. Over SMTP it is set for users and trusted clients.
+// sub.Original means that such a client has written the message itself, unlike a content scanner that hands mail back.
 func completeHeader(sub *mail.Submission, d *draft.Draft) {
 	if sub.Original {
 		d.Header = slices.DeleteFunc(d.Header, func(f header.RawField) bool {
