@@ -240,8 +240,9 @@ func (s *snapshot) toMX(hop mail.Hop, dest mail.Destination) mail.Hop {
 // turn. It ignores the virtual server's smart host, which is for mail that leaves the organisation.
 //
 // Delivery looks up the first name as a mail domain, and treats the other names as smart hosts. A server that proves to be a
-// node gets no password, because nodes sign in by certificate. Any other host gets the connector's account, except that
-// the first of several names does not.
+// node gets no password, because nodes sign in by certificate. Any other host gets the connector's account, except for
+// the first of several names. The reason is that delivery treats a hop with Options.Smart like a directFirst hop, and
+// signs in only at the smart hosts.
 func (s *snapshot) toGroupByDNS(hop mail.Hop, dest mail.Destination, group routing.GUID) mail.Hop {
 	var names []string
 	for _, member := range s.table.Members(group) {
@@ -318,7 +319,8 @@ func (r *Route) Node(server, connector mail.GUID) (hop mail.Hop, ok bool) {
 // the other group. preferred comes first if it is one of them. Any other connector has one hop to its smart hosts or its
 // LMTP gateway. There is no hop if the connector has no fixed host, as with delivery by DNS or a drop directory.
 //
-// preferred is the server that link state asks to have probed. It is zero unless the connector has a single remote bridgehead.
+// preferred is the server that link state asks to have probed, or zero. Link state names a server only if it knows of no
+// other remote bridgehead, so preferred normally does not change the order.
 func (r *Route) Probes(connector, preferred mail.GUID) []mail.Hop {
 	s := r.current.Load()
 	via := routing.GUID(connector)
@@ -340,7 +342,7 @@ func (r *Route) Probes(connector, preferred mail.GUID) []mail.Hop {
 }
 
 // remoteBridgeheads returns the receiving servers of a routing group connector in the order in which to try them:
-// preferred, then the available servers, and then the rest.
+// preferred, then the available servers, and last the servers that are down, refuse mail or take no connections from here.
 func (s *snapshot) remoteBridgeheads(connectorGUID, preferred routing.GUID) []routing.GUID {
 	connector := s.findConnector(connectorGUID)
 	if connector == nil {
