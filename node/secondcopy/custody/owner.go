@@ -212,7 +212,7 @@ func (o *Owner) queueForCopy(id mail.ID) {
 //
 // Messages that were found at startup wait for the keepers' lists, which may show that they have copies. A Found message
 // waits until each keeper has sent a list or has been away for Grace. A FoundChild holds back the news of all messages,
-// so it waits only as long as delivery is paused.
+// so it waits only until each keeper has sent a list or has proved unreachable (see [Owner.Paused]).
 func (o *Owner) queueAllForCopy() {
 	listsMissing := slices.ContainsFunc(o.partners, func(p *partner) bool { return !p.everListed && !p.graceExpired })
 	paused := o.Paused()
