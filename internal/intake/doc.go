@@ -1,4 +1,4 @@
-// Package intake bounds what requests become in memory, for every HTTP and gRPC server.
+// Package intake bounds what requests become in memory, for the HTTP and gRPC servers that read a request's body.
 //
 // A [Lobby] bounds the connections of clients that have not signed in. A [Server] is a gRPC server
 // that claims each message from the node's budget while it arrives, and again, by its [Weight],
