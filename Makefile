@@ -175,7 +175,7 @@ NIGHTLY := $(addprefix nightly-,year kills notices accidents properties worlds e
 LONG = $(TEST) -count 1 -timeout 0
 .PHONY: $(NIGHTLY)
 
-nightly: $(NIGHTLY) release-check ## random worlds, killed processes and cut lines, many more than in test; a failing seed is in the text
+nightly: $(NIGHTLY) release-check ## random worlds, killed processes and cut lines, more than in test; a failing seed is in the text
 # The year packs the manual pages, so `make -j` must not write them for the release at that moment.
 # All parts wait for what the year needs, because make would otherwise start this longest part last.
 $(NIGHTLY): build peers $(if $(filter nightly,$(MAKECMDGOALS)),$(YEAR_NEEDS))
