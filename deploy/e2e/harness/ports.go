@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"bytes"
 	"fmt"
 	"hash/fnv"
 	"net"
@@ -44,8 +45,14 @@ func Ports(t testing.TB, n int) int {
 	return 0
 }
 
+// free also looks at UDP, which the name servers of the tests use. It reads the kernel's table for that, because a
+// trial socket would stay open in any child process that is being started at the same moment.
 func free(base, n int) bool {
+	udp, _ := os.ReadFile("/proc/net/udp") // Without the table, only TCP is tried.
 	for p := base; p < base+n; p++ {
+		if bytes.Contains(udp, fmt.Appendf(nil, ":%04X ", p)) {
+			return false
+		}
 		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(p)))
 		if err != nil {
 			return false
