@@ -28,27 +28,30 @@ func Wake(c chan<- struct{}) {
 	}
 }
 
-// Aligned shortens a pause of whole seconds so that it ends at a whole second of the clock. Loops that
-// pause so share one wake-up of the process, which costs an idle node more than their work does.
-func Aligned(d time.Duration) time.Duration {
-	if d%time.Second != 0 {
-		return d
+// Aligned shortens a pause of whole seconds so that it ends at a whole second of the clock, and a pause
+// of half or a quarter of a second so that it ends at such a part. Loops that pause so share one wake-up
+// of the process, which costs an idle node more than their work does.
+func Aligned(d time.Duration) time.Duration { return alignedAt(time.Now(), d) }
+
+func alignedAt(now time.Time, d time.Duration) time.Duration {
+	past := time.Duration(now.Nanosecond())
+	switch {
+	case d%time.Second == 0:
+		return d - past
+	case d == time.Second/2, d == time.Second/4:
+		return d - past%d
 	}
-	return d - time.Duration(time.Now().Nanosecond())
+	return d
 }
 
 // Every calls f at intervals of d until ctx ends. The first call comes after the [Aligned] interval.
+// After a call that outlasts the interval, the next one comes at once, and other missed turns are dropped.
 func Every(ctx context.Context, d time.Duration, f func()) {
-	if !Sleep(ctx, Aligned(d)) {
-		return
-	}
-	for tick := time.Tick(d); ; {
+	// A ticker would begin when the first pause has ended, a moment late, and so need wake-ups of its own.
+	now := time.Now()
+	for due := now.Add(alignedAt(now, d)); Sleep(ctx, time.Until(due)); {
+		due = due.Add(time.Since(due).Truncate(d) + d)
 		f()
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick:
-		}
 	}
 }
 

@@ -77,10 +77,11 @@ func TestLoopsShareTheirWakeUps(t *testing.T) {
 	for every, want := range map[time.Duration][]time.Duration{
 		time.Second:     {1000 * ms, 2000 * ms, 3000 * ms},
 		2 * time.Second: {2000 * ms},
+		500 * ms:        {500 * ms, 1000 * ms, 1500 * ms, 2000 * ms, 2500 * ms, 3000 * ms},
 		1500 * ms:       {1800 * ms, 3300 * ms},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), 3500*ms)
+			ctx, cancel := context.WithTimeout(t.Context(), 3400*ms)
 			defer cancel()
 			start := time.Now() // a whole second
 			time.Sleep(300 * ms)
@@ -91,4 +92,23 @@ func TestLoopsShareTheirWakeUps(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestASlowTurnIsNotMadeUpFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const ms = time.Millisecond
+		ctx, cancel := context.WithTimeout(t.Context(), 6500*ms)
+		defer cancel()
+		start := time.Now()
+		var turns []time.Duration
+		Every(ctx, time.Second, func() {
+			turns = append(turns, time.Since(start))
+			if len(turns) == 1 {
+				time.Sleep(3300 * ms)
+			}
+		})
+		if want := []time.Duration{1000 * ms, 4300 * ms, 5000 * ms, 6000 * ms}; !slices.Equal(turns, want) {
+			t.Errorf("turns at %v, want %v", turns, want)
+		}
+	})
 }
