@@ -72,7 +72,7 @@ type Provider struct {
 	Size int64
 
 	notSignedIn, badLogin, otherSender, noRelay string
-	asksCertificate, google, amazon             bool
+	asksCertificate, google, amazon, highVolume bool
 	authority                                   *Authority
 
 	mu       sync.Mutex

@@ -18,6 +18,18 @@ const (
 	MicrosoftAuthDisabled  = "535 5.7.139 Authentication unsuccessful, SmtpClientAuthentication is disabled for the Tenant."
 	MicrosoftPasswordsOff  = "550 5.7.30 Basic authentication is not supported for Client Submission."
 	MicrosoftTokenEndsSoon = "501 5.5.127 Invalid XOAUTH2 auth data - Token will expire soon"
+	MicrosoftBasicAuthOff  = "535 5.7.139 Authentication unsuccessful, basic authentication is disabled."
+)
+
+// Replies of Microsoft's High Volume Email. The statuses are published or reported by users, and most
+// of the words are assumed. The reply to an outside recipient is not published at all.
+const (
+	HVENoBilling          = "550 5.2.241 The account is not properly set up for billing."
+	HVEOtherSender        = "550 5.7.62 The sender does not match the authenticated account."
+	HVEOtherAuthor        = "550 5.6.241 Mandatory From Header is missing or invalid."
+	HVENoPermission       = "535 5.7.144 XOAUTH2 authentication failed. Invalid API permissions."
+	HVETooManyConnections = "421 4.3.240 The maximum number of concurrent server connections has been exceeded."
+	HVEOutsideRecipient   = "550 5.7.1 The recipient is outside the tenant."
 )
 
 // Replies of Google.
@@ -51,6 +63,17 @@ func Microsoft365Submission() *Provider {
 		Recipients:  Limit{Max: 10000, Period: day, Reply: MicrosoftDailyLimit},
 		PerMessage:  500,
 		notSignedIn: MicrosoftNotSignedIn, badLogin: MicrosoftBadLogin, otherSender: MicrosoftSendAsDenied,
+	}
+}
+
+// Microsoft365HVE imitates High Volume Email. An account may send only as itself, and only to the
+// tenant's domains. A token must have the scope that Microsoft names for this service.
+func Microsoft365HVE(domains ...string) *Provider {
+	return &Provider{
+		Host: "smtp.hve.mx.microsoft", Domains: domains, Mechanisms: []string{"LOGIN", "XOAUTH2"},
+		Connections: Limit{Max: 100, Reply: HVETooManyConnections},
+		PerMessage:  50, Size: 10 << 20,
+		notSignedIn: MicrosoftNotSignedIn, badLogin: MicrosoftBadLogin, highVolume: true,
 	}
 }
 

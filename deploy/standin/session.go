@@ -87,6 +87,8 @@ func (s *session) signIn(user, password, token string) error {
 	switch {
 	case !valid:
 		return p.refusal(p.badLogin)
+	case token != "" && p.highVolume && p.Tokens.scopeOf(token) != highVolumeScope:
+		return p.refusal(HVENoPermission)
 	case token != "" && time.Until(s.ends) < p.TokenMargin:
 		return p.refusal(MicrosoftTokenEndsSoon)
 	}
@@ -104,6 +106,8 @@ func (s *session) Mail(from string, _ *smtp.MailOptions) error {
 		return p.refusal(p.notSignedIn)
 	case !s.ends.IsZero() && time.Now().After(s.ends), s.password != "" && s.password != p.Passwords[s.user]:
 		return p.refusal(SessionExpired)
+	case p.highVolume && !strings.EqualFold(from, s.user):
+		return p.refusal(HVEOtherSender)
 	case !s.counted && p.Connections.Max > 0 && a.connections >= p.Connections.Max:
 		return p.refusal(p.Connections.Reply)
 	case !s.counted:
@@ -124,6 +128,9 @@ func (s *session) Rcpt(to string, _ *smtp.RcptOptions) error {
 	needsRelay := p.google || !p.owns(to)
 	if stranger && needsRelay {
 		reply = cmp.Or(reply, p.noRelay)
+	}
+	if p.highVolume && !p.owns(to) {
+		reply = cmp.Or(reply, HVEOutsideRecipient)
 	}
 	if slices.Contains(p.Unknown, to) {
 		reply = cmp.Or(reply, "550 5.1.1 The recipient does not exist.")
@@ -168,6 +175,8 @@ func (s *session) Data(r io.Reader) error {
 		return p.refusal(reply)
 	case p.amazon && len(headerOf(string(content))["Dkim-Signature"]) > 1:
 		return p.refusal(SESTwoSignatures)
+	case p.highVolume && !strings.EqualFold(author(string(content)), s.user):
+		return p.refusal(HVEOtherAuthor)
 	case p.otherSender != "" && !(s.maySendAs(s.from) && s.maySendAs(author(string(content)))):
 		return p.refusal(p.otherSender)
 	}

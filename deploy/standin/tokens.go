@@ -32,6 +32,12 @@ const (
 	ServiceAccount = "relay@example.iam.gserviceaccount.com"
 )
 
+// The scopes that Microsoft names for a mailbox and for High Volume Email.
+const (
+	mailboxScope    = "https://outlook.office365.com/.default"
+	highVolumeScope = "https://outlook.office.com/.default"
+)
+
 // TokenError is a refusal of a token service.
 type TokenError struct {
 	Status      int    `json:"-"`
@@ -65,8 +71,8 @@ type Tokens struct {
 
 // grant is what a token allows. A token of Microsoft is for no particular user.
 type grant struct {
-	user string
-	ends time.Time
+	user, scope string
+	ends        time.Time
 }
 
 // Serve answers HTTPS requests on a listener until the test ends.
@@ -128,6 +134,12 @@ func (s *Tokens) Valid(token, user string) (ends time.Time, ok bool) {
 	return g.ends, time.Now().Before(g.ends) && (g.user == "" || g.user == user)
 }
 
+func (s *Tokens) scopeOf(token string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.issued[token].scope
+}
+
 // ServeHTTP implements http.Handler.
 func (s *Tokens) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = r.ParseForm()
@@ -140,7 +152,7 @@ func (s *Tokens) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer s.mu.Unlock()
 	s.requests++
 	refusal := s.order
-	g := grant{ends: time.Now().Add(time.Hour)}
+	g := grant{scope: r.PostForm.Get("scope"), ends: time.Now().Add(time.Hour)}
 	if s.Life > 0 {
 		g.ends = time.Now().Add(s.Life)
 	}
@@ -174,7 +186,7 @@ func (s *Tokens) microsoft(r *http.Request) *TokenError {
 	case form.Get("client_id") != ClientID:
 		return &TokenError{400, "unauthorized_client",
 			"AADSTS700016: Application with identifier '" + form.Get("client_id") + "' was not found in the directory."}
-	case form.Get("scope") != "https://outlook.office365.com/.default":
+	case form.Get("scope") != mailboxScope && form.Get("scope") != highVolumeScope:
 		return &TokenError{400, "invalid_scope", "AADSTS1002012: The provided value for scope is not valid."}
 	case form.Get("client_assertion_type") == "urn:ietf:params:oauth:client-assertion-type:jwt-bearer":
 		return s.assertion(form.Get("client_assertion"), "https://"+r.Host+r.URL.Path)

@@ -192,6 +192,7 @@ func (r *Result) Finish() error {
 	r.noteRivals()
 	r.noteLeftovers()
 	r.noteSizeLimit()
+	r.noteProviders()
 	// The existing objects come without their secrets, so they alone may break rules already.
 	before := map[directory.Problem]bool{}
 	for _, p := range directory.Validate(r.place.with(nil)) {

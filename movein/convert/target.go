@@ -225,6 +225,16 @@ func (r *Result) noteSizeLimit() {
 	}
 }
 
+// noteProviders repeats what apply will say about converted objects whose mail a provider is going to refuse.
+func (r *Result) noteProviders() {
+	for _, w := range directory.Warnings(r.place.with(r.Objects())) {
+		aboutProvider := w.Has(directory.CodePasswordEnding) || w.Has(directory.CodeOutsideRecipients)
+		if aboutProvider && r.taken(w.Kind, w.Name) {
+			r.Step(w.Kind + "/" + w.Name + ": " + w.Rule)
+		}
+	}
+}
+
 // with gives the organisation as it will be after objects are applied to it.
 func (p *place) with(objects []*directory.Object) []*directory.Object {
 	replaced := map[directory.Key]bool{}

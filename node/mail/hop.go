@@ -81,6 +81,7 @@ type HopOptions struct {
 	Certificate    *ClientCertificate // is presented to hosts outside
 	IPv4Only       bool               // the smart host knows this server by its IPv4 address
 	AmazonSES      bool               // the smart host is Amazon SES, whatever its name
+	HighVolume     bool               // the smart host is Microsoft's High Volume Email, whatever its name
 	Port           int                // HopMX and smart hosts without a port; 0: 25
 	MaxConnections int
 	// CertificateNames replace the host's own name under TLSVerified, in the words of the connector.
@@ -162,7 +163,7 @@ func (h Hop) channel() string {
 	for _, n := range [...]uint64{o.Settings, uint64(o.TLS), uint64(o.Port)} {
 		b = strconv.AppendUint(append(b, '|'), n, 36)
 	}
-	for _, on := range [...]bool{o.UseHELO, o.ImplicitTLS, o.IPv4Only, o.AmazonSES, o.Joins, h.ByHand && h.Kind != HopNode} {
+	for _, on := range [...]bool{o.UseHELO, o.ImplicitTLS, o.IPv4Only, o.AmazonSES, o.HighVolume, o.Joins, h.ByHand && h.Kind != HopNode} {
 		b = strconv.AppendBool(append(b, '|'), on)
 	}
 	for _, list := range [...][]string{{o.Account, o.PasswordFile, o.Directory}, h.Hosts, o.Smart} {
@@ -207,4 +208,11 @@ func IsAmazonSES(host string) bool {
 	host, _, _ = strings.Cut(strings.ToLower(host), ":")
 	host = strings.Trim(host, "[].")
 	return strings.HasPrefix(host, "email-smtp") && strings.HasSuffix(host, ".amazonaws.com")
+}
+
+// IsHighVolumeEmail says whether a host name, which may have a port, is that of Microsoft's High Volume Email.
+func IsHighVolumeEmail(host string) bool {
+	host, _, _ = strings.Cut(strings.ToLower(host), ":")
+	host = strings.Trim(host, "[].")
+	return host == "smtp.hve.mx.microsoft" || host == "smtp-hve.office365.com"
 }

@@ -21,6 +21,9 @@ func TestWhatASmartHostsReplyDoesToTheMail(t *testing.T) {
 		command     mail.Command
 		reply, want string
 	}{
+		{atMail, "550 5.2.241 The account is not properly set up for billing.", hold},
+		{atRcpt, "550 5.2.241 The account is not properly set up for billing.", hold},
+		{atData, "550 5.6.241 Mandatory From Header is missing or invalid.", hold},
 		{atRcpt, "550 5.1.1 <a@example.com>: Recipient address rejected: User unknown in virtual mailbox table", bounce},
 		{atRcpt, "550 5.1.1 The email account that you tried to reach does not exist. - gsmtp", bounce},
 		{atData, "550 5.1.10 RESOLVER.ADR.RecipientNotFound; Recipient not found by SMTP address lookup", bounce},

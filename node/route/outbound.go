@@ -130,6 +130,7 @@ func (o *outboundSettings) optionsFor(connector *directoryv1.SMTPConnector) mail
 	// Without a client certificate, Microsoft 365 recognises this server by its IPv4 address.
 	options.IPv4Only = options.Certificate == nil && preset == directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_CONNECTOR
 	options.AmazonSES = preset == directoryv1.ConnectorPreset_CONNECTOR_PRESET_AMAZON_SES
+	options.HighVolume = directory.UsesHighVolumeEmail(connector)
 	setGlitchRetries(&options, connector.GetDetection())
 	return options
 }

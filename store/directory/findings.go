@@ -3,6 +3,7 @@ package directory
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -17,6 +18,8 @@ const (
 	CodeInternalCert       = "internal-certificate"
 	CodeNoSecondCopy       = "no-second-copy"
 	CodeOldDevices         = "old-devices"
+	CodeOutsideRecipients  = "outside-recipients"
+	CodePasswordEnding     = "password-ending"
 	CodeRateLimitGap       = "rate-limit-gap"
 	CodeRuleAddress        = "rule-address"
 	CodeSharedPort         = "shared-port"
@@ -52,6 +55,9 @@ func (f Finding) Problem() Problem {
 	return Problem{f.Object.Kind, f.Object.Name, f.Field, rule + " [" + f.Code + "]"}
 }
 
+// Has reports whether a warning is that of a finding with the code.
+func (p Problem) Has(code string) bool { return strings.HasSuffix(p.Rule, " ["+code+"]") }
+
 // Findings returns all findings of the configuration. The list is shared and must not be changed.
 func (c *Configuration) Findings() []Finding {
 	if c.findings == nil {
@@ -66,7 +72,7 @@ func (c *Configuration) judge() (found []Finding) {
 			found = append(found, c.judgeVirtualServer(v)...)
 		}
 	}
-	found = slices.Concat(found, c.cleartextSources(), c.wideDevices(), c.idleRedirects())
+	found = slices.Concat(found, c.cleartextSources(), c.wideDevices(), c.idleRedirects(), c.endingPasswords(), c.outsideRecipients())
 	if !c.HasOrganization() { // a part of a configuration cannot show that something is missing
 		return found
 	}

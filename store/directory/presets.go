@@ -2,6 +2,7 @@ package directory
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -26,7 +27,25 @@ func WithConnectorPreset(s *directoryv1.SMTPConnector) *directoryv1.SMTPConnecto
 	s.Tls = cmp.Or(s.Tls, directoryv1.TLSPolicy_TLS_POLICY_VERIFIED)
 	proto.Merge(limits, s.Limits)
 	s.Limits = limits
+	if s.Preset == directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_HVE {
+		fillHighVolumeEmail(s)
+	}
 	return s
+}
+
+// fillHighVolumeEmail sets the size limit and the OAuth scope that Microsoft publishes for High Volume Email.
+// A larger message then takes another connector, if there is one.
+func fillHighVolumeEmail(s *directoryv1.SMTPConnector) {
+	s.Restrictions = cmp.Or(s.Restrictions, &directoryv1.Restrictions{})
+	s.Restrictions.MaxMessageSize = cmp.Or(s.Restrictions.MaxMessageSize, 10<<20)
+	if o := s.GetCredentials().GetOauth(); o != nil {
+		o.Scope = cmp.Or(o.Scope, "https://outlook.office.com/.default")
+	}
+}
+
+// UsesHighVolumeEmail reports whether a connector leads to Microsoft's High Volume Email, by its preset or by the name of a smart host.
+func UsesHighVolumeEmail(s *directoryv1.SMTPConnector) bool {
+	return s.GetPreset() == directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_HVE || slices.ContainsFunc(s.GetSmartHosts(), mail.IsHighVolumeEmail)
 }
 
 // presetOf returns the smart host and the published limits of a connector's provider. The host is
@@ -42,6 +61,8 @@ func presetOf(s *directoryv1.SMTPConnector) (host string, limits *directoryv1.Co
 		return tenantHost(s.GetTenantDomain()), &directoryv1.ConnectorLimits{}
 	case directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_SUBMISSION:
 		return "smtp.office365.com:587", &directoryv1.ConnectorLimits{MaxConnections: 3, MaxMessagesPerMinute: 30, MaxRecipientsPerDay: 10_000}
+	case directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_HVE:
+		return "smtp.hve.mx.microsoft:587", &directoryv1.ConnectorLimits{MaxConnections: 100, MaxRecipientsPerMessage: 50}
 	case directoryv1.ConnectorPreset_CONNECTOR_PRESET_GOOGLE_RELAY:
 		return "smtp-relay.gmail.com" + port, &directoryv1.ConnectorLimits{MaxMessagesPerDay: 10_000, MaxRecipientsPerMessage: 100}
 	case directoryv1.ConnectorPreset_CONNECTOR_PRESET_GMAIL:
@@ -71,6 +92,9 @@ func tenantHost(domain string) string {
 
 // IsTenantHost says whether a name is that of a host at which Microsoft 365 takes the mail of a domain.
 func IsTenantHost(name string) bool {
+	if mail.IsHighVolumeEmail(name) {
+		return false
+	}
 	return strings.HasSuffix(DomainKey(name), ".mail.protection.outlook.com") || strings.HasSuffix(DomainKey(name), ".mx.microsoft")
 }
 
@@ -105,7 +129,8 @@ func (c *checker) connectorPreset(s *directoryv1.SMTPConnector) {
 	case !byAddress && preset != directoryv1.ConnectorPreset_CONNECTOR_PRESET_GOOGLE_RELAY && s.GetCredentials() == nil:
 		c.failf("credentials", "are missing, and the provider of the preset takes mail only after a sign-in; write the user with a passwordFile or oauth")
 	}
-	microsoft := byAddress || preset == directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_SUBMISSION
+	microsoft := byAddress || preset == directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_SUBMISSION ||
+		preset == directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_HVE
 	if microsoft && s.GetImplicitTls() && len(s.GetSmartHosts()) == 0 {
 		c.failf("implicitTls", "is not offered by Microsoft 365, which uses STARTTLS; leave it out")
 	}

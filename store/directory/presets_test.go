@@ -32,6 +32,7 @@ func TestConnectorPresetsFillEmptyFields(t *testing.T) {
 		`preset: microsoft365-connector, tenantDomain: example.mail.onmicrosoft.com`: "[example-mail-onmicrosoft-com.mail.protection.outlook.com:25] VERIFIED 0 0 0 0 0",
 		`preset: microsoft365-connector, tenantDomain: example.onmicrosoft.com`:      "[example.mail.protection.outlook.com:25] VERIFIED 0 0 0 0 0",
 		`preset: microsoft365-submission`:                                            "[smtp.office365.com:587] VERIFIED 3 30 0 10000 0",
+		`preset: microsoft365-hve`:                                                   "[smtp.hve.mx.microsoft:587] VERIFIED 100 0 0 0 50",
 		`preset: google-relay, implicitTls: true`:                                    "[smtp-relay.gmail.com:465] VERIFIED 0 0 10000 0 100",
 		`preset: gmail, limits: {maxMessagesPerDay: 500}`:                            "[smtp.gmail.com:587] VERIFIED 0 0 500 10000 100",
 		`preset: amazon-ses, region: eu-west-1`:                                      "[email-smtp.eu-west-1.amazonaws.com:587] VERIFIED 0 0 0 0 50",
@@ -62,6 +63,8 @@ func TestConnectorPresetsAreChecked(t *testing.T) {
 		connector + `, tenantDomain: my-firm.example`:                         "cannot be derived",
 		connector + `, tenantDomain: example-com.mail.protection.outlook.com`: "is a mail host",
 		connector + `, tenantDomain: example.com, ` + login:                   "use the preset microsoft365-submission",
+		`preset: microsoft365-hve`:                                            "credentials: are missing",
+		`preset: microsoft365-hve, implicitTls: true, ` + login:               "uses STARTTLS",
 		`preset: gmail`: "credentials: are missing",
 		`preset: gmail, region: eu-west-1, ` + login:                   "only with the preset amazon-ses",
 		`preset: amazon-ses, ` + login:                                 "region: is missing",
@@ -80,6 +83,22 @@ func TestConnectorPresetsAreChecked(t *testing.T) {
 		if want == "" && len(got) > 0 || want != "" && (len(got) != 1 || !strings.Contains(got[0], want)) {
 			t.Errorf("%s: got %q, want %q", fields, got, want)
 		}
+	}
+}
+
+func TestHighVolumeEmailHasItsOwnSizeAndScope(t *testing.T) {
+	const hve = `preset: microsoft365-hve, credentials: {user: u, oauth: {tenant: t.example, clientId: c, secretFile: /s`
+	for fields, want := range map[string]string{
+		hve + `}}`: "10485760 https://outlook.office.com/.default",
+		hve + `, scope: own}}, restrictions: {maxMessageSize: 1KiB}`: "1024 own",
+	} {
+		s := directory.WithConnectorPreset(connectorWith(t, fields)[1].GetSmtpConnector())
+		if got := fmt.Sprint(s.GetRestrictions().GetMaxMessageSize(), " ", s.GetCredentials().GetOauth().GetScope()); got != want {
+			t.Errorf("%s: got %s, want %s", fields, got, want)
+		}
+	}
+	if directory.IsTenantHost("smtp.hve.mx.microsoft") {
+		t.Error("High Volume Email is taken for the mail host of a tenant")
 	}
 }
 

@@ -67,8 +67,7 @@ func startProviders(t *testing.T, s *site) []provider {
 	gmail := standin.Gmail()
 	ses := standin.AmazonSES("example.com")
 
-	certificate, key := standin.Files(t, s.authority.Issue("relay.example.com"))
-	s.write(t, "/relay.pem", harness.ReadFile(t, certificate)+harness.ReadFile(t, key))
+	connector.ListedAddress = true
 	submission.Tokens = new(standin.Tokens)
 	submission.Tokens.Serve(t, s.listen(t, standin.MicrosoftLogin, "443"), s.authority)
 	s.write(t, "/entra.secret", standin.Secret+"\n")
@@ -79,7 +78,7 @@ func startProviders(t *testing.T, s *site) []provider {
 	s.write(t, "/ses.password", "BOr4+stand/in\n")
 
 	all := []provider{
-		{"Microsoft 365 connector", connector, "25", "", "relay.example.com", "presents the client certificate in /etc/postroad/relay.pem"},
+		{"Microsoft 365 connector", connector, "25", "", "", "connects over IPv4 only"},
 		{"Microsoft 365 with OAuth", submission, "587", devices, "", "signs in as devices@example.com with an OAuth token"},
 		{"Google's relay", relay, "587", "", "", "TLS is required, and the host's certificate must be valid"},
 		{"Gmail", gmail, "587", devices, "", "signs in as devices@example.com with the password in /etc/postroad/gmail.password"},

@@ -28,6 +28,8 @@ func TestUsersLoginsAndDatabases(t *testing.T) {
 		{"Dovecot's private socket", local + "mailbox_transport = lmtp:unix:private/dovecot-lmtp", "unix:/run/dovecot/lmtp", ""},
 		{"a pipe for the users", local + "mailbox_transport = cyrus", "", "mailbox_transport"},
 		{"unknown users by name", local + "local_recipient_maps =\nluser_relay = $user@example.net", "", "luser_relay"},
+		{"a password at Microsoft 365", "relayhost = [smtp.office365.com]:587\nsmtp_sasl_auth_enable = yes\nsmtp_tls_security_level = encrypt\n" +
+			"smtp_sasl_password_maps = static:scan@example.test:invented", "[password-ending]", ""},
 		{"passwords elsewhere", sasl, "", "smtpd_sasl_auth_enable"},
 		{"a password file", sasl + "-- logins.export --\nada invented", "anyAddress: true", ""},
 		{"a check that no user reaches", sasl + "smtpd_sasl_type = dovecot\nsmtpd_sender_login_maps = inline:{a@example.test=a}\n" +

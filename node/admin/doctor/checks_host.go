@@ -80,10 +80,11 @@ var hostChecks = []Check{
 		Explanation: "A certificate expires soon. The warning comes [weeks ahead](../certificates.md#when-does-doctor-warn), but not while a " +
 			"certificate can still be expected to renew itself. The check also warns of an authority in a certificate's chain or in the " +
 			"`caFile` for an LDAP or ACME server, and it keeps warning after such an authority has expired."},
-	{Code: CertNotForClients, Area: Host, Limit: localLimit, Passed: "The certificates of connectors are good for client authentication.",
-		Impact: Advice, Title: "a certificate is not meant for client authentication",
+	{Code: CertNotForClients, Area: Host, Limit: localLimit, Passed: "No mail is held for lack of a certificate for client authentication.",
+		Impact: Endangers, Title: "a certificate is not meant for client authentication",
 		Explanation: "The [client certificate](../providers.md#how-do-i-present-a-client-certificate) of a connector lacks the extended key usage " +
-			"for client authentication, as those of Let's Encrypt do. The node presents it anyway, but a smart host may refuse it."},
+			"for client authentication, as those of Let's Encrypt do. The node presents it anyway. " +
+			"The check warns only while mail is held because the smart host does not recognise this server."},
 	{Code: ACMEFailing, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{ClockWrong, DiskFull},
 		Passed: "All certificates by ACME have arrived, and nothing hinders their renewal.",
 		Impact: Endangers, Title: "a certificate cannot be obtained by ACME",

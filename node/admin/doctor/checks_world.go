@@ -34,6 +34,8 @@ const (
 	Backscatter        = "backscatter"
 	UnsignedOrders     = directory.CodeUnsignedOrders
 	RuleAddress        = directory.CodeRuleAddress
+	PasswordEnding     = directory.CodePasswordEnding
+	OutsideRecipients  = directory.CodeOutsideRecipients
 	NoSecondCopy       = directory.CodeNoSecondCopy
 )
 
@@ -194,6 +196,15 @@ var worldChecks = []Check{
 			"or no route leads to it, the redirected mail bounces to its senders. " +
 			"The check also warns of a rule that has no effect, because it redirects to a RoutingGroupConnector, " +
 			"to a connector that is disabled or has no address space, or to a connector's name without `connector:`."},
+	{Code: PasswordEnding, Area: World, Limit: time.Second, Cheap: true, Passed: "Nothing signs in to a mailbox of Microsoft 365 with a password.",
+		Impact: Endangers, Title: "Microsoft 365 is ending passwords for SMTP",
+		Explanation: "A connector or a virtual server signs in to a mailbox of Microsoft 365 with a password. " +
+			"[Such passwords are off by default](../providers.md#what-if-i-sign-in-to-microsoft-365-with-a-password) from the end of December 2026, " +
+			"and Microsoft will later remove them. The check goes by the preset or by the name of the smart host."},
+	{Code: OutsideRecipients, Area: World, Limit: time.Second, Cheap: true, Passed: "No connector hands mail for every domain to High Volume Email.",
+		Impact: Endangers, Title: "High Volume Email would get outside recipients",
+		Explanation: "Microsoft's [High Volume Email](../providers.md#how-do-i-use-high-volume-email) takes only recipients inside your tenant. " +
+			"The check warns if its connector has the address space `*`, because mail for other domains would be refused."},
 	{Code: NoSecondCopy, Area: World, Limit: time.Second, Cheap: true, Passed: "Second copies are set up, declined, or not possible.",
 		Impact: Advice, Title: "second copies are not set up",
 		Explanation: "Queued mail is lost with its server unless another server has a second copy. " +

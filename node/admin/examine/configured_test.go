@@ -20,6 +20,7 @@ import (
 func provocations() map[string]string {
 	const second = "---\n{kind: Server, name: paris-2, spec: {routingGroup: paris, fqdn: two.example.com$MORE}}\n"
 	const other = "---\n{kind: VirtualServer, name: other, spec: {server: paris-1, bindings: [':26'], $MORE}}\n"
+	const provider = "---\n{kind: SMTPConnector, name: out, spec: {routingGroup: paris, addressSpaces: ['*'], credentials: {user: u, passwordFile: /p}, $MORE}}\n"
 	with := func(object, more string) string { return withSettings("") + strings.Replace(object, "$MORE", more, 1) }
 	return map[string]string{
 		doctor.WideNetworks:       withSettings("relay: {networks: [11.0.0.0/9]}, protocol: {xclientNetworks: [11.0.0.0/9]}"),
@@ -32,6 +33,8 @@ func provocations() map[string]string {
 			"---\n{kind: MailRule, name: r, spec: {match: size > 1MB, action: redirect, to: $MORE}}", "'connector:out'"),
 		doctor.SharedPort: with(second, ", smtpAddress: '10.0.0.2:25'") +
 			strings.NewReplacer("$MORE", "clients: [10.0.0.0/8], protocol: {without: [STARTTLS]}", ":26", ":25").Replace(other),
+		doctor.PasswordEnding:    with(provider, "smartHosts: ['smtp.office365.com:587']"),
+		doctor.OutsideRecipients: with(provider, "preset: microsoft365-hve"),
 		doctor.UnsignedOrders:    with(second, ", hashedRecipients: true"),
 		doctor.NoSecondCopy:      with(second, ""),
 		doctor.FailedMailNotKept: withSettings(""),

@@ -92,10 +92,21 @@ func (n *Node) clientUsage() []doctor.Finding {
 			pair, _ = signin.KeyPair(file, files.KeyFile)
 		}
 		if pair != nil {
-			all = append(all, doctor.ClientCertificate{Object: "SMTPConnector/" + c.Name, File: file, ForClients: forClients(pair.Leaf)})
+			all = append(all, doctor.ClientCertificate{Object: "SMTPConnector/" + c.Name, File: file, ForClients: forClients(pair.Leaf),
+				Refused: n.isUnrecognised(c.Name)})
 		}
 	}
 	return doctor.ClientUsage(all)
+}
+
+// isUnrecognised says whether mail of a connector is held because its smart host may not know who this server is.
+func (n *Node) isUnrecognised(connector string) bool {
+	for _, a := range n.Stages.Queues.Alarms() {
+		if a.Connector == connector && slices.Contains([]string{"relay", "sign-in", "connection", "refuses-all"}, a.Cause) {
+			return true
+		}
+	}
+	return false
 }
 
 // forClients follows RFC 5280 section 4.2.1.12: a certificate that names no purpose is good for all.

@@ -62,6 +62,7 @@ func (w *world) exams() []Exam {
 		{smartHostChecks(), w.smartHosts},
 		{[]string{doctor.SmartHostSize}, w.sizeLimits},
 		{doctor.SettingChecks(), w.settings},
+		{[]string{doctor.PasswordEnding, doctor.OutsideRecipients}, func(context.Context) []doctor.Finding { return w.configured() }},
 		{[]string{doctor.SharedPort}, w.sharedPort},
 		Exam{[]string{doctor.AccountSenders}, w.accountSenders}.unless(w.catalogGaps),
 		Exam{[]string{doctor.RuleAddress}, w.ruleAddresses}.unless(w.catalogGaps),

@@ -263,6 +263,9 @@ func proofs(h mail.Hop) (lines []string) {
 	if o.AmazonSES || slices.ContainsFunc(h.Hosts, mail.IsAmazonSES) {
 		lines = append(lines, "the node adds no DKIM signature, because Amazon SES signs the mail")
 	}
+	if o.HighVolume {
+		lines = append(lines, "High Volume Email takes only recipients inside the tenant, and only the account's own address as the sender")
+	}
 	switch o.TLS {
 	case mail.TLSVerified:
 		name := "its name"

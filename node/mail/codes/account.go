@@ -22,6 +22,7 @@ const (
 	causeRelay       = "relay"
 	causeSender      = "sender"
 	causeThrottled   = "throttled"
+	causeBilling     = "billing"
 	causeBlocked     = "blocked"
 )
 

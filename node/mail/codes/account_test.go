@@ -38,6 +38,10 @@ func TestAboutAccount(t *testing.T) {
 		"554 5.2.0 STOREDRV.Submission.Exception:OutboundSpamException; Failed to process message":                        causeBlocked,
 		"550 5.7.0 Email sending denied. - gsmtp":                                                                         causeBlocked,
 		"501 Invalid MAIL FROM address provided":                                                                          causeSender,
+		"550 5.2.241 The account is not properly set up for billing.":                                                     causeBilling,
+		"550 5.2.240 The account is not set up properly for the HVE service.":                                             causeSignIn,
+		"550 5.7.240 The application is not allowed for use with this High Volume Email account":                          causeSignIn,
+		"550 5.6.241 Mandatory From Header is missing or invalid":                                                         causeSender,
 
 		// The same numbers, about the message or its recipient.
 		"554 5.2.2 mailbox full; STOREDRV.Deliver.Exception:QuotaExceededException.MapiExceptionShutoffQuotaExceeded": "",

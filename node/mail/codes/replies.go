@@ -31,6 +31,21 @@ var knownReplies = []knownReply{
 		refusal: Refusal{causeMailboxFull, "the mailbox that sends is full", "empty its folder Sent Items, and give that folder a retention policy",
 			true, true}},
 
+	// These four rows are for Microsoft's High Volume Email.
+	{meaning: OurAccount, statuses: []string{"5.2.241"},
+		refusal: Refusal{causeBilling, "the account of High Volume Email has no valid billing policy",
+			"in the Exchange admin center, under Mail flow and High Volume Email, give the account a billing policy whose Azure subscription is active",
+			true, false}},
+	{meaning: OurAccount, statuses: []string{"5.2.240"},
+		refusal: Refusal{causeSignIn, "the user is not an account of High Volume Email",
+			"write an account from the page High Volume Email of the Exchange admin center into credentials.user", true, false}},
+	{meaning: OurAccount, statuses: []string{"5.7.240"},
+		refusal: Refusal{causeSignIn, "the account of High Volume Email does not allow this application",
+			"add the application to the account's allowed applications with Add-HVEAppAccess", true, false}},
+	{meaning: BadSender, statuses: []string{"5.7.62", "5.6.241"},
+		refusal: Refusal{causeSender, "High Volume Email takes only the account's own address as the sender and in From",
+			"rewrite the sender and From to the account's address with a MailRule at departure", false, false}},
+
 	{meaning: BadSender, statuses: []string{"5.2.252"}, phrases: []string{"sendasdenied", "does not have permissions to send as this sender"},
 		refusal: Refusal{causeSender, "the mailbox may not send as this sender",
 			"rewrite the sender and From to the mailbox's address with a MailRule at departure, or give the mailbox the permission Send As", false, true}},
@@ -65,7 +80,8 @@ var knownReplies = []knownReply{
 
 	{meaning: OurAccount, phrases: []string{"basic authentication is not supported", "basic authentication is disabled"},
 		refusal: Refusal{causeSignIn, "Microsoft 365 takes no password for this mailbox",
-			"sign in with credentials.oauth, or use the preset microsoft365-connector", true, false}},
+			"sign in with credentials.oauth, or use the preset microsoft365-connector; " +
+				"to gain time, have the tenant's administrator switch passwords for SMTP on again, if Microsoft still allows it", true, false}},
 	{meaning: OurAccount, phrases: []string{"smtpclientauthentication is disabled"},
 		refusal: Refusal{causeSignIn, "SMTP AUTH is off for the mailbox or the tenant",
 			"switch it on with Set-CASMailbox -SmtpClientAuthenticationDisabled $false, which tokens need too", true, false}},

@@ -60,10 +60,15 @@ func (a *Agent) token(ctx context.Context, o *mail.HopOptions) (signin.Token, *s
 
 // withLoginCure adds to a host's refusal of AUTH what an administrator can do about it.
 func (p *peer) withLoginCure(err error) error {
-	if e, ok := err.(*ConnectError); ok && e.Outcome.Reply != nil {
-		return e.withCure(signin.LoginCure(p.hop.Options.OAuth, p.hop.Options.Account, *e.Outcome.Reply))
+	e, ok := err.(*ConnectError)
+	if !ok || e.Outcome.Reply == nil {
+		return err
 	}
-	return err
+	cure := signin.LoginCure
+	if p.hop.Options.HighVolume || mail.IsHighVolumeEmail(p.at.host) {
+		cure = signin.HighVolumeLoginCure
+	}
+	return e.withCure(cure(p.hop.Options.OAuth, p.hop.Options.Account, *e.Outcome.Reply))
 }
 
 func (p *peer) showToken(token string, limit time.Duration) error {

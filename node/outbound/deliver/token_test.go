@@ -197,3 +197,20 @@ func TestAlertAboutTheCertificate(t *testing.T) {
 		}
 	}
 }
+
+func TestHighVolumeEmailHasItsOwnCures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, hop, _ := toProvider(t, standin.Microsoft365HVE())
+		hop.Options.Account = mailbox
+		hop.Options.OAuth = secretOf(t) // with the scope of a mailbox
+		if got := a.Check(t.Context(), hop, nil); !strings.Contains(got.Cure, "Mail.Send") || strings.Contains(got.Cure, "SendAsApp") {
+			t.Errorf("a token without the permission: %+v", got)
+		}
+		withScope := *hop.Options.OAuth
+		withScope.Scope = "https://outlook.office.com/.default"
+		hop.Options.OAuth = &withScope
+		if got := a.Check(t.Context(), hop, nil); got.Failed == PhaseAuth {
+			t.Errorf("a token with the right scope: %+v", got)
+		}
+	})
+}

@@ -131,15 +131,21 @@ func (g *grant) googleCure(code, description string) string {
 	return "check that the service account and its key are enabled, or download a new key into " + g.ServiceAccountFile
 }
 
+// passwordsOffCure is true before and after the date that it names.
+const passwordsOffCure = "Microsoft 365 has passwords for SMTP off by default from the end of December 2026, so sign in with credentials.oauth; " +
+	"to gain time, have the tenant's administrator switch them on again, if Microsoft still allows it"
+
 // LoginCure says what to do when a smart host refuses AUTH with a reply. o is nil for a password.
 // It returns "" if the reply says no more than that the login has failed.
 func LoginCure(o *mail.OAuth, user string, reply mail.Reply) string {
 	switch r := codes.Read(reply, 0); {
+	case o == nil && r.Is(codes.SMTPAuthOff):
+		return "switch SMTP AUTH on for the mailbox with `Set-CASMailbox " + user + " -SmtpClientAuthenticationDisabled $false`; " + passwordsOffCure
 	case r.Is(codes.SMTPAuthOff), o != nil && r.Is(codes.SignInForbidden):
 		return "switch SMTP AUTH on for the mailbox with `Set-CASMailbox " + user +
 			" -SmtpClientAuthenticationDisabled $false`, and check that no sign-in policy of the tenant blocks it"
 	case o == nil && r.Is(codes.PasswordsOff, codes.SignInForbidden):
-		return "if the tenant has switched passwords for SMTP off, sign in with credentials.oauth"
+		return "unless the reply says that the password is wrong or the account is locked, the tenant takes no password: " + passwordsOffCure
 	case o == nil && r.Is(codes.AppPasswordNeeded):
 		return "write an app password into the password file, or sign in with credentials.oauth"
 	case o == nil || reply.Code/100 == 4:
@@ -151,4 +157,17 @@ func LoginCure(o *mail.OAuth, user string, reply mail.Reply) string {
 		return "check that " + user + " has Gmail, and that the token's scope is " + googleScope
 	}
 	return "check that the application may send as " + user + ", and that oauth.scope is the one that the host expects"
+}
+
+// HighVolumeLoginCure is [LoginCure] for Microsoft's High Volume Email, which has no mailbox and ignores the switch for SMTP AUTH.
+func HighVolumeLoginCure(o *mail.OAuth, user string, reply mail.Reply) string {
+	switch {
+	case reply.Code/100 == 4:
+		return ""
+	case o == nil:
+		return "check the password of " + user + ", and that neither the tenant's security defaults nor an authentication policy without " +
+			"AllowBasicAuthSmtp forbids it; or sign in with credentials.oauth, which High Volume Email requires after September 2028"
+	}
+	return "Microsoft has issued the token, so a permission is probably missing: grant admin consent for the application permission Mail.Send " +
+		"of Office 365 Exchange Online, and allow the application for " + user + " with Add-HVEAppAccess"
 }

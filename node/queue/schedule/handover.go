@@ -8,7 +8,7 @@ import "slices"
 // OfServer reports whether the smart host may accept the same mail from another bridgehead. That is assumed unless the cause
 // is known to lie with the account, which all bridgeheads share.
 func (r Refusal) OfServer() bool {
-	return !slices.Contains([]string{"quota", "throttled", "mailbox-full", "sender", CauseDailyLimit}, r.Cause) && !(r.Cause == "blocked" && r.Sparing)
+	return !slices.Contains([]string{"quota", "throttled", "mailbox-full", "sender", "billing", CauseDailyLimit}, r.Cause) && !(r.Cause == "blocked" && r.Sparing)
 }
 
 // followHeld keeps an entry under its alarms when it moves to another queue.

@@ -1225,6 +1225,9 @@ const (
 	ConnectorPreset_CONNECTOR_PRESET_GMAIL ConnectorPreset = 4
 	// Amazon SES. It requires region or smartHosts.
 	ConnectorPreset_CONNECTOR_PRESET_AMAZON_SES ConnectorPreset = 5
+	// High Volume Email of Microsoft 365, at smtp.hve.mx.microsoft. It takes only recipients inside
+	// your tenant, and messages of up to 10 MB.
+	ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_HVE ConnectorPreset = 6
 )
 
 // Enum value maps for ConnectorPreset.
@@ -1236,6 +1239,7 @@ var (
 		3: "CONNECTOR_PRESET_GOOGLE_RELAY",
 		4: "CONNECTOR_PRESET_GMAIL",
 		5: "CONNECTOR_PRESET_AMAZON_SES",
+		6: "CONNECTOR_PRESET_MICROSOFT365_HVE",
 	}
 	ConnectorPreset_value = map[string]int32{
 		"CONNECTOR_PRESET_UNSPECIFIED":             0,
@@ -1244,6 +1248,7 @@ var (
 		"CONNECTOR_PRESET_GOOGLE_RELAY":            3,
 		"CONNECTOR_PRESET_GMAIL":                   4,
 		"CONNECTOR_PRESET_AMAZON_SES":              5,
+		"CONNECTOR_PRESET_MICROSOFT365_HVE":        6,
 	}
 )
 
@@ -13116,14 +13121,15 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x13SCOPE_ROUTING_GROUP\x10\x02*@\n" +
 	"\bFallback\x12\x18\n" +
 	"\x14FALLBACK_UNSPECIFIED\x10\x00\x12\x1a\n" +
-	"\x16FALLBACK_LESS_SPECIFIC\x10\x01*\xee\x01\n" +
+	"\x16FALLBACK_LESS_SPECIFIC\x10\x01*\x95\x02\n" +
 	"\x0fConnectorPreset\x12 \n" +
 	"\x1cCONNECTOR_PRESET_UNSPECIFIED\x10\x00\x12+\n" +
 	"'CONNECTOR_PRESET_MICROSOFT365_CONNECTOR\x10\x01\x12,\n" +
 	"(CONNECTOR_PRESET_MICROSOFT365_SUBMISSION\x10\x02\x12!\n" +
 	"\x1dCONNECTOR_PRESET_GOOGLE_RELAY\x10\x03\x12\x1a\n" +
 	"\x16CONNECTOR_PRESET_GMAIL\x10\x04\x12\x1f\n" +
-	"\x1bCONNECTOR_PRESET_AMAZON_SES\x10\x05*M\n" +
+	"\x1bCONNECTOR_PRESET_AMAZON_SES\x10\x05\x12%\n" +
+	"!CONNECTOR_PRESET_MICROSOFT365_HVE\x10\x06*M\n" +
 	"\x0eSmartHostOrder\x12 \n" +
 	"\x1cSMART_HOST_ORDER_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15SMART_HOST_ORDER_EVEN\x10\x01*z\n" +
