@@ -21,7 +21,7 @@ import (
 	"github.com/postroad/postroad/store/directory/document"
 )
 
-// objectEdit is one run of the command edit.
+// objectEdit is one run of the command edit, and the part of patch that talks to the node.
 type objectEdit struct {
 	c       *cli
 	reason  string
@@ -41,7 +41,8 @@ func editCommand(c *cli) *cobra.Command {
 		Short: "Change an object of the configuration in your editor",
 		Long: `Open an object in your editor, and apply it when you save the file and leave the editor. The
 command prints the change and its effect on routes. The editor is $VISUAL, or else $EDITOR, or
-else the system's default. NAME may be left out if the kind has only one object.
+else the system's default. NAME may be left out if the kind has only one object. To change single
+fields without an editor, as in a script or a container, use 'postroadctl patch'.
 
 If the object is not valid, or somebody else has changed it meanwhile, the editor opens again with
 the reason at the top. To give up, leave the file as it is or empty it. Changes that were not
@@ -61,12 +62,17 @@ Password hashes, private DKIM keys and SRS secrets are not shown, and stay as th
 		},
 		RunE: c.runLong(func(ctx context.Context, args []string) error { return e.run(ctx, kindAndName(args)) }),
 	}
-	cmd.Flags().BoolVar(&e.dryRun, "dry-run", false, "change nothing; show the change and its effect on mail, and keep the edited file")
+	e.flags(cmd, "change nothing; show the change and its effect on mail, and keep the edited file")
+	return cmd
+}
+
+// flags adds the flags that edit and patch share. dryRun is the help of --dry-run.
+func (e *objectEdit) flags(cmd *cobra.Command, dryRun string) {
+	cmd.Flags().BoolVar(&e.dryRun, "dry-run", false, dryRun)
 	cmd.Flags().Var(syntax.Time(&e.confirm), "confirm", "undo the change after this time unless you run 'directory confirm'")
 	cmd.Flags().BoolVar(&e.detach, "detach", false, "first forget the file that the object comes from, even a mounted one")
 	cmd.MarkFlagsMutuallyExclusive("detach", "dry-run")
 	reasonFlag(cmd, &e.reason)
-	return cmd
 }
 
 func (e *objectEdit) run(ctx context.Context, args []string) error {
@@ -76,6 +82,10 @@ func (e *objectEdit) run(ctx context.Context, args []string) error {
 	}
 	if e.original, err = e.fetch(ctx, kind, strings.Join(args[1:], "")); err != nil {
 		return err
+	}
+	if !hasEditor() {
+		key := directory.KeyOf(e.original)
+		return fmt.Errorf("this host has no editor; %s", patchInstead(key, e.detach))
 	}
 	// A user who may not change anything should learn that before typing.
 	if _, err := e.apply(ctx, e.original, true); status.Code(err) == codes.PermissionDenied {
@@ -97,6 +107,14 @@ func (e *objectEdit) run(ctx context.Context, args []string) error {
 	}
 	fmt.Fprintf(e.c.stderr, "Your changes are kept in %s, which 'postroadctl apply -f' can read.\n", e.draft.path)
 	return err
+}
+
+// patchInstead names the command that does the job of edit without an editor.
+func patchInstead(key directory.Key, detach bool) string {
+	if detach {
+		return fmt.Sprintf("run 'postroadctl patch --detach %s %s'", key.Kind, key.Name)
+	}
+	return fmt.Sprintf("change single fields with 'postroadctl patch %s %s FIELD=VALUE'; 'postroadctl explain %[1]s' lists the fields", key.Kind, key.Name)
 }
 
 // heedFile says that the object comes from a file, or with --detach ends that.
@@ -132,7 +150,8 @@ func (e *objectEdit) fetch(ctx context.Context, kind, name string) (*directoryv1
 	case n == 0:
 		return nil, &failure{fmt.Errorf("there is no %s; create one with 'postroadctl apply'", kind), exitNotFound}
 	case n > 1:
-		return nil, &failure{fmt.Errorf("edit needs NAME, because there are %d objects of the kind %s; 'postroadctl get %[2]s' lists them", n, kind), exitUsage}
+		return nil, &failure{fmt.Errorf("%s needs NAME, because there are %d objects of the kind %s; 'postroadctl get %[3]s' lists them",
+			e.c.cmd.Name(), n, kind), exitUsage}
 	}
 	if name == "" { // only an answer to a name has the file
 		return e.fetch(ctx, kind, resp.GetObjects()[0].GetMetadata().GetName())

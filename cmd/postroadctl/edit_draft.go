@@ -73,15 +73,33 @@ func (d *draft) edit(cmd *cobra.Command, notes string) (changed bool, err error)
 	return changed, failed
 }
 
+// shell starts the editor.
+const shell = "/bin/sh"
+
+// editorName returns the user's editor or the system's, and "" if there is none.
+func editorName() string {
+	if name := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR")); name != "" {
+		return name
+	}
+	for _, name := range []string{"editor", "vi"} { // "editor" is the choice of a Debian system
+		if _, err := exec.LookPath(name); err == nil {
+			return name
+		}
+	}
+	return ""
+}
+
+// hasEditor is false in Postroad's image, which has neither an editor nor a shell.
+func hasEditor() bool {
+	_, err := os.Stat(shell)
+	return err == nil && editorName() != ""
+}
+
 // runEditor lets the user edit a file. The shell splits the editor's name from its arguments, as
 // in EDITOR="code --wait". The editor is never killed, because it may hold unsaved text.
 func runEditor(cmd *cobra.Command, path string) error {
-	fallback := "vi"
-	if _, err := exec.LookPath("editor"); err == nil {
-		fallback = "editor" // the choice of a Debian system
-	}
-	name := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"), fallback)
-	editor := exec.Command("/bin/sh", "-c", name+` "$@"`, "sh", path)
+	name := editorName()
+	editor := exec.Command(shell, "-c", name+` "$@"`, "sh", path)
 	// The editor needs the terminal itself. Standard output is left to the answer, which may be piped.
 	screen := cmd.ErrOrStderr()
 	if v, ok := screen.(visible); ok {

@@ -52,6 +52,7 @@ type fakeNode struct {
 
 	mu      sync.Mutex
 	watches int
+	races   int // how many more writes lose against a change by somebody else
 }
 
 // The services' methods share names, so each service is a type of its own.
@@ -120,6 +121,9 @@ func server(name string) *directoryv1.Object {
 }
 
 func (f fakeDirectory) Apply(ctx context.Context, r *directoryv1.ApplyRequest) (*directoryv1.ApplyResponse, error) {
+	if !r.GetDryRun() && f.losesRace() {
+		return nil, mood(ctx, "busy")
+	}
 	resp := &directoryv1.ApplyResponse{Revision: 6}
 	for _, o := range r.GetObjects() {
 		name := o.GetMetadata().GetName()

@@ -74,6 +74,10 @@ func TestCompletion(t *testing.T) {
 	for typed, want := range map[string]string{
 		"get Virt":                             "VirtualServer\n:4\n",
 		"edit virt":                            "virtualserver\n:4\n",
+		"patch virt":                           "virtualserver\n:4\n",
+		"patch Server par":                     "paris-1\n:4\n",
+		"patch VirtualServer mx relay.on":      "relay.only\n:6\n",
+		"patch VirtualServer/mx relay.only=":   "relay.only=true\nrelay.only=false\n:4\n",
 		"delete servers par":                   "paris-1\n:4\n",
 		"node drain par":                       "paris-1\n:4\n",
 		"top --node par":                       "paris-1\n:4\n",
