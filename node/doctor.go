@@ -63,6 +63,7 @@ func Diagnose(ctx context.Context, path string) (resp *doctorv1.ExamineResponse,
 	}
 	if err != nil {
 		resp.Findings = doctor.Complete([]string{doctor.ConfigInvalid}, []doctor.Finding{doctor.BadConfig(path, examine.UserName(), err.Error())})
+		resp.Findings = examine.ForThisHost(resp.Findings)
 	} else {
 		h := c.host()
 		conf, ofEtcd := c.readDirectory(ctx)

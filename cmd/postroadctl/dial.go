@@ -95,6 +95,11 @@ func (d *dialer) noService(socket, config string, knocked error) error {
 	_, err := os.Stat(config)
 	installed := err == nil
 	switch {
+	case container.Inside() && errors.Is(knocked, os.ErrPermission):
+		return fmt.Errorf("permission denied for %s; run postroadctl as the container's user 6910", socket)
+	case container.Inside():
+		return fmt.Errorf("no node of this container answers at %s; if the container has just started, wait until it is healthy, and otherwise "+
+			"read its log; in another container, name a node with --endpoint or a context", socket)
 	case errors.Is(knocked, os.ErrPermission):
 		return fmt.Errorf("permission denied for %s: only root and the user postroad may use it; "+
 			"run postroadctl with sudo, or import a context that an administrator has made for you with 'postroadctl user add'", socket)

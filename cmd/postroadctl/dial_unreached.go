@@ -78,5 +78,5 @@ func unreachedAdvice(faults []phrase.Fault) string {
 	case slices.Contains(faults, phrase.FaultSilent):
 		return "; check the network and the firewalls between this computer and the nodes, or name another node with --endpoint HOST:PORT"
 	}
-	return "; check these nodes with 'systemctl status postroad' on their hosts, or name another node with --endpoint HOST:PORT"
+	return "; check these nodes with 'systemctl status postroad' on their hosts or in their containers' logs, or name another node with --endpoint HOST:PORT"
 }

@@ -301,7 +301,8 @@ func (r *removal) deleteServer(ctx context.Context) (*directoryv1.ApplyResponse,
 	}
 	if !r.lost {
 		e.Notes = append(e.Notes,
-			fmt.Sprintf("On the host, run 'systemctl disable --now postroad postroad-etcd'. Remove %s from your MX and SPF records.", r.name))
+			fmt.Sprintf("On the host, run 'systemctl disable --now postroad postroad-etcd', or remove its container. "+
+				"Remove %s from your MX and SPF records.", r.name))
 	}
 	r.note(e.Notes)
 	return m, nil

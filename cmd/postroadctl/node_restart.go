@@ -130,7 +130,7 @@ func (r *rollingRestart) check(ctx context.Context, name string) (members []*dir
 			r.warn([]string{fmt.Sprintf("the member of etcd on %s is left alone, because Postroad does not manage it", name)})
 		default:
 			return nil, &failure{fmt.Errorf("the member of etcd on %s runs a version that is too old for this command; "+
-				"upgrade the package on that host, and run 'systemctl restart postroad-etcd' there", name), exitConflict}
+				"upgrade the package on that host, and run 'systemctl restart postroad-etcd' there, or replace its container", name), exitConflict}
 		}
 	}
 	return members, err
@@ -176,7 +176,8 @@ func (r *rollingRestart) restartMember(ctx context.Context, node string, old *di
 		}) {
 			return err
 		}
-		return notYet("the member " + old.GetName() + " of etcd is not back yet; its log is in 'journalctl -u postroad-etcd' on its host")
+		return notYet("the member " + old.GetName() + " of etcd is not back yet; its log is in 'journalctl -u postroad-etcd' on its host, " +
+			"or is that of its container")
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/admin/doctor"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
@@ -46,6 +47,9 @@ func (d *doctorService) Examine(ctx context.Context, req *doctorv1.ExamineReques
 		resp.Findings = append(resp.Findings, doctor.BeyondQuick(req.GetChecks(), d.s.cfg.Notices.Failures())...)
 	}
 	resp.Findings = doctor.Fold(resp.Findings)
+	if !d.s.fromNode(ctx) { // the asking node does this for all answers
+		d.heedMountedFiles(ctx, resp.Findings)
+	}
 	for _, f := range resp.Findings {
 		if d.s.cfg.Notices != nil && f.GetResult() >= doctor.Warn {
 			f.Silence = d.s.cfg.Notices.SilenceOf(f)
@@ -53,6 +57,22 @@ func (d *doctorService) Examine(ctx context.Context, req *doctorv1.ExamineReques
 	}
 	resp.EndedUnixMs = time.Now().UnixMilli()
 	return resp, nil
+}
+
+// heedMountedFiles keeps cures from advising a command that would be refused.
+func (d *doctorService) heedMountedFiles(ctx context.Context, findings []*doctorv1.Finding) {
+	ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond) // little of the command's time may be left
+	defer cancel()
+	for _, f := range findings {
+		key, patches := doctor.PatchedObject(f)
+		if !patches {
+			continue
+		}
+		// Without an answer the command stays, and its refusal names the file.
+		if file, _ := d.s.cfg.Directory.File(ctx, key); file.GetMounted() {
+			doctor.InMountedFile(f, file.GetName())
+		}
+	}
 }
 
 // unfolded returns the findings as each node gave them.
@@ -99,7 +119,8 @@ type examined struct {
 // gather asks etcd and the other nodes. A node that gives no status is not asked for its checks,
 // which would cost their whole time limit.
 func (d *doctorService) gather(ctx context.Context, self string, checks []string) (doctor.ClusterFacts, map[string]examined) {
-	c := doctor.ClusterFacts{Asked: self, Clocks: map[string]doctor.Offset{self: {}}, VirtualServers: make(map[string][]string)}
+	c := doctor.ClusterFacts{Asked: self, InImage: container.Inside(),
+		Clocks: map[string]doctor.Offset{self: {}}, VirtualServers: make(map[string][]string)}
 	if objs, _, _, err := d.s.cfg.Catalog.Objects(directory.KindOrganization, ""); err == nil && len(objs) > 0 {
 		c.Organization = objs[0]
 	}

@@ -25,7 +25,7 @@ func (n *nodeService) Restart(ctx context.Context, req *nodev1.RestartRequest) (
 		onward := &nodev1.RestartRequest{Node: req.GetNode(), By: n.s.who(ctx, req.GetBy()), DryRun: req.GetDryRun()}
 		resp, err := passOn(ctx, n.s.acting, to, n.s.acting.timeout, asking(nodev1.NewNodeServiceClient, nodev1.NodeServiceClient.Restart, onward))
 		if status.Code(err) == codes.Unimplemented {
-			err = status.Errorf(codes.FailedPrecondition, "%s: %s for this command; run 'systemctl restart postroad' on its host, or upgrade it",
+			err = status.Errorf(codes.FailedPrecondition, "%s: %s for this command; run 'systemctl restart postroad' on its host, restart its container, or upgrade it",
 				to.Name, phrase.TooOld)
 		}
 		return resp, err

@@ -37,8 +37,8 @@ type Finding struct {
 	Servers []string
 	// Text and Cure are full sentences.
 	Text, Cure string
-	// Add has the fields, in YAML, that complete the cure when they are added to the object's spec. It may be empty.
-	Add string
+	// Patch has the changes of the object that complete the cure, as [PatchCommand] takes them. It may be empty.
+	Patch []string
 }
 
 // AppliesTo reports whether a server has the fault.
@@ -49,8 +49,8 @@ func (f Finding) AppliesTo(server string) bool {
 // Problem returns the finding as a warning of validation, which ends with the code.
 func (f Finding) Problem() Problem {
 	rule := f.Text + " " + f.Cure
-	if f.Add != "" {
-		rule += " Add `" + f.Add + "` to the spec."
+	if len(f.Patch) > 0 {
+		rule += " Make the change in your file, or run `" + PatchCommand(f.Object, f.Patch...) + "`."
 	}
 	return Problem{f.Object.Kind, f.Object.Name, f.Field, rule + " [" + f.Code + "]"}
 }

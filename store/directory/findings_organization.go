@@ -17,9 +17,9 @@ func (c *Configuration) UnsignedOrders(facing ...string) []Finding {
 		return nil
 	}
 	return []Finding{{Code: CodeUnsignedOrders, Object: c.organizationKey(), Field: "security", Servers: facing,
-		Text: "An intruder on a node that faces the Internet could stop, redirect or delete the mail on all other nodes.",
-		Cure: "Read \"How do I make an organisation strict?\" in docs/security.md. Such actions and every change then need an administrator's context.",
-		Add:  "security: strict"}}
+		Text:  "An intruder on a node that faces the Internet could stop, redirect or delete the mail on all other nodes.",
+		Cure:  "Read \"How do I make an organisation strict?\" in docs/security.md. Such actions and every change then need an administrator's context.",
+		Patch: []string{"security=strict"}}}
 }
 
 // unsignedPerimeter takes hashedRecipients as the sign that a server faces the Internet. Only a host knows its addresses.
@@ -56,9 +56,9 @@ func (c *Configuration) undecidedCopies() (found []Finding) {
 	}
 	for _, where := range slices.SortedFunc(maps.Keys(servers), compareKeys) {
 		found = append(found, Finding{Code: CodeNoSecondCopy, Object: where, Field: "secondCopy", Servers: servers[where],
-			Text: "Queued mail exists on one server only and is lost with it, although another server could keep a second copy.",
-			Cure: "Switch second copies on, or set the mode to off if you want none.",
-			Add:  "secondCopy: {mode: prefer}"})
+			Text:  "Queued mail exists on one server only and is lost with it, although another server could keep a second copy.",
+			Cure:  "Switch second copies on, or set the mode to off if you want none.",
+			Patch: []string{"secondCopy.mode=prefer"}})
 	}
 	return found
 }
@@ -80,7 +80,7 @@ func (c *Configuration) undecidedFailedMail() []Finding {
 		return nil
 	}
 	return []Finding{{Code: CodeFailedMailNotKept, Object: c.organizationKey(), Field: "failedMail", Servers: namesOf(servers),
-		Text: "Mail that fails or expires is not kept, so it cannot be sent again. A printer or a program does not read the bounce.",
-		Cure: "Servers can keep it for seven days, in at most a tenth of their disk. Upgrade all nodes first.",
-		Add:  "failedMail: {keep: true}"}}
+		Text:  "Mail that fails or expires is not kept, so it cannot be sent again. A printer or a program does not read the bounce.",
+		Cure:  "Servers can keep it for seven days, in at most a tenth of their disk. Upgrade all nodes first.",
+		Patch: []string{"failedMail.keep=true"}}}
 }

@@ -88,8 +88,9 @@ func cleartextSignIn(v *directoryv1.VirtualServer) []Finding {
 		return nil
 	}
 	return []Finding{{Code: CodeCleartextPasswords, Field: "authentication.basicInClear",
-		Text: "Clients may sign in without TLS, so anyone on the network can read their passwords.",
-		Cure: "Remove authentication.basicInClear. Give devices that cannot use TLS a virtual server with the preset relay."}}
+		Text:  "Clients may sign in without TLS, so anyone on the network can read their passwords.",
+		Cure:  "Remove authentication.basicInClear. Give devices that cannot use TLS a virtual server with the preset relay.",
+		Patch: []string{"authentication.basicInClear="}}}
 }
 
 // internalCertificate finds a submission port at which somebody can sign in, and that has no certificate of its own.
@@ -111,8 +112,8 @@ func InternalCertificate(v VirtualServer, text string) []Finding {
 		return nil
 	}
 	return []Finding{{Code: CodeInternalCert, Object: Key{KindVirtualServer, v.Name}, Field: "tls", Text: text,
-		Cure: "Get a certificate from a public authority with tls.acme, or install one.",
-		Add:  "tls: {certificateFile: /etc/postroad/mx.crt, keyFile: /etc/postroad/mx.key}"}}
+		Cure:  "Get a certificate from a public authority with tls.acme, or install one.",
+		Patch: []string{"tls.certificateFile=/etc/postroad/mx.crt", "tls.keyFile=/etc/postroad/mx.key"}}}
 }
 
 // keysSharedWithOldTLS finds the keys that serve both old TLS and a virtual server without it.
@@ -214,7 +215,7 @@ func (c *Configuration) devicesWithoutEntrance() (found []Finding) {
 		if len(entrances.Serving(d.Spec)) == 0 {
 			found = append(found, Finding{Code: CodeDevices, Object: Key{KindDevice, d.Name},
 				Text: "The device can relay at no virtual server.",
-				Cure: "Edit the device: name a virtual server in virtualServers, " +
+				Cure: "Name a virtual server in virtualServers of the device, " +
 					"and check that neither its connectionControl nor the clients of another one keep the device out."})
 		}
 	}

@@ -75,7 +75,7 @@ func (c *checker) serverSignIn(s *directoryv1.Server) {
 
 func (c *checker) needsSignInServer() {
 	if !c.partial() && !slices.ContainsFunc(c.byKind[KindServer], func(o *Object) bool { return o.GetServer().GetSignIn() }) {
-		c.warnf("", "has no effect yet; add `signIn: true` to the Server that serves the console, with `postroadctl edit Server NAME`")
+		c.warnf("", "has no effect yet; run `postroadctl patch Server NAME signIn=true` for the Server that serves the console")
 	}
 }
 

@@ -15,7 +15,7 @@ var ErrMounted = errors.New("comes from the mounted file")
 
 // Mounted is the [ErrMounted] of an object.
 func Mounted(key Key, file *directoryv1.File) error {
-	return fmt.Errorf("%s %w %s; change it in that file, or run `postroadctl edit --detach %s %s` if the file is no longer mounted",
+	return fmt.Errorf("%s %w %s; change it in that file, or run `postroadctl patch --detach %s %s` if the file is no longer mounted",
 		key, ErrMounted, file.GetName(), key.Kind, key.Name)
 }
 

@@ -115,7 +115,7 @@ var settingBreakages = []breakage{
 	{name: "orders are not signed", result: warn, code: "unsigned-orders", about: "Organization/example",
 		harm: func(s *site) { s.edit("  signedOrders: true\n", "") },
 		cure: func(s *site, f finding) { // the cure is not applied, because the other cures run without a context
-			if f.Paste != "security: strict" {
+			if f.Paste != "postroadctl patch Organization example security=strict" {
 				s.t.Errorf("want the advice to make the organisation strict:\n%v", f)
 			}
 			s.repair()

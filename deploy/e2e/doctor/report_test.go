@@ -3,13 +3,11 @@ package doctor
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/miekg/dns"
-	"sigs.k8s.io/yaml"
 
 	"github.com/postroad/postroad/deploy/e2e/harness"
 )
@@ -134,18 +132,11 @@ func pasteCommands(s *site, f finding) {
 	}
 }
 
-// pasteFields puts the YAML of a cure into the spec of the object that the finding names.
+// pasteFields runs the command of a cure, which must change the object that the finding names.
 func pasteFields(s *site, f finding) {
 	s.t.Helper()
-	kind, name, _ := strings.Cut(f.Object, "/")
-	harness.Has(s.t, f.Cure, "`postroadctl edit "+kind+" "+name+"`")
-	var object, fields map[string]any
-	harness.Must(s.t, yaml.Unmarshal([]byte(s.ctl("get", kind, name, "-o", "yaml").OK(s.t).Stdout), &object))
-	harness.Must(s.t, yaml.Unmarshal([]byte(f.Paste), &fields))
-	maps.Copy(object["spec"].(map[string]any), fields)
-	text, err := yaml.Marshal(object)
-	harness.Must(s.t, err)
-	s.pipe(string(text), "apply", "-f", "-").OK(s.t)
+	harness.Has(s.t, f.Paste, "postroadctl patch "+strings.Replace(f.Object, "/", " ", 1)+" ")
+	harness.Has(s.t, s.on(append(f.Nodes, s.nodes[0])[0], f.Paste).OK(s.t).Stdout, f.Object+" changed")
 }
 
 // lookThenRepair is for a cure whose command only shows where the fault is.

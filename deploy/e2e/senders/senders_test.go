@@ -126,7 +126,7 @@ func TestALocalUserCannotSendAsAColleague(t *testing.T) {
 		found = said(w.admin("", "doctor --check weak-password,local-sender,account-senders"))
 		return found
 	}, "easy to guess")
-	for _, want := range []string{`localSenders: [{user: "nobody", sendAs: ["boss@example.test"]}]`, "Account/printer"} {
+	for _, want := range []string{`patch Server inner 'localSenders+={user: "nobody", sendAs: ["boss@example.test"]}'`, "Account/printer"} {
 		if !strings.Contains(found, want) || strings.Contains(found, "Account/boss") {
 			t.Errorf("doctor must say %q, and not name the account with the weak password:\n%s", want, found)
 		}

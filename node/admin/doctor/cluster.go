@@ -19,7 +19,9 @@ import (
 type ClusterFacts struct {
 	// Asked is the node that gathered the facts.
 	Asked string
-	Nodes []*nodev1.StatusResponse
+	// InImage says that the asked node runs in Postroad's image.
+	InImage bool
+	Nodes   []*nodev1.StatusResponse
 	// Silent has the reason for each node that gave no status, and Unchecked for each other node
 	// that did not run its checks.
 	Silent, Unchecked map[string]string
@@ -60,6 +62,9 @@ func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 		if f.GetResult() == Pass {
 			f.Nodes = names
 		}
+	}
+	if c.InImage {
+		c.forImage(all)
 	}
 	return all
 }

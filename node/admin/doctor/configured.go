@@ -16,12 +16,11 @@ func Configured(conf *directory.Configuration, server string) []Finding {
 
 func fromDirectory(all []directory.Finding) (found []Finding) {
 	for _, f := range all {
-		object := f.Object.String()
-		cure := f.Cure
-		if f.Add != "" {
-			cure += " " + addToSpec(object)
+		paste := ""
+		if len(f.Patch) > 0 {
+			paste = directory.PatchCommand(f.Object, f.Patch...)
 		}
-		found = append(found, Finding{Code: f.Code, Result: Warn, Object: object, Text: f.Text, Cure: cure, Paste: f.Add})
+		found = append(found, Finding{Code: f.Code, Result: Warn, Object: f.Object.String(), Text: f.Text, Cure: f.Cure, Paste: paste})
 	}
 	return found
 }

@@ -67,7 +67,8 @@ func (f FailedMail) Judge() (found []Finding) {
 	if f.Lost > 0 {
 		found = append(found, Finding{Code: MailFailed, Result: Warn, Object: server(f.Node),
 			Text: fmt.Sprintf("Since it started, the node has had no room to keep %s, which cannot be sent again.", syntax.Count(f.Lost, "failed message")),
-			Cure: "Free disk space, or raise failedMail.maxDiskPercent of the Organization. Message tracking still names the senders."})
+			Cure: "Free disk space, or raise the share with `postroadctl patch Organization failedMail.maxDiskPercent=PERCENT`. " +
+				"Message tracking still names the senders."})
 	}
 	if f.Messages == 0 {
 		return found

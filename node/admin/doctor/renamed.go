@@ -22,7 +22,7 @@ func Unresolved(name, host string) Finding {
 		Text: fmt.Sprintf("The name %s does not resolve. Nodes that remember its address keep working, but a new host cannot reach it.", host),
 		Cure: "Put the name into DNS or /etc/hosts. If the host has a new name, write that into fqdn and any addresses of its Server, " +
 			"and run doctor again to see what is left.",
-		Paste: "postroadctl edit Server " + shellWord(name)}
+		Paste: patchCommand(server(name), "fqdn=NEW-NAME")}
 }
 
 // OldCertificate returns the finding for a node whose certificate lacks the fqdn of its Server.

@@ -24,7 +24,8 @@ func Secrets(secrets []Secret, now time.Time) (found []Finding) {
 	for _, s := range secrets {
 		field := cmp.Or(s.Field, "credentials.expires")
 		f := Finding{Code: SecretExpiring, Result: Warn, Object: s.Object, Ends: s.LastDay,
-			Cure: "Get a new secret, write it into the same file on each server that signs in, and set " + field + " to its end. No restart is needed."}
+			Cure: "Get a new secret, write it into the same file on each server that signs in, and set " + field + " to its end with `" +
+				patchCommand(s.Object, field+"=YYYY-MM-DD") + "`. No restart is needed."}
 		verb := "expires"
 		switch {
 		case !now.Before(s.LastDay.Add(day)):

@@ -76,18 +76,24 @@ func JudgeAccountSenders(accounts []string, strict bool) (found []Finding) {
 		object := directory.KindAccount + "/" + name
 		found = append(found, Finding{Code: AccountSenders, Result: Warn, Object: object,
 			Text: "The account has no Recipient and no sendAs, so a strict organisation refuses its mail.",
-			Cure: "List its sender addresses in sendAs of " + object + ", or name its Recipient in recipient."})
+			Cure: "List its sender addresses in sendAs of " + object + ", or name its Recipient in recipient, as with `" +
+				patchCommand(object, "sendAs+=ADDRESS") + "`."})
 	}
 	return Shortened(found)
 }
 
 // JudgeLocalSender reports an address that a node has replaced in the mail of a user of its host.
-func JudgeLocalSender(server, user, address string) []Finding {
+// listed says that the Server already has an entry for the user.
+func JudgeLocalSender(server, user, address string, listed bool) []Finding {
 	object := directory.KindServer + "/" + server
+	change := fmt.Sprintf("localSenders+={user: %q, sendAs: [%q]}", user, address)
+	if listed {
+		change = fmt.Sprintf("localSenders[user=%s].sendAs+=%s", user, address)
+	}
 	return []Finding{{Code: LocalSender, Result: Warn, Object: object,
 		Text:  fmt.Sprintf("The local user %s wrote the sender address %s, and the node replaced it with the user's own.", user, address),
-		Cure:  "You can allow the user to send from that address. " + addToSpec(object),
-		Paste: fmt.Sprintf("localSenders: [{user: %q, sendAs: [%q]}]", user, address)}}
+		Cure:  "You can allow the user to send from that address.",
+		Paste: patchCommand(object, change)}}
 }
 
 // JudgeClientLimits finds the public virtual servers that one client can fill.
@@ -105,7 +111,8 @@ func JudgeClientLimits(conf *directory.Configuration, listeners []Listener) (fou
 			found = append(found, Finding{Code: ClientLimit, Result: Warn, Object: l.Object(),
 				Text: "One client address can take all connections, and keep everybody else out.",
 				Cure: "Set limits.maxConnectionsPerAddress of " + l.Object() +
-					" well below limits.maxConnections, for example to 50. A strict organisation needs no such setting."})
+					" well below limits.maxConnections. A strict organisation needs no such setting.",
+				Paste: patchCommand(l.Object(), fmt.Sprintf("limits.maxConnectionsPerAddress=%d", max(1, min(50, all/4))))})
 		}
 	}
 	return found
@@ -119,7 +126,7 @@ func JudgePasswords(conf *directory.Configuration, guessed bool) []Finding {
 	}
 	return []Finding{{Code: WeakPassword, Result: Warn, Object: directory.KindOrganization + "/" + conf.Organization().Name,
 		Text: "An account has a password that is easy to guess, and whoever guesses it can send mail in your name.",
-		Cure: "For each account whose password a person has chosen, run `postroadctl edit Account NAME` and " + directory.WeakPasswordCure + ". " +
+		Cure: "For each account whose password a person has chosen, run `postroadctl patch Account NAME password=-` and give it a long random one. " +
 			"If you keep the passwords in files, `postroadctl apply --dry-run` on those files names the account."}}
 }
 

@@ -48,8 +48,8 @@ func (c ClusterFacts) strict() (found []Finding) {
 	}
 	return append(found, Finding{Code: NotStrict, Result: Warn, Object: org,
 		Text: "The organisation is not strict. An intruder on one host can change the configuration of all, and a user can send under a colleague's name.",
-		Cure: first + "Read \"How do I make an organisation strict?\" in docs/security.md. " + addToSpec(org) +
-			" Every change then needs an administrator's context.", Paste: "security: strict"})
+		Cure: first + "Read \"How do I make an organisation strict?\" in docs/security.md. " +
+			"Every change then needs an administrator's context.", Paste: patchCommand(org, "security=strict")})
 }
 
 // demo reports whether the organisation is a trial that no other host can reach.

@@ -50,5 +50,8 @@ func (c Certificate) withdrawn() Finding {
 		Cure: instruction(verify.CertificateAdvice(phrase.FaultOwnWithdrawn)) + " Unless the node returns with a new certificate, export its " +
 			"waiting mail, and give the files to `postroad spool import` on another node. Leave out mail that other nodes have taken over " +
 			"from second copies, as docs/certificates.md describes.",
-		Paste: "postroad spool export --data " + shellWord(c.Data) + " --to /var/tmp/rescued"}
+		Paste: "postroad spool export --data " + shellWord(c.Data) + " --to " + rescueFolder}
 }
+
+// rescueFolder takes the mail that is exported from a withdrawn node.
+const rescueFolder = "/var/tmp/rescued"

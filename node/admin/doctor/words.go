@@ -3,6 +3,8 @@ package doctor
 import (
 	"strings"
 	"time"
+
+	"github.com/postroad/postroad/store/directory"
 )
 
 // sentence ends a reason of another package with a full stop.
@@ -22,28 +24,30 @@ func instruction(advice string) string {
 }
 
 // shellWord quotes a path or a name for a command that is to be pasted.
-func shellWord(s string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-:@+"
-	if s != "" && strings.Trim(s, plain) == "" {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
+func shellWord(s string) string { return directory.ShellWord(s) }
 
-// editCommand is the quoted command that changes an object, which is given as KIND/NAME.
-func editCommand(object string) string {
+// patchCommand is the command that changes fields of an object, which is given as KIND/NAME.
+func patchCommand(object string, changes ...string) string {
 	kind, name, _ := strings.Cut(object, "/")
-	return "`postroadctl edit " + kind + " " + shellWord(name) + "`"
+	return directory.PatchCommand(directory.Key{Kind: kind, Name: name}, changes...)
 }
 
-// addToSpec introduces pasted fields. It advises edit, because apply would reset the object's other fields.
-func addToSpec(object string) string {
-	return "Run " + editCommand(object) + ", and add this to what the spec already has."
-}
+// The two ends of an [applyCommand].
+const (
+	applyBegins = "printf '%s\\n' "
+	applyEnds   = " | postroadctl apply -f -"
+)
 
 // applyCommand is the command that adds a new object. It is one line, because a here-document does not survive indentation.
 func applyCommand(object string) string {
-	return "printf '%s\\n' " + shellWord(object) + " | postroadctl apply -f -"
+	return applyBegins + shellWord(object) + applyEnds
+}
+
+// appliedObject returns the object of an [applyCommand].
+func appliedObject(command string) (object string, ok bool) {
+	quoted, begins := strings.CutPrefix(command, applyBegins+"'")
+	quoted, ends := strings.CutSuffix(quoted, "'"+applyEnds)
+	return strings.ReplaceAll(quoted, `'\''`, "'"), begins && ends
 }
 
 func date(t time.Time) string { return t.UTC().Format("2006-01-02 at 15:04 UTC") }

@@ -45,14 +45,14 @@ func (l Listener) judgeRelay(conf *directory.Configuration) (found []Finding) {
 	if l.OpenRelay {
 		f := Finding{Code: OpenRelay, Result: failIf(l.exposed()), Object: l.Object(),
 			Text:  "Any client that reaches this virtual server may send mail to any domain. Spammers find an open relay within hours.",
-			Cure:  "Run " + editCommand(l.Object()) + ", and replace the relay block with one that lists only your own networks.",
-			Paste: "relay: {networks: [127.0.0.1]}"}
+			Cure:  "Replace the relay block with one that lists only your own networks.",
+			Paste: patchCommand(l.Object(), "relay={networks: [127.0.0.1]}")}
 		for _, c := range conf.SMTPConnectors() {
 			if c.Spec.GetAllowRelay() && !c.Spec.GetDisabled() && slices.ContainsFunc(c.Spec.GetAddressSpaces(), isWideSpace) {
 				f.Object = directory.KindSMTPConnector + "/" + c.Name
 				f.Text = "The connector lets any client send mail to almost any domain. Spammers find an open relay within hours."
 				f.Cure = "Remove allowRelay and forceOpenRelay, or narrow addressSpaces to the domains that you relay for."
-				f.Paste = ""
+				f.Paste = patchCommand(f.Object, "allowRelay=", "forceOpenRelay=")
 			}
 		}
 		found = append(found, f)
@@ -76,7 +76,7 @@ func (l Listener) judgeExposure() (found []Finding) {
 	if l.Spec.GetRecipientFilter().GetAcceptUnknown() {
 		found = append(found, Finding{Code: Backscatter, Result: Warn, Object: l.Object(),
 			Text: "Spam to unknown recipients is accepted and then bounces to its forged senders, which puts this host on block lists.",
-			Cure: "Remove recipientFilter.acceptUnknown."})
+			Cure: "Remove recipientFilter.acceptUnknown.", Paste: patchCommand(l.Object(), "recipientFilter.acceptUnknown=")})
 	}
 	return found
 }

@@ -6,7 +6,16 @@ import (
 
 	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/admin/doctor"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 )
+
+// ForThisHost returns the findings of this node with cures that work where it runs.
+func ForThisHost(findings []*doctorv1.Finding) []*doctorv1.Finding {
+	if container.Inside() {
+		doctor.ForImage(findings)
+	}
+	return findings
+}
 
 // unapplied looks where init leaves its report, which is beside the CA file.
 func (h Host) unapplied(context.Context) (found []doctor.Finding) {

@@ -43,7 +43,7 @@ func Run(ctx context.Context, node string, exams []Exam, wanted func(doctor.Chec
 		}
 	}
 	running.Wait()
-	return slices.Concat(results...)
+	return ForThisHost(slices.Concat(results...))
 }
 
 // lacking returns the exams as they are to be run without a source.

@@ -59,7 +59,11 @@ func (w *world) hasRecipient(name string) bool {
 
 func (w *world) localSender(context.Context) []doctor.Finding {
 	if r := w.Stages.LocalSenders.Replaced(); r != nil && time.Since(r.At) < replacedFor {
-		return doctor.JudgeLocalSender(w.self.Name, r.User, r.Address.String())
+		listed := false
+		for _, s := range w.self.Spec.GetLocalSenders() {
+			listed = listed || s.GetUser() == r.User
+		}
+		return doctor.JudgeLocalSender(w.self.Name, r.User, r.Address.String(), listed)
 	}
 	return nil
 }

@@ -42,7 +42,7 @@ func ForceNewCluster(ctx context.Context, dir string) (kept string, err error) {
 	for forceRequest.pending(dir) {
 		if !pace.Sleep(ctx, lookAtRequest) {
 			return "", errors.Join(fmt.Errorf("the member of etcd in %s has not become the only member: %w; it must be running in this version, "+
-				"have a vote and reach no majority; 'journalctl -u postroad-etcd' has its log", dir, ctx.Err()), forceRequest.remove(dir))
+				"have a vote and reach no majority; 'journalctl -u postroad-etcd' or its container has its log", dir, ctx.Err()), forceRequest.remove(dir))
 		}
 	}
 	entries, err := os.ReadDir(dir)

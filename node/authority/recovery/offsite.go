@@ -94,7 +94,8 @@ func (m *Maker) copyToFolder(path string) error {
 		return err
 	})
 	if errors.Is(err, syscall.EROFS) {
-		return fmt.Errorf("%s is read-only for the member; add ReadWritePaths=%[1]s with 'systemctl edit postroad-etcd'", m.offsite.Folder)
+		return fmt.Errorf("%s is read-only for the member; add ReadWritePaths=%[1]s with 'systemctl edit postroad-etcd', "+
+			"or in a container mount it for writing", m.offsite.Folder)
 	}
 	return err
 }

@@ -138,7 +138,7 @@ func (r *Runner) reportClone(c Clone) {
 	if r.clones.keep(c, r.clonesSince()) {
 		r.log.Error("node_cloned", r.server("server", linkstate.GUID(c.Server)), zap.Stringer("older", c.Older), zap.Stringer("newer", c.Newer),
 			zap.String("cure", "two hosts run as this server, and may send its waiting mail twice; "+
-				"run `systemctl disable --now postroad postroad-etcd` on the copy, and see `postroadctl doctor`"))
+				"run `systemctl disable --now postroad postroad-etcd` on the copy or stop its container, and see `postroadctl doctor`"))
 	}
 }
 

@@ -123,7 +123,7 @@ func (e *Edit) setCost(connectors []*directory.Object, cost int32) error {
 	case cost == 0 || len(connectors) == 0:
 		return nil
 	case len(connectors) > 1:
-		return fmt.Errorf("several connectors lead the same way (%s); change one with 'postroadctl edit RoutingGroupConnector NAME'",
+		return fmt.Errorf("several connectors lead the same way (%s); change one with 'postroadctl patch RoutingGroupConnector NAME FIELD=VALUE'",
 			strings.Join(namesOf(connectors), ", "))
 	}
 	e.change(connectors[0], func(o *directory.Object) { o.GetRoutingGroupConnector().Cost = cost })

@@ -92,7 +92,8 @@ func (n NewServer) agreesWith(o *directory.Object) error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("%s exists already %s; choose another name, or change it with 'postroadctl edit Server %s'", directory.KeyOf(o), differs, nameOf(o))
+	return fmt.Errorf("%s exists already %s; choose another name, or change it with 'postroadctl patch Server %s FIELD=VALUE'",
+		directory.KeyOf(o), differs, nameOf(o))
 }
 
 // groupFor finds the routing group of a new server, or plans it. A new group is connected with
