@@ -41,15 +41,18 @@ func (h *host) follow(page string) (changes int) {
 		case m[3] == "sh" && strings.Contains(block, "apply -f - <<"):
 			h.write("/step", "PATH=/usr/bin\nopenssl() { echo q7Zr+Lw0/xUe5tKp2Nbd; }\n"+block)
 			line, want = "sh -e /step", "created"
+		case m[3] == "sh" && strings.HasPrefix(block, "postroadctl patch "):
+			if strings.Contains(block, "acme") {
+				block = strings.ReplaceAll(block, " patch ", " patch --dry-run ") // the node must not call a public authority
+			}
+			h.write("/step", "PATH=/usr/bin\n"+block)
+			line, want = "sh -e /step", "changed"
 		case strings.HasPrefix(block, "kind:"):
 			h.write("/step", "/usr/bin/postroadctl apply -f - <<'EOF'\n"+block+"EOF\n")
 			line, want = "sh -e /step", "created"
 		case m[3] == "yaml" && strings.HasPrefix(block, "  ") && edit != "":
 			line = edit
 			want = "changed"
-			if strings.Contains(block, "acme:") {
-				line += " --dry-run" // the node must not call a public authority
-			}
 		default:
 			continue
 		}
