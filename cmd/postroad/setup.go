@@ -58,7 +58,7 @@ Each flag can also come from the environment, such as --relay-networks from POST
 		return setup.Init(ctx, h, a)
 	}
 	f := cmd.Flags()
-	f.StringVar(&file, "file", "", "with --foreground, apply this file at each start and when it changes, or none to end that "+
+	f.StringVar(&file, "file", "", "with --foreground, apply this file or folder at each start and when it changes, or none to end that "+
 		"(default in a container: /etc/postroad/organization.yaml, if it is mounted)")
 	f.StringVar(&a.Domain, "domain", "", "your mail domain")
 	f.StringVar(&a.Hostname, "hostname", "", "full name of this host in DNS (default: the system's host name, in your mail domain if it has no dot)")

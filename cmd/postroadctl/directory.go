@@ -40,6 +40,9 @@ one is refused, nothing changes. Objects that are not in the files are left alon
 An object in a file replaces the whole stored object, so a field that the file leaves out
 returns to its default.
 
+The passwordFile of an Account and the privateKeyFile of a DKIMKey are read on this host. A
+relative path starts at the folder of the file that names it.
+
 A file may be older than a change that was made in the console, with a command or from another
 file. If the file would undo such a change, the command names the field, who changed it and when.
 At a terminal it then asks. In a script it refuses if the Organization has 'protectChanges: true'
@@ -59,6 +62,9 @@ change has cut off your own access.`,
 			req, err := document.ApplyRequest(append(files, more...), c.cmd.InOrStdin())
 			if err != nil {
 				return withRefusals(c, err, label)
+			}
+			if err := readSecrets(req.GetObjects()); err != nil {
+				return err
 			}
 			req.DryRun = dryRun
 			req.Overwrite = overwrite
@@ -110,6 +116,9 @@ func withRefusals(c *cli, err error, label labelling) error {
 	m, ok := err.(*document.Mistakes) // not errors.As: the guess for one file among unreadable ones is incomplete
 	if !ok {
 		return err
+	}
+	for i, o := range m.Guessed {
+		m.Guessed[i] = directory.WithoutSecretFile(o, false)
 	}
 	_, refusal := c.apply(c.cmd.Context(), &directoryv1.ApplyRequest{Objects: m.Guessed, DryRun: true, Overwrite: true}, label)
 	if status.Code(refusal) != codes.InvalidArgument {
@@ -245,6 +254,7 @@ With --replay, the mail in the message tracking of the last week is put to the p
 changed configuration. The report says which of it would be refused, accepted or sent elsewhere.
 
 Every role may run the command, but only the role admin compares secrets and gets all warnings of 'apply'.
+If a passwordFile or privateKeyFile cannot be opened, a warning says that this secret was not compared.
 
 With --complete, the files count as the whole configuration. An object that 'export' prints and
 the files lack is then a difference too. With -o json or -o yaml, the key "unlisted" has these objects.
@@ -262,6 +272,9 @@ form as the output of 'topology whatif -o json', or is null if no change concern
 			req, err := document.ApplyRequest(append(files, more...), c.cmd.InOrStdin())
 			if err != nil {
 				return &failure{withRefusals(c, err, label), exitUsage}
+			}
+			if err := c.readSecretsInReach(c.cmd.Context(), req.GetObjects()); err != nil {
+				return err
 			}
 			req.DryRun, req.Overwrite = true, true
 			resp, err := c.apply(c.cmd.Context(), req, label)

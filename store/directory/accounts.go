@@ -75,11 +75,12 @@ func usableKeys(k *directoryv1.ScramKeys) bool {
 func fixedSalt() []byte { return make([]byte, saltSize) }
 
 func (c *checker) account(a *directoryv1.Account) {
-	canSignIn := a.GetPassword() != "" || a.GetKeys() != nil || len(a.GetPrincipals()) > 0 || a.GetDovecot()
+	hasPassword := a.GetPassword() != "" || a.GetPasswordFile() != "" || a.GetKeys() != nil
+	canSignIn := hasPassword || len(a.GetPrincipals()) > 0 || a.GetDovecot()
 	if !canSignIn && !c.offline {
 		c.failf("password", "is missing; write one, it is stored as SCRAM keys only")
 	}
-	if a.GetDovecot() && (a.GetPassword() != "" || a.GetKeys() != nil) {
+	if a.GetDovecot() && hasPassword {
 		c.failf("dovecot", "is set, but the account has a password of its own; delete the account, and add it again without one")
 	}
 	if a.GetPassword() != "" {

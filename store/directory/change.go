@@ -95,6 +95,9 @@ func merge(next, current *directoryv1.Object) (Change, error) {
 	meta := next.Metadata
 	key := KeyOf(next)
 	meta.Kind = key.Kind
+	if err := refuseSecretFile(next); err != nil {
+		return Change{}, err
+	}
 	var conflict error
 	if seen, has := meta.GetRevision(), current.GetMetadata().GetRevision(); seen != 0 && seen != has {
 		conflict = fmt.Errorf("%s: %w (revision %d was read, %d is current)", key, ErrConflict, seen, has)
@@ -366,7 +369,8 @@ func Overlay(current, want []*directoryv1.Object) ([]*directoryv1.Object, error)
 			o = proto.CloneOf(o)
 			o.Metadata.Revision = 0
 		}
-		change, err := Merge(o, config[KeyOf(o)])
+		current := config[KeyOf(o)]
+		change, err := Merge(WithoutSecretFile(o, current != nil), current)
 		if err != nil {
 			return nil, err
 		}

@@ -93,6 +93,11 @@ func RecordName(k *directoryv1.DKIMKey) string {
 	return strings.ToLower(k.GetSelector()) + "._domainkey." + DomainKey(k.GetDomain())
 }
 
+// RecordValue is the TXT record that publishes a key.
+func RecordValue(k *directoryv1.DKIMKey) string {
+	return "v=DKIM1; k=" + KeyType(k) + "; p=" + k.GetPublicKey()
+}
+
 // Destroyed says whether a key has lost its private part for good.
 func Destroyed(k *directoryv1.DKIMKey) bool {
 	return k.GetState() == KeyRetired || k.GetState() == KeyRevoked
@@ -127,14 +132,19 @@ func KeyChanges(seen *Configuration, stored map[Key]*Object, keys map[string]*di
 	return changes, nil
 }
 
-// keepKey stops apply from making a key sign, and from changing one that DNS may have.
+// keepKey stops apply from making a key sign, and from changing one that DNS may have. A followed
+// file has nobody to run `dkim publish`, so it can ask the nodes to look for the record instead.
 func keepKey(next, current *Object) error {
 	k := next.GetDkimKey()
 	has := current.GetDkimKey()
 	if k == nil || has == nil && Destroyed(k) {
 		return nil
 	}
+	asksToSign := k.GetState() == KeySigning && next.GetMetadata().GetLabel() == MountedLabel
 	k.State = has.GetState()
+	if asksToSign && k.State <= KeyCreated {
+		k.State = KeyNext
+	}
 	k.Since = has.GetSince()
 	k.Due = has.GetDue()
 	if has == nil {

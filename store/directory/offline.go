@@ -24,6 +24,10 @@ func CheckOffline(objs []*Object) (problems, warnings []Problem) {
 		if HasPassword(o) || HasSecrets(o) {
 			c.warnf("", "holds a secret, so do not commit this file; once it is applied, take the secret out, and the stored one is kept")
 		}
+		if err := CheckSecretFile(o); err != nil {
+			field, _ := SecretFile(o)
+			c.failf(field, "%v", err)
+		}
 		if key := o.GetDkimKey().GetPrivateKey(); key != "" {
 			if _, _, err := KeyPair(key); err != nil {
 				c.failf("privateKey", "%v", err)

@@ -201,7 +201,7 @@ func TestFileIsWatched(t *testing.T) {
 		noError(t, os.Remove(h.File))
 		after("no such file")
 		noError(t, os.Mkdir(h.File, 0o755))
-		after("is not a plain file")
+		after("is a folder without a file")
 
 		noError(t, os.Remove(h.File), os.Symlink("..data/"+organizationFile, h.File))
 		for _, name := range []string{"d", "e"} { // Kubernetes swaps the link to a folder
@@ -263,12 +263,12 @@ func (d unclosed) edit(t *testing.T, text string) error {
 func TestObjectsLeaveTheFile(t *testing.T) {
 	f, d := newFollower(t)
 	const rule = "{kind: Schedule, name: night, spec: {open: [Mon-Fri 20:00-23:00]}}\n"
-	noError(t, f.applyFile(t.Context(), d, []byte(ownMX+"---\n"+rule+"---\n{kind: RoutingGroup, name: annex}")))
+	noError(t, f.applyFile(t.Context(), d, snapshotOf(t, ownMX+"---\n"+rule+"---\n{kind: RoutingGroup, name: annex}")))
 	d.relaysFor(t, "10.9.0.0/16")
 	if err := d.edit(t, "{kind: RoutingGroup, name: annex, spec: {description: by hand}}"); !errors.Is(err, directory.ErrMounted) {
 		t.Errorf("an edit of the file's object: got %v, want a refusal", err)
 	}
-	noError(t, d.edit(t, "{kind: RoutingGroup, name: byhand}"), f.applyFile(t.Context(), d, []byte(rule)))
+	noError(t, d.edit(t, "{kind: RoutingGroup, name: byhand}"), f.applyFile(t.Context(), d, snapshotOf(t, rule)))
 	d.relaysFor(t, "10.1.0.0/16")
 	for name, want := range map[string]error{"annex": directory.ErrNotFound, "byhand": nil, "office": nil} {
 		if _, err := d.Get(t.Context(), directory.KindRoutingGroup, name); !errors.Is(err, want) {
@@ -292,7 +292,7 @@ func TestObjectsLeaveTheFile(t *testing.T) {
 	}
 
 	f.host.File = "/new.yaml"
-	noError(t, f.applyFile(t.Context(), d, []byte("{kind: RoutingGroup, name: new}")))
+	noError(t, f.applyFile(t.Context(), d, snapshotOf(t, "{kind: RoutingGroup, name: new}")))
 	d.relaysFor(t, "10.9.0.0/16")
 	_, err = d.Get(t.Context(), directory.KindSchedule, "night")
 	noError(t, err)
@@ -302,12 +302,12 @@ func TestObjectsThatOutliveTheFile(t *testing.T) {
 	f, d := newFollower(t)
 	out := new(strings.Builder)
 	f.host.Out = out
-	noError(t, f.applyFile(t.Context(), d, []byte("[{kind: RoutingGroup, name: annex}, {kind: SRS, name: srs, spec: {domain: example.com}}]")))
+	noError(t, f.applyFile(t.Context(), d, snapshotOf(t, "[{kind: RoutingGroup, name: annex}, {kind: SRS, name: srs, spec: {domain: example.com}}]")))
 	annex, err := d.Get(t.Context(), directory.KindRoutingGroup, "annex")
 	noError(t, err)
 	detach := directory.Author{Who: "ada", Apply: &directoryv1.ApplyRequest{Edited: true, Detach: true}}
 	_, _, _, err = d.Apply(context.WithValue(t.Context(), directory.AuthorKey{}, detach), []*directoryv1.Object{annex}, false)
-	noError(t, err, f.applyFile(t.Context(), d, []byte(ownMX)))
+	noError(t, err, f.applyFile(t.Context(), d, snapshotOf(t, ownMX)))
 	_, err = d.Get(t.Context(), directory.KindRoutingGroup, "annex")
 	noError(t, err)
 	if !strings.Contains(out.String(), "SRS/srs is not in the file, but stays") {
@@ -318,7 +318,7 @@ func TestObjectsThatOutliveTheFile(t *testing.T) {
 func TestFlagThatTheFileOverrides(t *testing.T) {
 	f, d := newFollower(t)
 	putFile(t, f.host.File, ownMX)
-	noError(t, f.applyFile(t.Context(), d, []byte(ownMX)))
+	noError(t, f.applyFile(t.Context(), d, snapshotOf(t, ownMX)))
 	f.answers.RelayNetworks = "10.1.1.0/24"
 	f.adopt(t.Context())
 	reports(t, f.host, "VirtualServer/mx comes from "+f.host.File)

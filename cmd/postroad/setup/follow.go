@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,10 +12,8 @@ import (
 )
 
 const (
-	// lookEvery is how often the file is read. Events of the kernel would miss network file systems and swapped links.
+	// lookEvery is how often the files are read.
 	lookEvery = time.Second
-	// settleTime is how long a changed file must stay the same, so that a file is not applied while it is written.
-	settleTime = 3 * time.Second
 	// retryEvery repeats a failed apply, because etcd may be back or a missing object may have been added.
 	retryEvery = 30 * time.Second
 )
@@ -74,30 +71,24 @@ func (f *follower) adopt(ctx context.Context) {
 		"Go back to the earlier flags, and make the change in the mounted file or with `postroadctl edit`.")
 }
 
-// watch applies the file now, and after each change.
+// watch applies the file or folder now, and after each change of it or of a secret that it names.
 func (f *follower) watch(ctx context.Context) {
 	path := f.host.File
-	var seen []byte
-	var due time.Time // it is zero while the text that was seen is applied
-	for first, unreadable := true, false; first || pace.Sleep(ctx, lookEvery); first = false {
-		text, err := readMounted(path)
-		if first || unreadable != (err != nil) || !bytes.Equal(text, seen) {
-			seen = text
-			unreadable = err != nil
-			due = time.Now().Add(settleTime)
-		}
-		if due.IsZero() || time.Now().Before(due) {
+	w := f.host.followed()
+	for first := true; first || pace.Sleep(ctx, lookEvery); first = false {
+		files := w.Settled(time.Now())
+		if files == nil {
 			continue
 		}
+		err := files.Err
 		if err == nil {
-			err = f.with(ctx, func(d store) error { return f.applyFile(ctx, d, text) })
+			err = f.with(ctx, func(d store) error { return f.applyFile(ctx, d, files) })
 		}
 		if ctx.Err() != nil {
 			return
 		}
-		due = (time.Time{})
 		if err != nil {
-			due = time.Now().Add(retryEvery)
+			w.RepeatAt(time.Now().Add(retryEvery))
 		}
 		f.host.noteUnapplied(path, err, fmt.Sprintf("Correct the file, which is then applied by itself. To run without a file, start with --file %s.", NoFile))
 	}

@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -12,6 +11,9 @@ import (
 	"strings"
 	"syscall"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/postroad/postroad/node/admin/doctor"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"
@@ -47,14 +49,20 @@ func readMounted(path string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, maxMounted))
 }
 
-// decodeMounted returns the objects of the file. The file is the only truth, so revisions in it mean nothing.
-func decodeMounted(path string, text []byte) ([]*directoryv1.Object, error) {
-	objs, err := document.DecodeYAML(bytes.NewReader(text), path)
-	for _, o := range objs {
+// followed returns a new watch of the file or folder. A folder may also hold the settings of the node.
+func (h *Host) followed() *document.Watch {
+	return &document.Watch{Path: h.File, Except: h.given("node.yaml"), ReadFile: readMounted}
+}
+
+// mountedObjects returns labelled copies of the objects of the files. The files are the only truth, so revisions in them mean nothing.
+func mountedObjects(s *document.Snapshot) (objs []*directoryv1.Object, err error) {
+	for _, o := range s.Objects {
+		o = proto.CloneOf(o)
 		o.Metadata.Revision = 0
 		o.Metadata.Label = directory.MountedLabel
+		objs = append(objs, o)
 	}
-	return objs, err
+	return objs, s.Err
 }
 
 // firstObjects returns the objects of the answers and of the file, if they make a valid organisation.
@@ -66,13 +74,12 @@ func (f *founder) firstObjects(a Answers) ([]*directoryv1.Object, error) {
 	if !f.follows() {
 		return objs, directory.Invalid(directory.Validate(objs))
 	}
-	text, err := readMounted(f.File)
+	own, err := mountedObjects(f.followed().Read())
 	if err != nil {
 		return nil, err
 	}
-	own, err := decodeMounted(f.File, text)
-	if err != nil {
-		return nil, err
+	if err := directory.CheckRequest(own); err != nil {
+		return nil, fmt.Errorf("%s: %w", f.File, err)
 	}
 	for _, o := range objs {
 		keepProtections(counterpart(own, o), o)
@@ -94,11 +101,11 @@ func keepProtections(next, current *directoryv1.Object) {
 
 func (h *Host) follows() bool { return h.File != "" && h.File != NoFile }
 
-// applyFile makes the text of the file the only truth for its objects, and deletes the objects that have
+// applyFile makes the file or folder the only truth for its objects, and deletes the objects that have
 // left it. An object that the flags describe too, such as the virtual server of port 25, goes back to that state.
-func (f *follower) applyFile(ctx context.Context, d store, text []byte) error {
+func (f *follower) applyFile(ctx context.Context, d store, files *document.Snapshot) error {
 	h := f.host
-	want, err := decodeMounted(h.File, text)
+	want, err := mountedObjects(files)
 	if err != nil {
 		return err
 	}
@@ -125,6 +132,7 @@ func (f *follower) applyFile(ctx context.Context, d store, text []byte) error {
 		if c.Action != directoryv1.Action_ACTION_UNCHANGED {
 			h.say("%s %s", c.Key(), strings.ToLower(strings.TrimPrefix(c.Action.String(), "ACTION_")))
 		}
+		h.adviseOnKey(c.After)
 	}
 	for _, w := range warnings {
 		h.say("Warning: %v", w)
@@ -138,6 +146,20 @@ func (f *follower) applyFile(ctx context.Context, d store, text []byte) error {
 		}
 	}
 	return err
+}
+
+// adviseOnKey says what a DKIM key of the file still needs before it signs. Other objects need nothing.
+func (h *Host) adviseOnKey(o *directoryv1.Object) {
+	k := o.GetDkimKey()
+	switch k.GetState() {
+	case directory.KeyCreated:
+		h.say("%s does not sign. Add 'state: signing' to its spec, and it signs as soon as DNS has this record:", directory.KeyOf(o))
+	case directory.KeyNext:
+		h.say("%s signs as soon as DNS has this record:", directory.KeyOf(o))
+	default:
+		return
+	}
+	h.say("%s", doctor.KeyRecord(k))
 }
 
 // labelled returns the objects of some kinds that have the label of a mounted file.
@@ -173,9 +195,7 @@ func (f *follower) fileObjects() []*directoryv1.Object {
 	if !f.host.follows() {
 		return nil
 	}
-	text, _ := readMounted(f.host.File)
-	objs, _ := decodeMounted(f.host.File, text)
-	return objs
+	return f.host.followed().Read().Objects
 }
 
 func isMounted(o *directoryv1.Object) bool {

@@ -25,6 +25,7 @@ type engine struct {
 	// name is that of the network, of the container, and the beginning of the volumes' names.
 	name, subnet, folder string
 	authority            *standin.Authority
+	names                *harness.DNS
 	starts               int
 }
 
@@ -43,7 +44,7 @@ func newEngine(t *testing.T, number int) *engine {
 		e.sh("docker rm -fv relay; docker volume rm $(docker volume ls -qf name=" + e.name + ")")
 		e.sh("docker network rm " + e.name).OK(t)
 	})
-	names := harness.StartDNS(t, fmt.Sprintf(`
+	e.names = harness.StartDNS(t, fmt.Sprintf(`
 example.com. MX 0 example-com.mail.protection.outlook.com.
 example-com.mail.protection.outlook.com. A %[1]s.1
 smtp.office365.com. A %[1]s.1
@@ -51,7 +52,7 @@ smtp.office365.com. A %[1]s.1
 `, e.subnet, standin.MicrosoftLogin))
 	questions, err := net.ListenPacket("udp", e.subnet+".1:53")
 	harness.Must(t, err)
-	go func() { _ = dns.ActivateAndServe(nil, questions, names) }()
+	go func() { _ = dns.ActivateAndServe(nil, questions, e.names) }()
 	t.Cleanup(func() { _ = questions.Close() })
 	return e
 }

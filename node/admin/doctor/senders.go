@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -54,8 +55,8 @@ var senderChecks = []Check{
 		Explanation: "In a strict organisation, only servers that can send mail to outside hosts get the private DKIM keys. The check fails if such a " +
 			"server lacks them. It warns if another server has them, or if a server in the perimeter has them only because no connector takes its mail."},
 	{Code: DKIMRotation, Area: World, Limit: time.Second, Cheap: true, Passed: "No DKIM key rotation waits for an administrator.",
-		Impact: Advice, Title: "a DKIM key rotation waits",
-		Explanation: "In a strict organisation, the check warns while a successor key waits for its record in DNS, " +
+		Impact: Advice, Title: "a new DKIM key does not sign yet",
+		Explanation: "In a strict organisation, the check warns while a successor key, or a key of a followed file, waits for its record in DNS, " +
 			"and if no node has made the key sign half an hour after that was due."},
 }
 
@@ -156,6 +157,11 @@ func JudgeDKIMKeys(conf *directory.Configuration, self directory.Server, now tim
 	return append(found, judgeRotations(conf, now)...)
 }
 
+// KeyRecord is the line of a zone file that publishes a DKIM key.
+func KeyRecord(k *directoryv1.DKIMKey) string {
+	return txtRecord(directory.RecordName(k), directory.RecordValue(k))
+}
+
 // rotationOverdue is the time in which a node looks at a key three times.
 const rotationOverdue = 30 * time.Minute
 
@@ -165,8 +171,8 @@ func judgeRotations(conf *directory.Configuration, now time.Time) (found []Findi
 		switch state := k.Spec.GetState(); {
 		case state == directory.KeyNext:
 			f.Text = "The new key does not sign yet, because its record in DNS has not been confirmed."
-			f.Cure = "This command shows the record and the next step."
-			f.Paste = "postroadctl dkim list " + k.Spec.GetDomain()
+			f.Cure = "Publish this record. A node finds it within 10 minutes. If the record is there already, `postroadctl dkim list` says what is wrong with it."
+			f.Paste = KeyRecord(k.Spec)
 		case state == directory.KeySeen && directory.KeyIsDue(k.Spec, now.Add(-rotationOverdue)):
 			f.Text = "The new key should sign by now, but no node has taken that step."
 			f.Cure = "The log event dkim_rotation_waits says why. Take the step with an administrator's context."

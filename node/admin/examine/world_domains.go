@@ -166,7 +166,7 @@ func (s *survey) lookUp(ctx context.Context, d *doctor.Domain) {
 	if len(s.masquerade) == 0 || slices.Contains(s.masquerade, d.Name) {
 		d.Unsigned = !s.milterMaySign && s.conf.SigningDomain(d.Name) == ""
 		d.HasNewKey = slices.ContainsFunc(s.conf.DKIMKeys(), func(k directory.DKIMKey) bool {
-			return k.Spec.GetState() == directory.KeyCreated && directory.DomainKey(k.Spec.GetDomain()) == d.Name
+			return k.Spec.GetState() <= directory.KeyNext && directory.DomainKey(k.Spec.GetDomain()) == d.Name
 		})
 		s.spf(ctx, d)
 	}
@@ -226,7 +226,7 @@ func (s *survey) view(ctx context.Context, d *doctor.Domain) doctor.View {
 }
 
 func (s *survey) key(ctx context.Context, k directory.DKIMKey) doctor.PublishedKey {
-	p := doctor.PublishedKey{Object: directory.KindDKIMKey + "/" + k.Name, RecordName: directory.RecordName(k.Spec), RecordValue: keyring.RecordValue(k.Spec)}
+	p := doctor.PublishedKey{Object: directory.KindDKIMKey + "/" + k.Name, RecordName: directory.RecordName(k.Spec), RecordValue: directory.RecordValue(k.Spec)}
 	records, _, err := s.resolver.TXT(ctx, p.RecordName)
 	state, problem := keyring.Compare(k.Spec, records)
 	p.Unknown = plainDNS(err)

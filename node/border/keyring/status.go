@@ -27,7 +27,7 @@ func (r *ring) statuses() (list []*directoryv1.KeyStatus, removed []string) {
 func (r *ring) status(k *key) *directoryv1.KeyStatus {
 	s := &directoryv1.KeyStatus{
 		Name: k.name, Domain: k.domain, Selector: k.Selector, Type: k.typ, State: k.State, Since: k.Since, Due: k.Due,
-		RecordName: directory.RecordName(k.DKIMKey), RecordValue: RecordValue(k.DKIMKey),
+		RecordName: directory.RecordName(k.DKIMKey), RecordValue: directory.RecordValue(k.DKIMKey),
 		Dns: k.dns.state, Problem: k.dns.problem, NextStep: r.nextStep(k),
 	}
 	if r.spent(k) {
@@ -43,11 +43,6 @@ func (r *ring) status(k *key) *directoryv1.KeyStatus {
 func Compare(k *directoryv1.DKIMKey, records []string) (_ directoryv1.RecordState, problem string) {
 	f := compare(k, records)
 	return f.state, f.problem
-}
-
-// RecordValue is the TXT record that publishes a key.
-func RecordValue(k *directoryv1.DKIMKey) string {
-	return "v=DKIM1; k=" + directory.KeyType(k) + "; p=" + k.GetPublicKey()
 }
 
 func (r *ring) nextStep(k *key) string {

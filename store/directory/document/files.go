@@ -42,6 +42,7 @@ func decodeFiles(paths []string, in io.Reader, read func(file string, objects in
 				allGuessed = false
 			}
 		}
+		anchorSecretFiles(more, file)
 		if from != nil && len(files) > 1 {
 			return nil, nil, fmt.Errorf("%s: is a backup, which cannot be read together with other files; name it alone", file)
 		}
@@ -73,7 +74,7 @@ func filesOf(paths []string) (files []string, err error) {
 			files = append(files, path) // to open it says what is wrong
 			continue
 		}
-		more, err := filesBelow(path, map[string]bool{})
+		more, err := filesBelow(path, map[string]bool{}, false)
 		if err != nil {
 			return nil, err
 		}
@@ -85,8 +86,9 @@ func filesOf(paths []string) (files []string, err error) {
 	return files, nil
 }
 
-// filesBelow follows links to folders, which filepath.WalkDir would pass over in silence.
-func filesBelow(folder string, seen map[string]bool) (files []string, err error) {
+// filesBelow follows links to folders, which filepath.WalkDir would pass over in silence. With
+// wary, an entry that cannot be examined is an error, because it may be a folder of further files.
+func filesBelow(folder string, seen map[string]bool, wary bool) (files []string, err error) {
 	target, err := filepath.Abs(folder)
 	if err == nil {
 		target, err = filepath.EvalSymlinks(target)
@@ -101,13 +103,15 @@ func filesBelow(folder string, seen map[string]bool) (files []string, err error)
 		switch info, err := os.Stat(path); {
 		case strings.HasPrefix(e.Name(), "."):
 		case err == nil && info.IsDir():
-			more, err := filesBelow(path, seen)
+			more, err := filesBelow(path, seen, wary)
 			if err != nil {
 				return nil, err
 			}
 			files = append(files, more...)
 		case inFolder().MatchString(path):
 			files = append(files, path)
+		case err != nil && wary:
+			return nil, fmt.Errorf("%w; it may be a folder of further files, so repair it or remove it", err)
 		}
 	}
 	return files, err

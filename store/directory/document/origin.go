@@ -54,6 +54,7 @@ func checkedOut(root string) *directoryv1.File {
 }
 
 // ApplyRequest is [DecodeFiles] for an apply: it also says which objects come from which file.
+// [ReadSecret] completes the objects that name a file with their secret.
 func ApplyRequest(paths []string, in io.Reader) (*directoryv1.ApplyRequest, error) {
 	req := &directoryv1.ApplyRequest{FilesId: FilesID(paths)}
 	known := checkouts{}

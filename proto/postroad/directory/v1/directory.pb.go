@@ -1450,7 +1450,7 @@ const (
 	KeyState_KEY_STATE_UNSPECIFIED KeyState = 0
 	// The key waits for `postroadctl dkim publish`.
 	KeyState_KEY_STATE_CREATED KeyState = 1
-	// The key is going to replace another key, and the nodes are looking for its DNS record.
+	// The nodes are looking for the key's DNS record. The key replaces another, or a followed file asks it to sign.
 	KeyState_KEY_STATE_NEXT KeyState = 2
 	// The DNS record was found, and the key waits for DNS caches to catch up.
 	KeyState_KEY_STATE_SEEN KeyState = 3
@@ -10579,7 +10579,12 @@ type Account struct {
 	Principals []string `protobuf:"bytes,370,rep,name=principals,proto3" json:"principals,omitempty"`
 	// Dovecot checks this user's password, on virtual servers with authentication.dovecotSocket. The
 	// account then has no password, and only gives the user sendAs, recipient and disabled.
-	Dovecot       bool `protobuf:"varint,380,opt,name=dovecot,proto3" json:"dovecot,omitempty"`
+	Dovecot bool `protobuf:"varint,380,opt,name=dovecot,proto3" json:"dovecot,omitempty"`
+	// A file that holds the password, in place of the field password. `postroadctl apply` and a
+	// container that follows a file read it on their own host. A relative path starts at the folder of
+	// the file that has this object. The path is not stored, and the console and the API refuse it.
+	// Default: none. Example: /run/secrets/scanner.
+	PasswordFile  string `protobuf:"bytes,580,opt,name=password_file,json=passwordFile,proto3" json:"password_file,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10663,6 +10668,13 @@ func (x *Account) GetDovecot() bool {
 	return false
 }
 
+func (x *Account) GetPasswordFile() string {
+	if x != nil {
+		return x.PasswordFile
+	}
+	return ""
+}
+
 // The password hash that is stored instead of the password (SCRAM-SHA-256, RFC 5803). It appears
 // only in backups, and `postroadctl get` does not print it. You can apply these fields instead of
 // password to copy an account from a backup.
@@ -10744,7 +10756,7 @@ func (x *ScramKeys) GetServerKey() []byte {
 
 // A key that signs a domain's mail with DKIM. `postroadctl dkim create` creates a key, and the key
 // starts to sign after `postroadctl dkim publish`. `postroadctl apply` cannot change an existing
-// key.
+// key. In a file that a container follows, `state: signing` takes the place of both commands.
 // Example: {domain: example.test, selector: s1}.
 type DKIMKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -10762,7 +10774,8 @@ type DKIMKey struct {
 	// The public key, as it follows "p=" in the DNS record.
 	// Default: derived from the private key. Example: "".
 	PublicKey string `protobuf:"bytes,4,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
-	// The stage of the key's life cycle. `postroadctl apply` does not change it.
+	// The stage of the key's life cycle. `postroadctl apply` does not change it. In a file that a
+	// container follows, signing makes the key sign as soon as a node finds its record in DNS.
 	// Default: created. Example: created.
 	State KeyState `protobuf:"varint,5,opt,name=state,proto3,enum=postroad.directory.v1.KeyState" json:"state,omitempty"`
 	// The time at which the key entered its current state.
@@ -10771,9 +10784,13 @@ type DKIMKey struct {
 	// The time of the next step. A key in the state seen starts to sign then. The DNS record of a
 	// retired key can be removed then.
 	// Default: none. Example: "2026-12-24T13:00:00Z".
-	Due           string `protobuf:"bytes,7,opt,name=due,proto3" json:"due,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Due string `protobuf:"bytes,7,opt,name=due,proto3" json:"due,omitempty"`
+	// A file that holds the private key, in place of the field privateKey. It is read in the same way
+	// as the passwordFile of an Account, and its path is not stored.
+	// Default: none. Example: /run/secrets/dkim.
+	PrivateKeyFile string `protobuf:"bytes,580,opt,name=private_key_file,json=privateKeyFile,proto3" json:"private_key_file,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DKIMKey) Reset() {
@@ -10851,6 +10868,13 @@ func (x *DKIMKey) GetSince() string {
 func (x *DKIMKey) GetDue() string {
 	if x != nil {
 		return x.Due
+	}
+	return ""
+}
+
+func (x *DKIMKey) GetPrivateKeyFile() string {
+	if x != nil {
+		return x.PrivateKeyFile
 	}
 	return ""
 }
@@ -12880,7 +12904,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12.\n" +
 	"\x13no_delivery_reports\x18\x02 \x01(\bR\x11noDeliveryReports\x12 \n" +
 	"\vunpack_tnef\x18\xf2\x02 \x01(\bR\n" +
-	"unpackTnef\"\xea\x01\n" +
+	"unpackTnef\"\x90\x02\n" +
 	"\aAccount\x12\x1a\n" +
 	"\bpassword\x18\x01 \x01(\tR\bpassword\x124\n" +
 	"\x04keys\x18\x02 \x01(\v2 .postroad.directory.v1.ScramKeysR\x04keys\x12\x17\n" +
@@ -12891,7 +12915,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\n" +
 	"principals\x18\xf2\x02 \x03(\tR\n" +
 	"principals\x12\x19\n" +
-	"\adovecot\x18\xfc\x02 \x01(\bR\adovecot\"}\n" +
+	"\adovecot\x18\xfc\x02 \x01(\bR\adovecot\x12$\n" +
+	"\rpassword_file\x18\xc4\x04 \x01(\tR\fpasswordFile\"}\n" +
 	"\tScramKeys\x12\x12\n" +
 	"\x04salt\x18\x01 \x01(\fR\x04salt\x12\x1e\n" +
 	"\n" +
@@ -12900,7 +12925,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\n" +
 	"stored_key\x18\x03 \x01(\fR\tstoredKey\x12\x1d\n" +
 	"\n" +
-	"server_key\x18\x04 \x01(\fR\tserverKey\"\xdc\x01\n" +
+	"server_key\x18\x04 \x01(\fR\tserverKey\"\x87\x02\n" +
 	"\aDKIMKey\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x1a\n" +
 	"\bselector\x18\x02 \x01(\tR\bselector\x12\x1f\n" +
@@ -12910,7 +12935,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"public_key\x18\x04 \x01(\tR\tpublicKey\x125\n" +
 	"\x05state\x18\x05 \x01(\x0e2\x1f.postroad.directory.v1.KeyStateR\x05state\x12\x14\n" +
 	"\x05since\x18\x06 \x01(\tR\x05since\x12\x10\n" +
-	"\x03due\x18\a \x01(\tR\x03due\"m\n" +
+	"\x03due\x18\a \x01(\tR\x03due\x12)\n" +
+	"\x10private_key_file\x18\xc4\x04 \x01(\tR\x0eprivateKeyFile\"m\n" +
 	"\x03SRS\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x1a\n" +
 	"\bdisabled\x18\x02 \x01(\bR\bdisabled\x12\x18\n" +
