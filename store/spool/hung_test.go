@@ -265,14 +265,19 @@ func TestSlowDiskEndsNothing(t *testing.T) {
 				if err := <-done; err != nil {
 					t.Error(err)
 				}
-				for range hungTicks {
+				// The watchdog probes a disk that was late. A probe may begin while a tick is being counted, and then
+				// looks one tick old, so the ticks go on until one has found the disk at rest.
+				for n := 0; n < hungTicks || s.disk.Waited() != 0; n++ {
+					if n == 10*hungTicks {
+						t.Fatalf("still waits for %v", s.disk.Waited())
+					}
 					for anybodyIn("/spool/disk/timed.go:") { // healthy operations are shorter than a tick
 						runtime.Gosched()
 					}
 					tickUntil(ticks, 1, s.failed)
 				}
-				if err := s.Err(); err != nil || s.disk.Waited() != 0 {
-					t.Errorf("%v, waits for %v", err, s.disk.Waited())
+				if err := s.Err(); err != nil {
+					t.Error(err)
 				}
 				awaitLine(logs, "spool_disk_slow")
 				closeSpool(t, s)
