@@ -52,6 +52,7 @@ func Complete(files ...[]*directory.Object) ([]*directory.Object, error) {
 		}
 		all = append(all, change.After)
 	}
+	all = directory.PlaceConnectors(all, nil, nil)
 	return all, directory.Invalid(directory.Validate(all))
 }
 

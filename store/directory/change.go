@@ -361,7 +361,7 @@ func Overlay(current, want []*directoryv1.Object) ([]*directoryv1.Object, error)
 			config[KeyOf(o)] = o
 		}
 	}
-	for _, o := range want {
+	for _, o := range PlaceConnectors(want, config, nil) {
 		if KindOf(o) == KindRecipient {
 			continue
 		}

@@ -31,7 +31,10 @@ func Compare(stored, want []*Object, label string, prune bool) (changes []Change
 			hasPassword[KeyOf(o)] = true
 		}
 	}
-	for _, o := range want {
+	if !prune {
+		stale = nil
+	}
+	for _, o := range PlaceConnectors(want, all, stale) {
 		o = proto.CloneOf(o)
 		o.Metadata.Revision = 0
 		ch, err := Merge(o, all[KeyOf(o)])
@@ -46,7 +49,7 @@ func Compare(stored, want []*Object, label string, prune bool) (changes []Change
 	}
 	NumberAdded(changes, all)
 	for _, ch := range stale {
-		if kind := ch.Key().Kind; prune && kind != KindDKIMKey && kind != KindSRS { // their hidden secrets protect them
+		if kind := ch.Key().Kind; kind != KindDKIMKey && kind != KindSRS { // their hidden secrets protect them
 			changes = append(changes, ch)
 		}
 	}

@@ -61,7 +61,7 @@ func (c *checker) oneWay() {
 		}
 	}
 	for _, o := range c.byKind[KindSMTPConnector] {
-		if s := o.GetSmtpConnector(); !s.GetDisabled() {
+		if s := o.GetSmtpConnector(); !s.GetDisabled() && !lacksGroup(o) {
 			for _, g := range s.GetConnectedGroups() {
 				links = append(links, GroupLink{KeyOf(o), s.GetRoutingGroup(), g.GetGroup()})
 			}
@@ -83,7 +83,7 @@ func (c *checker) smtpConnector(s *directoryv1.SMTPConnector) {
 	if len(c.problems) == known {
 		s = WithConnectorPreset(s) // a host that is derived from a wrong field would be reported too
 	}
-	c.group("routingGroup", s.GetRoutingGroup())
+	c.connectorGroup(s.GetRoutingGroup())
 	c.bridgeheads("localBridgeheads", s.GetLocalBridgeheads(), s.GetRoutingGroup())
 	senders := c.sendersOf(s.GetLocalBridgeheads(), s.GetRoutingGroup())
 	for i, h := range s.GetSmartHosts() {
@@ -149,7 +149,7 @@ func (c *checker) foreignConnector(f *directoryv1.ForeignConnector) {
 	if f.GetAllowRelay() && slices.ContainsFunc(f.GetAddressSpaces(), isEverywhere) {
 		c.failf("allowRelay", "would let any client send to any address; list your own domains in addressSpaces")
 	}
-	c.group("routingGroup", f.GetRoutingGroup())
+	c.connectorGroup(f.GetRoutingGroup())
 	c.bridgeheads("localBridgeheads", f.GetLocalBridgeheads(), f.GetRoutingGroup())
 	senders := c.sendersOf(f.GetLocalBridgeheads(), f.GetRoutingGroup())
 	c.needsDetails("localBridgeheads", "know the addresses that contacts have in other systems", senders...)
@@ -208,14 +208,14 @@ func (c *checker) domainPattern(field, pattern string) {
 }
 
 // sendersOf lists the bridgeheads of one side of a connector: those that are
-// named, else the whole group.
+// named, else the whole group. If the group is not known, any server may be one.
 func (c *checker) sendersOf(bridgeheads []string, group string) []string {
 	if len(bridgeheads) > 0 {
 		return slices.Clip(bridgeheads)
 	}
 	var names []string
 	for name, s := range c.servers {
-		if s.GetRoutingGroup() == group {
+		if s.GetRoutingGroup() == group || group == "" {
 			names = append(names, name)
 		}
 	}

@@ -16,6 +16,7 @@ const (
 	CodeDevices            = "devices"
 	CodeFailedMailNotKept  = "failed-mail-not-kept"
 	CodeInternalCert       = "internal-certificate"
+	CodeLoginWithoutHost   = "login-without-smart-host"
 	CodeNoSecondCopy       = "no-second-copy"
 	CodeOldDevices         = "old-devices"
 	CodeOutsideRecipients  = "outside-recipients"
@@ -72,7 +73,7 @@ func (c *Configuration) judge() (found []Finding) {
 			found = append(found, c.judgeVirtualServer(v)...)
 		}
 	}
-	found = slices.Concat(found, c.cleartextSources(), c.wideDevices(), c.idleRedirects(), c.endingPasswords(), c.outsideRecipients())
+	found = slices.Concat(found, c.cleartextSources(), c.wideDevices(), c.idleRedirects(), c.loginsWithoutSmartHost(), c.endingPasswords(), c.outsideRecipients())
 	if !c.HasOrganization() { // a part of a configuration cannot show that something is missing
 		return found
 	}

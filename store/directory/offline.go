@@ -10,6 +10,9 @@ import (
 // assumes that the cluster has what an [Export] lacks: passwords and imported recipients. Objects
 // without an Organization among them are part of a configuration, and may refer to the rest.
 func CheckOffline(objs []*Object) (problems, warnings []Problem) {
+	if slices.ContainsFunc(objs, func(o *Object) bool { return o.GetOrganization() != nil }) { // otherwise there may be more routing groups
+		objs = PlaceConnectors(objs, nil, nil)
+	}
 	all := make([]*Object, len(objs))
 	var changes []Change
 	for i, o := range objs {

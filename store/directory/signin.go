@@ -84,19 +84,11 @@ func (c *checker) oauth(field string, cr *directoryv1.OutboundCredentials) {
 	}
 }
 
-// tokenHosts keeps a token or a password from being shown to the MX hosts of all recipients.
+// tokenHosts keeps a token from being shown to the MX hosts of all recipients.
 func (c *checker) tokenHosts(s *directoryv1.SMTPConnector) {
 	if s.GetCredentials().GetOauth() != nil && len(s.GetSmartHosts()) == 0 && s.GetPreset() == directoryv1.ConnectorPreset_CONNECTOR_PRESET_UNSPECIFIED {
 		c.failf("credentials.oauth", "is for a smart host, and there is none; write smartHosts or a preset")
-	} else if HasLoginForAnyHost(s) {
-		c.warnf("credentials", "are for a smart host, and there is none; mail that would show the password to the MX host of its domain waits instead; write smartHosts, or remove the credentials")
 	}
-}
-
-// HasLoginForAnyHost reports whether a connector has credentials, but delivers mail for all domains to their own MX hosts.
-func HasLoginForAnyHost(s *directoryv1.SMTPConnector) bool {
-	hasSmartHost := len(s.GetSmartHosts()) > 0 || s.GetPreset() != directoryv1.ConnectorPreset_CONNECTOR_PRESET_UNSPECIFIED
-	return s.GetCredentials() != nil && !hasSmartHost && slices.ContainsFunc(s.GetAddressSpaces(), isEverywhere)
 }
 
 // application checks the names under which a client asks for its tokens.

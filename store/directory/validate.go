@@ -21,12 +21,12 @@ import (
 // Validate checks a whole organisation, recipients included, and returns what
 // breaks a rule, sorted by object. It reads nothing but its argument.
 func Validate(all []*Object) []Problem {
-	return check(all, false).sorted()
+	return check(PlaceConnectors(all, nil, nil), false).sorted()
 }
 
 // Warnings are what the rules allow and an administrator should still look at.
 func Warnings(all []*Object) []Problem {
-	c := check(all, false)
+	c := check(PlaceConnectors(all, nil, nil), false)
 	return sortProblems(append(c.findings(), c.warnings...))
 }
 

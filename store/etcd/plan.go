@@ -68,6 +68,10 @@ func (d *Directory) plan(ctx context.Context, req request) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !req.prune {
+		stale = nil
+	}
+	want = directory.PlaceConnectors(want, p.config, stale)
 	author, _ := ctx.Value(directory.AuthorKey{}).(directory.Author)
 	p.files = filesOf(author.Apply, req)
 	p.changes = slices.Grow(p.changes, len(want))
@@ -87,9 +91,7 @@ func (d *Directory) plan(ctx context.Context, req request) (*plan, error) {
 		p.changes = append(p.changes, change)
 	}
 	directory.NumberAdded(p.changes, p.config)
-	if req.prune {
-		p.changes = append(p.changes, stale...)
-	}
+	p.changes = append(p.changes, stale...)
 	var conflicts []directory.Problem
 	if author.Apply != nil && p.identity != "" {
 		if conflicts, err = d.findConflicts(ctx, p, author.Apply, want); err != nil {

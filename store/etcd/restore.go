@@ -122,7 +122,7 @@ func (d *Directory) planRestore(ctx context.Context, want []*directoryv1.Object)
 	kept := make(map[directory.Key]bool, len(want))
 	after := make([]*directoryv1.Object, 0, len(want))
 	var changed []*directoryv1.Object
-	for _, o := range want {
+	for _, o := range directory.PlaceConnectors(want, nil, nil) {
 		key := directory.KeyOf(o)
 		ch, err := directory.Replace(o, p.current(key))
 		if err != nil {

@@ -36,6 +36,7 @@ const (
 	RuleAddress        = directory.CodeRuleAddress
 	PasswordEnding     = directory.CodePasswordEnding
 	OutsideRecipients  = directory.CodeOutsideRecipients
+	LoginWithoutHost   = directory.CodeLoginWithoutHost
 	NoSecondCopy       = directory.CodeNoSecondCopy
 )
 
@@ -178,6 +179,10 @@ var worldChecks = []Check{
 		Impact: Advice, Title: "passwords cross the network unencrypted",
 		Explanation: "The check warns of `authentication.basicInClear` on a virtual server, and of `plaintext` on " +
 			"an LDAP source that has credentials or checks the passwords of users. Loopback addresses are exempt."},
+	{Code: LoginWithoutHost, Area: World, Limit: time.Second, Cheap: true, Passed: "No connector has credentials for the hosts of strangers.",
+		Impact: Hurts, Title: "a connector has credentials but no smart host",
+		Explanation: "A connector has `credentials`, no smart host, and an address space with domains of many owners, such as `*` or `*.com`. " +
+			"Its mail waits, because the MX host of any recipient would get the password."},
 	{Code: InternalCert, Area: World, Limit: time.Second, Cheap: true, Passed: "No mail program or Internet host is shown the node's internal certificate.",
 		Impact: Advice, Title: "clients are shown the internal certificate",
 		Explanation: "Without `tls.acme` or `tls.certificateFile`, a virtual server shows the certificate from your private CA. " +

@@ -26,7 +26,7 @@ func (l Listener) exposed() bool { return Face{Local: l.Addresses}.Exposed() }
 
 // SettingChecks are the checks that [JudgeSettings] and [Configured] decide together.
 func SettingChecks() []string {
-	return []string{OpenRelay, WideNetworks, OldDevices, CleartextPasswords, InternalCert, Backscatter, UnsignedOrders, NoSecondCopy}
+	return []string{OpenRelay, WideNetworks, OldDevices, CleartextPasswords, LoginWithoutHost, InternalCert, Backscatter, UnsignedOrders, NoSecondCopy}
 }
 
 // JudgeSettings finds the settings that are unsafe because of the host on which this node runs.

@@ -35,6 +35,7 @@ func provocations() map[string]string {
 			strings.NewReplacer("$MORE", "clients: [10.0.0.0/8], protocol: {without: [STARTTLS]}", ":26", ":25").Replace(other),
 		doctor.PasswordEnding:    with(provider, "smartHosts: ['smtp.office365.com:587']"),
 		doctor.OutsideRecipients: with(provider, "preset: microsoft365-hve"),
+		doctor.LoginWithoutHost:  with(provider, "tls: required"),
 		doctor.UnsignedOrders:    with(second, ", hashedRecipients: true"),
 		doctor.NoSecondCopy:      with(second, ""),
 		doctor.FailedMailNotKept: withSettings(""),

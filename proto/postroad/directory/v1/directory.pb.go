@@ -8218,11 +8218,11 @@ func (x *AddressSpace) GetCost() int32 {
 
 // A route out of the organisation over SMTP, either to the recipients' MX hosts or to smart hosts.
 // It can also lead to other routing groups.
-// Example: {routingGroup: paris, localBridgeheads: [paris-1], addressSpaces: ["SMTP:*;1"]}.
+// Example: {addressSpaces: ["SMTP:*"], smartHosts: [smtp.example.net]}.
 type SMTPConnector struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The routing group whose servers send mail over the connector.
-	// Required. Example: paris.
+	// Default: the connector's present group, or else the only one that exists. Example: paris.
 	RoutingGroup string `protobuf:"bytes,1,opt,name=routing_group,json=routingGroup,proto3" json:"routing_group,omitempty"`
 	// The servers that send mail over the connector. The other servers pass their mail to these
 	// bridgeheads. Write "SERVER/VIRTUAL SERVER" to use the outbound, retry and smartHost settings of
@@ -9254,11 +9254,11 @@ func (x *OAuth) GetScope() string {
 
 // A route to a gateway for non-SMTP addresses, such as a fax server. Mail is handed to the gateway
 // through a folder or over LMTP.
-// Example: {routingGroup: paris, addressSpaces: ["FAX:*"], dropDirectory: /var/spool/fax}.
+// Example: {addressSpaces: ["FAX:*"], dropDirectory: /var/spool/fax}.
 type ForeignConnector struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The routing group whose servers send mail over the connector.
-	// Required. Example: paris.
+	// Default: the connector's present group, or else the only one that exists. Example: paris.
 	RoutingGroup string `protobuf:"bytes,1,opt,name=routing_group,json=routingGroup,proto3" json:"routing_group,omitempty"`
 	// The servers that can reach the gateway. Write "SERVER/VIRTUAL SERVER" to use the retry settings
 	// of a particular virtual server.
