@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/postroad/postroad/cmd/postroad/setup"
 	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node"
 )
@@ -36,7 +39,7 @@ func configOfCommand(args []string, usual string) string {
 // POSTROAD_RELAY_NETWORKS for --relay-networks. An empty variable counts as none.
 func flagsFromEnvironment(cmd *cobra.Command, _ []string) (err error) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		name := "POSTROAD_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
+		name := setup.Variable(f.Name)
 		if value := strings.TrimSpace(os.Getenv(name)); value != "" && !f.Changed && err == nil {
 			if err = cmd.Flags().Set(f.Name, value); err != nil {
 				err = fmt.Errorf("%s: %w", name, err)
@@ -44,6 +47,28 @@ func flagsFromEnvironment(cmd *cobra.Command, _ []string) (err error) {
 		}
 	})
 	return err
+}
+
+// strayVariables returns the mistyped variables. The hosts of an organisation may share one set of
+// variables, so those of init are no mistake for join, nor the other way round.
+func strayVariables() []setup.StrayVariable {
+	var flags []string
+	for _, cmd := range []*cobra.Command{initCommand(), joinCommand()} {
+		cmd.Flags().VisitAll(func(f *pflag.Flag) { flags = append(flags, f.Name) })
+	}
+	slices.Sort(flags)
+	return setup.StrayVariables(os.Environ(), slices.Compact(flags))
+}
+
+// explainBareStart adds the way forward to the error of a container that was started without a command.
+func explainBareStart(err error, path string) error {
+	switch {
+	case !container.Inside() || path != packagedConfig || !errors.Is(err, fs.ErrNotExist):
+		return err
+	case setup.Made(container.OneVolume().Etc):
+		return errors.New("this volume was set up by init or join; start the container with the same command, as in 'docker run ... IMAGE init'")
+	}
+	return fmt.Errorf("this container has no configuration. %s. To run a node that you have set up by hand, mount its %s", setup.FirstStart, path)
 }
 
 // tellOfSpool warns of a spool that goes with its container, and says how much mail waits when ctx ends

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"io/fs"
 	"strings"
 	"testing"
+
+	"github.com/postroad/postroad/internal/container"
 )
 
 func TestFlagsFromEnvironment(t *testing.T) {
@@ -40,5 +43,55 @@ func TestHealthFollowsTheCommand(t *testing.T) {
 		if got := configOfCommand(strings.Fields(line), "usual"); got != want {
 			t.Errorf("%q: got %q, want %q", line, got, want)
 		}
+	}
+}
+
+func TestStrayVariables(t *testing.T) {
+	const fine, unlike = "no mistake", ""
+	for line, want := range map[string]string{
+		"POSTROAD_SMARTHOST=a":                        "POSTROAD_SMART_HOST",
+		"POSTROAD_RELAY_NETWORK=a":                    "POSTROAD_RELAY_NETWORKS",
+		"POSTROAD_RELAYHOST=a":                        "POSTROAD_SMART_HOST",
+		"POSTROAD_PROVIDER_PASSWORD=a":                "POSTROAD_PROVIDER_SECRET_FILE",
+		"POSTROAD_TENANT=a":                           "POSTROAD_PROVIDER_TENANT",
+		"POSTROAD_SMART_HOST_PORT=587":                "POSTROAD_SMART_HOST",
+		"postroad_domain=a":                           "POSTROAD_DOMAIN",
+		"POSTROAD_COLOUR=a":                           unlike,
+		"POSTROAD_SMARTHOST=":                         fine,
+		"POSTROAD_SMART_HOST=a":                       fine,
+		"POSTROAD_TOKEN_FILE=a":                       fine,
+		"POSTROAD_CONTEXT=a":                          fine,
+		"POSTROAD_PORT=tcp://10.0.0.1:25":             fine,
+		"POSTROAD_PORT_25_TCP_ADDR=10.0.0.1":          fine,
+		"POSTROAD_SERVICE_PORT_SMTP=25":               fine,
+		"POSTROAD_MAIL_IN_SERVICE_HOST=10.0.0.1":      fine,
+		"POSTROAD_MAIL_IN_PORT=tcp://10.0.0.1:25":     fine,
+		"POSTROAD_MAIL_IN_PORT_25_TCP=tcp://[::1]:25": fine,
+	} {
+		t.Run(line, func(t *testing.T) {
+			name, value, _ := strings.Cut(line, "=")
+			t.Setenv(name, value)
+			got := fine
+			for _, v := range strayVariables() {
+				if v.Name == name {
+					got = strings.Join(v.Meant, " ")
+				}
+			}
+			if got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		})
+	}
+}
+
+func TestBareContainerSaysWhatToDo(t *testing.T) {
+	missing := &fs.PathError{Op: "open", Path: packagedConfig, Err: fs.ErrNotExist}
+	t.Setenv(container.Variable, "")
+	if err := explainBareStart(missing, packagedConfig); err != error(missing) {
+		t.Errorf("outside a container: %v", err)
+	}
+	t.Setenv(container.Variable, "true")
+	if err := explainBareStart(missing, packagedConfig); !strings.Contains(err.Error(), "IMAGE init") {
+		t.Errorf("in a container: %v", err)
 	}
 }

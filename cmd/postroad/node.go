@@ -40,7 +40,7 @@ Exit codes:
 			collectInTime(os.Getenv)
 			c, err := node.LoadConfig(path)
 			if err != nil {
-				return configError{err}
+				return configError{explainBareStart(err, path)}
 			}
 			if check {
 				return nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"golang.org/x/sys/unix"
 
 	"github.com/postroad/postroad/cmd/postroad/setup"
@@ -24,17 +25,19 @@ func initCommand() *cobra.Command {
 		Short: "Set this host up as the first host of a new organisation",
 		Long: `Turn this host into a working mail server, the first of a new organisation. Run the command as root.
 
-The command makes the certificate authority, the certificates, the files in /etc/postroad, a DKIM
-key and the first administrator's context for postroadctl. It starts etcd and the node, prints the
-DNS records to publish, and runs "postroadctl doctor". The findings of doctor do not change the
-exit code.
+With --provider, the command sets up a relay in front of Microsoft 365, Google or Amazon SES. It
+signs in to the provider, and says how to send a test message. A failed sign-in is reported with its
+cure, and does not change the exit code. A relay with neither --provider nor --smart-host keeps its
+mail until you apply a connector.
+
+The command makes the certificate authority, the certificates, the files in /etc/postroad and the
+first administrator's context for postroadctl, and starts the services. For an Internet host, it
+also makes a DKIM key, prints the DNS records to publish, and runs "postroadctl doctor". The findings
+of doctor do not change the exit code.
 
 The command also makes the recovery key, which opens the automatic backups, and shows it once. With
 --foreground, or if the output is no terminal, it writes the key to /etc/postroad/recovery.key
 instead, so that no log gets it. "postroadctl recovery show" then shows the key and deletes the file.
-
-A relay without --smart-host gets no DKIM key, and doctor is not run. Its mail waits until you apply
-the connector to your provider, as /usr/share/doc/postroad/printers.md describes.
 
 At a terminal, the command asks its questions, unless --domain, --hostname and --admin are all
 given. It overwrites nothing. After a failure, run it again, and it continues where it stopped.
@@ -42,12 +45,16 @@ given. It overwrites nothing. After a failure, run it again, and it continues wh
 Without systemd, as in a container, add --foreground. The command then runs etcd and the node until
 SIGTERM or SIGINT. The same command starts them again later.
 
-Each flag can also come from the environment, such as --relay-networks from POSTROAD_RELAY_NETWORKS.`,
+Each flag can also come from the environment, such as --relay-networks from POSTROAD_RELAY_NETWORKS.
+A container follows changes of the provider, the sender, the secret, the smart host and the relay
+networks at its next start. A variable with a mistyped name is reported, also by doctor.`,
 		Example: `  postroad init
   postroad init --domain example.com --hostname mail.example.com --admin ada
   postroad init --domain example.com --hostname mail.example.com --admin ada --channel slack --channel-url-file slack.url
   postroad init --domain example.com --hostname relay.example.com --admin ada \
-      --type relay --smart-host smtp.example.net --relay-networks 10.1.0.0/16`,
+      --type relay --smart-host smtp.example.net --relay-networks 10.1.0.0/16
+  postroad init --domain example.com --hostname relay.example.com --admin ada --relay-networks 10.1.0.0/16 \
+      --provider gmail --sender devices@example.com --provider-secret-file gmail.password`,
 		Args:    cobra.NoArgs,
 		PreRunE: flagsFromEnvironment,
 	}
@@ -63,9 +70,9 @@ Each flag can also come from the environment, such as --relay-networks from POST
 	f.StringVar(&a.Domain, "domain", "", "your mail domain")
 	f.StringVar(&a.Hostname, "hostname", "", "full name of this host in DNS (default: the system's host name, in your mail domain if it has no dot)")
 	f.StringVar(&a.Address, "address", "", "IP address at which other nodes reach this host; needed only if its name does not resolve yet")
-	f.StringVar(&a.Type, "type", "", "internet for a host that has mailboxes and receives Internet mail, or relay for an inside relay (default internet)")
-	f.StringVar(&a.SmartHost, "smart-host", "",
-		"HOST or HOST:PORT that takes all outbound mail; leave it out for a relay in front of Microsoft 365, Google or Amazon SES")
+	f.StringVar(&a.Type, "type", "", "internet for a host that has mailboxes and receives Internet mail, or relay for an inside relay (default internet, or relay with --provider)")
+	f.StringVar(&a.SmartHost, "smart-host", "", "HOST or HOST:PORT that takes all outbound mail; with --provider, it replaces the provider's usual host")
+	providerFlags(f, &a)
 	f.StringVar(&a.RelayNetworks, "relay-networks", "", "addresses and networks that may relay without a password, separated by commas")
 	f.StringVar(&a.Admin, "admin", "", "user name of the first administrator, who also gets the postmaster's mail (default: the user who runs sudo)")
 	f.BoolFunc("acme-agree-to-terms",
@@ -79,6 +86,17 @@ Each flag can also come from the environment, such as --relay-networks from POST
 	f.StringVar(&a.ChannelURLFile, "channel-url-file", "", "file with the channel's URL, which the first run copies to /etc/postroad/channel.url")
 	f.StringVar(&a.ChannelTo, "channel-to", "", "address that gets the notices of --channel mail")
 	return cmd
+}
+
+func providerFlags(f *pflag.FlagSet, a *setup.Answers) {
+	f.StringVar(&a.Provider, "provider", "", "make this host a relay in front of a provider: "+strings.Join(setup.Providers(), ", "))
+	f.StringVar(&a.Sender, "sender", "", "address that replaces the sender of relayed mail; clients that sign in keep theirs if the provider allows it")
+	f.StringVar(&a.ProviderUser, "provider-user", "", "mailbox or SMTP user name for the sign-in to the provider or smart host (default: the sender)")
+	f.StringVar(&a.ProviderSecretFile, "provider-secret-file", "", "file with the password, the client secret, Google's JSON key, "+
+		"or a certificate and its key for Microsoft 365; the command copies it for the node")
+	f.StringVar(&a.ProviderTenant, "provider-tenant", "", "ID or domain of your Microsoft 365 tenant, for a sign-in with OAuth")
+	f.StringVar(&a.ProviderClientID, "provider-client-id", "", "application (client) ID in Microsoft Entra, for a sign-in with OAuth")
+	f.StringVar(&a.ProviderRegion, "provider-region", "", "AWS region of --provider amazon-ses, such as eu-west-1")
 }
 
 func joinCommand() *cobra.Command {
@@ -137,6 +155,7 @@ func hostFlags(cmd *cobra.Command) func() (context.Context, *setup.Host) {
 	h := new(setup.Host)
 	cmd.Flags().BoolVar(&h.Foreground, "foreground", false, "run the services until this command is stopped, in place of systemd")
 	return func() (context.Context, *setup.Host) {
+		h.Strays = strayVariables()
 		h.Out, h.Log = cmd.OutOrStdout(), cmd.ErrOrStderr()
 		if _, err := unix.IoctlGetTermios(int(os.Stdin.Fd()), unix.TCGETS); err == nil {
 			h.Terminal = os.Stdin

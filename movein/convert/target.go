@@ -124,7 +124,7 @@ func (p *place) replaced(o *directory.Object) string {
 		v, c := old.GetVirtualServer(), old.GetSmtpConnector()
 		switch {
 		case v.GetServer() == p.server && o.GetVirtualServer() != nil && samePort(v, o.GetVirtualServer()):
-		case slices.Equal(c.GetLocalBridgeheads(), []string{p.server}) && len(c.GetConnectedGroups()) == 0 &&
+		case p.sendsAlone(c) && len(c.GetConnectedGroups()) == 0 &&
 			len(c.GetAddressSpaces()) > 0 && len(commonSpaces(c, o.GetSmtpConnector())) == len(c.GetAddressSpaces()):
 		case coversShared(o.GetRecipientPolicy(), old.GetRecipientPolicy()):
 		case old.GetMessageFormat() != nil && old.GetMessageFormat().GetDomain() == o.GetMessageFormat().GetDomain():
@@ -134,6 +134,16 @@ func (p *place) replaced(o *directory.Object) string {
 		return old.GetMetadata().GetName()
 	}
 	return ""
+}
+
+// sendsAlone says whether the server is the only bridgehead of a connector, which may be nil.
+func (p *place) sendsAlone(c *directoryv1.SMTPConnector) bool {
+	if len(c.GetLocalBridgeheads()) > 0 {
+		return slices.Equal(c.GetLocalBridgeheads(), []string{p.server})
+	}
+	return c.GetRoutingGroup() == p.group && !slices.ContainsFunc(p.replaceable, func(o *directory.Object) bool {
+		return o.GetServer().GetRoutingGroup() == p.group && o.GetMetadata().GetName() != p.server
+	})
 }
 
 // coversShared says whether old only lists shared domains that p has too, like the policy that init

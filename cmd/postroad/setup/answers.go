@@ -49,12 +49,31 @@ type Answers struct {
 	// RepairsLineEnds is no flag. It is false on a host that was set up without that setting, so that
 	// its answers still describe the objects that were made from them.
 	RepairsLineEnds bool `json:"repairsLineEnds,omitempty"`
+	// EveryHostSends is no flag either. It is false on a host whose connector names that host as its bridgehead.
+	EveryHostSends bool `json:"everyHostSends,omitempty"`
+	// Typed says that the answers come from the dialogue, so that the flags of a later start do not describe the whole host.
+	Typed bool `json:"typed,omitempty"`
+
+	// Provider is the name of a connector preset.
+	Provider         string `json:"provider,omitempty"`
+	Sender           string `json:"sender,omitempty"`
+	ProviderUser     string `json:"providerUser,omitempty"`
+	ProviderTenant   string `json:"providerTenant,omitempty"`
+	ProviderClientID string `json:"providerClientId,omitempty"`
+	ProviderRegion   string `json:"providerRegion,omitempty"`
+	// ProviderSecretFile is read and copied. Only the kind of its secret is stored, and is empty if there is none.
+	ProviderSecretFile string `json:"-"`
+	SecretKind         string `json:"secretKind,omitempty"`
+	providerSecret     string
 }
 
-// AwaitsProvider says whether the host is a relay without a smart host. Its organisation file has no
+// AwaitsProvider says whether the host is a relay without a provider or a smart host. Its organisation file has no
 // connector, so that applying the file cannot undo the provider's. It gets no DKIM key, because the
 // provider signs.
-func (a Answers) AwaitsProvider() bool { return a.Type == TypeRelay && a.SmartHost == "" }
+func (a Answers) AwaitsProvider() bool { return a.Type == TypeRelay && a.Provider+a.SmartHost == "" }
+
+// none is the answer that stands for no value.
+const none = "none"
 
 // question is one field of the answers.
 type question struct {
@@ -65,29 +84,53 @@ type question struct {
 	// usual gives the answer that Enter stands for.
 	usual    func() string
 	optional bool
+	// takesNone says that the flag, too, may have the value none.
+	takesNone bool
+	// asked says whether the earlier answers call for the question, and needed whether they make an optional answer necessary. Both may be nil.
+	asked, needed func() bool
+	// lacking says what a missing answer should have been, where the flag's name does not.
+	lacking string
 	// check returns the answer as it is stored.
 	check func(string) (string, error)
 }
 
 // questions are in the order in which they are asked: a later one may depend on an earlier answer.
 func (a *Answers) questions() []question {
+	return slices.Concat(a.hostQuestions(), a.providerQuestions(), a.laterQuestions())
+}
+
+func (a *Answers) hostQuestions() []question {
 	return []question{
 		{flag: "domain", value: &a.Domain, text: "Your mail domain, such as example.com", check: domainName},
 		{flag: "hostname", value: &a.Hostname, text: "The full name of this host in DNS", usual: a.ownName, check: a.checkHostname},
 		{flag: "address", value: &a.Address, optional: true, check: checkAddress},
 		{flag: "type", value: &a.Type, text: "Does this host exchange mail with the Internet (internet), or relay mail inside your network (relay)?",
-			usual: func() string { return TypeInternet }, check: checkType},
-		{flag: "smart-host", value: &a.SmartHost, text: "The smart host that takes outbound mail, as HOST or HOST:PORT",
-			optional: true, check: a.checkSmartHost},
+			usual: a.usualType, asked: func() bool { return a.Provider == "" }, check: checkType},
+	}
+}
+
+func (a *Answers) usualType() string {
+	if a.Provider != "" && a.Provider != none {
+		return TypeRelay
+	}
+	return TypeInternet
+}
+
+func (a *Answers) laterQuestions() []question {
+	// An Internet host rarely has relay clients. A relay rarely has a second site, and an authority rarely reaches it. The flags are enough there.
+	relay := func() bool { return a.Type == TypeRelay }
+	internet := func() bool { return a.Type != TypeRelay }
+	return []question{
 		{flag: "relay-networks", value: &a.RelayNetworks, text: "The networks that may relay without a password, such as 10.1.0.0/16",
-			optional: true, check: checkNetworks},
+			optional: true, asked: relay, check: checkNetworks},
 		{flag: "admin", value: &a.Admin, text: "The user name of the first administrator",
 			usual: func() string { return os.Getenv("SUDO_USER") }, check: plainName},
-		{flag: "acme-agree-to-terms", value: &a.ACME, text: a.acmeQuestion(), usual: func() string { return "no" }, check: yesOrEmpty},
+		{flag: "acme-agree-to-terms", value: &a.ACME, text: a.acmeQuestion(), usual: func() string { return "no" }, asked: internet, check: yesOrEmpty},
 		{flag: "acme-url", value: &a.ACMEURL, optional: true, check: a.checkACMEURL},
 		{flag: "organization", value: &a.Organization, usual: func() string { return firstLabel(a.Domain) }, check: label},
 		{flag: "name", value: &a.Server, usual: func() string { return firstLabel(a.Hostname) }, check: label},
-		{flag: "group", value: &a.Group, text: "The name of this host's site, such as paris", usual: func() string { return "office" }, check: label},
+		{flag: "group", value: &a.Group, text: "The name of this host's site, such as paris", usual: func() string { return "office" },
+			asked: internet, check: label},
 		{flag: "channel", value: &a.Channel, text: "The channel that tells you of trouble: " + channelTypes, optional: true, check: checkChannel},
 		{flag: "channel-to", value: &a.ChannelTo, optional: true, check: a.checkChannelTo},
 	}
@@ -101,21 +144,20 @@ func (p prompter) complete(ctx context.Context, a *Answers) error {
 	if p.terminal != nil && lacksRequired {
 		terminal = bufio.NewScanner(p.terminal)
 	}
-	for _, q := range a.questions() {
-		var err error
-		// An Internet host rarely has relay clients, and an authority rarely reaches a relay, so the flag is enough there.
-		rare := q.value == &a.RelayNetworks && a.Type != TypeRelay || q.value == &a.ACME && a.Type == TypeRelay
-		if *q.value == "" && terminal != nil && q.text != "" && !rare {
-			if q.value == &a.SmartHost && a.Type == TypeRelay {
-				p.say("For Microsoft 365, Google or Amazon SES, answer none to the next question, and add the provider afterwards.")
-			}
-			err = p.ask(ctx, terminal, q)
-		} else if err = q.take(*q.value); err != nil {
-			err = fmt.Errorf("--%s: %w", q.flag, err)
-		}
-		if err != nil {
+	a.Typed = terminal != nil
+	if err := p.askAll(ctx, terminal, slices.Concat(a.hostQuestions(), a.providerQuestions())); err != nil {
+		return err
+	}
+	if terminal != nil && a.needsSecret() && a.ProviderSecretFile == "" && a.checkProviderFlags() == nil {
+		if err := p.ask(ctx, terminal, a.secretQuestion()); err != nil {
 			return err
 		}
+	}
+	if err := a.completeSecret(); err != nil {
+		return err
+	}
+	if err := p.askAll(ctx, terminal, a.laterQuestions()); err != nil {
+		return err
 	}
 	if err := p.completeChannel(ctx, terminal, a); err != nil {
 		return err
@@ -127,16 +169,49 @@ func (p prompter) complete(ctx context.Context, a *Answers) error {
 	return p.ask(ctx, terminal, question{flag: "address", value: &a.Address, text: "The IP address of this host", usual: ownAddress, check: checkAddress})
 }
 
+// askAll asks the questions that no flag has answered, and checks the flags. terminal may be nil.
+func (p prompter) askAll(ctx context.Context, terminal *bufio.Scanner, questions []question) (err error) {
+	for _, q := range questions {
+		wanted := q.text != "" && (q.asked == nil || q.asked())
+		if *q.value == "" && terminal != nil && wanted {
+			err = p.ask(ctx, terminal, q)
+		} else {
+			err = takeAll(q)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// takeAll checks the answers that flags have given.
+func takeAll(questions ...question) error {
+	for _, q := range questions {
+		if err := q.take(*q.value); err != nil {
+			return fmt.Errorf("--%s: %w", q.flag, err)
+		}
+	}
+	return nil
+}
+
+func (q question) mayBeEmpty() bool { return q.optional && (q.needed == nil || !q.needed()) }
+
 // take checks and stores an answer.
 func (q question) take(answer string) (err error) {
 	answer = strings.TrimSpace(answer)
 	if answer == "" && q.usual != nil {
 		answer = q.usual()
 	}
+	if answer == none && q.takesNone {
+		answer = ""
+	}
 	switch stray := syntax.Stray(answer); {
-	case answer == "" && q.optional:
+	case answer == "" && q.mayBeEmpty():
 		*q.value = ""
 		return nil
+	case answer == "" && q.lacking != "":
+		return errors.New("a value is required: " + q.lacking)
 	case answer == "":
 		return errors.New("a value is required")
 	case stray != "":
@@ -154,7 +229,8 @@ func (q question) take(answer string) (err error) {
 func (q question) quote(answer string) string {
 	mayHoldPassword := q.flag == "smart-host" && directory.MayHoldPassword(answer)
 	mayHoldToken := q.flag == "channel" && strings.Contains(answer, "/")
-	if mayHoldPassword || mayHoldToken {
+	mayBeSecret := q.flag == secretFlag && !looksLikePath(answer) || q.flag == "provider-client-id"
+	if mayHoldPassword || mayHoldToken || mayBeSecret {
 		return secret.Withheld
 	}
 	return secret.Quote(answer)
@@ -195,6 +271,7 @@ func firstLabel(name string) string {
 
 var (
 	labelForm = lazyregexp.New(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	guidForm  = lazyregexp.New(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
 	nameForm  = lazyregexp.New(`^[a-z0-9]+([._-][a-z0-9]+)*$`)
 )
 

@@ -16,7 +16,8 @@ import (
 func TestQuestions(t *testing.T) {
 	t.Setenv("SUDO_USER", "ada")
 	var out strings.Builder
-	typed := []string{"", "ada@example.com", " Bücher.Example. \r", "bücher.example", "Relay.example.net", "Relay", "smtp.example.net:587", "10.1.2.3/16 2001:db8::1", "", "Paris", "none"}
+	typed := []string{"", "ada@example.com", " Bücher.Example. \r", "bücher.example", "Relay.example.net", "Relay", "none", "smtp.example.net:587", "", "",
+		"10.1.2.3/16 2001:db8::1", "", "none"}
 	h := Host{Terminal: strings.NewReader(strings.Join(typed, "\n") + "\n"), Out: &out}
 	a := Answers{Address: "192.0.2.1"}
 	if err := newPrompter(&h).complete(t.Context(), &a); err != nil {
@@ -24,13 +25,12 @@ func TestQuestions(t *testing.T) {
 	}
 	want := Answers{
 		Domain: "xn--bcher-kva.example", Hostname: "relay.example.net", Address: "192.0.2.1", Type: TypeRelay, SmartHost: "[smtp.example.net]:587",
-		RelayNetworks: "10.1.0.0/16, 2001:db8::1/128", Admin: "ada", Organization: "xn--bcher-kva", Server: "relay", Group: "paris",
+		RelayNetworks: "10.1.0.0/16, 2001:db8::1/128", Admin: "ada", Organization: "xn--bcher-kva", Server: "relay", Group: "office", Typed: true,
 	}
 	if a != want {
 		t.Errorf("got  %+v\nwant %+v", a, want)
 	}
-	for _, said := range []string{"must be a full name in DNS", "must differ from the mail domain", "a value is required", "add the provider afterwards", "administrator [ada]: ",
-		"site, such as paris [office]: "} {
+	for _, said := range []string{"must be a full name in DNS", "must differ from the mail domain", "a value is required", "administrator [ada]: "} {
 		if !strings.Contains(out.String(), said) {
 			t.Errorf("the dialogue lacks %q:\n%s", said, &out)
 		}

@@ -20,7 +20,7 @@ func TestChannelQuestions(t *testing.T) {
 		"mail\nada\nada@example.net":         `to: ["ada@example.net"]`,
 	} {
 		var out strings.Builder
-		h := Host{root: t.TempDir(), gid: os.Getegid(), Terminal: strings.NewReader("example.com\n" + typed + "\n"), Out: &out}
+		h := Host{root: t.TempDir(), gid: os.Getegid(), Terminal: strings.NewReader("example.com\n\n\n" + typed + "\n"), Out: &out}
 		a := Answers{Hostname: "mail.example.com", Address: "192.0.2.1", Type: TypeRelay, SmartHost: "192.0.2.2", RelayNetworks: "10.0.0.1", Admin: "ada", Group: "paris"}
 		if err := newPrompter(&h).complete(t.Context(), &a); err != nil {
 			t.Fatalf("%v\n%s", err, &out)

@@ -34,7 +34,7 @@ func (c *ctlRunner) showConsole(ctx context.Context, address, user string) {
 	}
 	switch local := link.GetLoopbackAddress(); {
 	case local != "" && c.host.inImage:
-		c.host.say("\nThe web console listens only inside the container. /usr/share/doc/postroad/containers.md says how to open it.")
+		c.host.say("\nThe web console listens only inside the container. To open it, see %s.", c.host.manual("containers.md"))
 	case local != "":
 		c.host.say("\nThe web console listens only on %s. To use it from your own computer:", local)
 		c.host.say("- Run 'ssh -N -L %s:%[1]s %s' there, and leave it running.", local, cmp.Or(address, c.host.certifiedName(), link.GetNode()))

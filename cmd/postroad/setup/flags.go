@@ -2,9 +2,11 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -34,9 +36,13 @@ func (a Answers) withPlaceholder(objs []*directoryv1.Object) ([]*directoryv1.Obj
 	if !a.AwaitsProvider() {
 		return objs, nil
 	}
+	bridgeheads := strconv.Quote(a.Server)
+	if a.EveryHostSends {
+		bridgeheads = ""
+	}
 	connector, err := document.DecodeYAML(strings.NewReader(fmt.Sprintf(
-		`{kind: SMTPConnector, name: internet, spec: {routingGroup: %q, localBridgeheads: [%q], addressSpaces: ["SMTP:*"], disabled: true}}`,
-		a.Group, a.Server)), "postroad init")
+		`{kind: SMTPConnector, name: internet, spec: {routingGroup: %q, localBridgeheads: [%s], addressSpaces: ["SMTP:*"], disabled: true}}`,
+		a.Group, bridgeheads)), "postroad init")
 	return overlay(connector, objs), err
 }
 
@@ -53,16 +59,16 @@ func counterpart(objs []*directoryv1.Object, of *directoryv1.Object) *directoryv
 	return nil
 }
 
-// changeable are the flags that a container follows after its first start. The others have gone into certificates and names.
+// changeable are the flags that a container follows after its first start, beside those of the provider. The others have gone into certificates and names.
 func changeable(flag string) bool {
-	return slices.Contains([]string{"smart-host", "relay-networks", "acme-agree-to-terms", "acme-url"}, flag)
+	return slices.Contains([]string{"relay-networks", "acme-agree-to-terms", "acme-url"}, flag)
 }
 
 // takeFlags returns the earlier answers with the changeable flags of a, and reports the other changes.
 // A container is restarted if it refuses its flags, and would then take no mail at all.
 func (f *founder) takeFlags(a, earlier Answers) Answers {
-	given := a.questions()
-	next := earlier.questions()
+	given := slices.Concat(a.hostQuestions(), a.laterQuestions())
+	next := slices.Concat(earlier.hostQuestions(), earlier.laterQuestions())
 	for i, q := range next {
 		if *given[i].value == "" {
 			continue
@@ -78,7 +84,15 @@ func (f *founder) takeFlags(a, earlier Answers) Answers {
 	if a.ChannelURLFile != "" {
 		f.noteUnapplied("--channel-url-file", f.copyChannelURL(a.ChannelURLFile), "Correct the file, and restart the container.")
 	}
-	return earlier
+	revised, err := earlier.withProviderOf(a)
+	if err == nil {
+		err = f.copySecret(&revised)
+	}
+	f.noteUnapplied("The provider's settings", err, "Correct the flag, its variable or its file, and start the container again.")
+	if err != nil {
+		return earlier
+	}
+	return revised
 }
 
 // copyChannelURL follows a mounted secret that has been replaced.
@@ -90,7 +104,7 @@ func (f *founder) copyChannelURL(file string) error {
 	return f.write(channelFile, []byte(url.String()+"\n"))
 }
 
-// applyFlags changes the objects that the changed flags describe. It takes back nobody's change, and leaves the objects of the file alone.
+// applyFlags creates, changes and deletes the objects that the changed flags describe. It takes back nobody's change, and leaves the objects of the file alone.
 func (f *follower) applyFlags(ctx context.Context, d store) error {
 	before, err := f.progress.Init.objects(f.host.etc(organizationFile))
 	if err != nil {
@@ -100,29 +114,53 @@ func (f *follower) applyFlags(ctx context.Context, d store) error {
 	if err != nil {
 		return err
 	}
-	var want []*directoryv1.Object
-	for _, o := range after {
-		was := counterpart(before, o)
-		if was == nil || proto.Equal(was, o) {
+	var want, unwanted []*directoryv1.Object
+	for _, o := range overlay(before, after) {
+		was, next := counterpart(before, o), counterpart(after, o)
+		if proto.Equal(was, next) {
 			continue
 		}
-		if counterpart(f.fileObjects(), o) != nil {
-			return fmt.Errorf("%s comes from %s, so the flags do not change it", directory.KeyOf(o), f.host.File)
-		}
-		if stored, err := find(ctx, d, o); err != nil {
+		switch due, err := f.isDue(ctx, d, was, next); {
+		case err != nil:
 			return err
-		} else if isMounted(stored) && f.host.follows() {
-			continue
+		case due && next == nil:
+			unwanted = append(unwanted, was)
+		case due:
+			want = append(want, next)
 		}
-		if !isStored(ctx, d, was) && !isStored(ctx, d, o) {
-			return fmt.Errorf("%s has been changed since, and the new flags would undo that", directory.KeyOf(o))
-		}
-		want = append(want, o)
 	}
 	if len(want) > 0 {
-		_, _, _, err = d.Apply(ctx, want, false)
+		if _, _, _, err := d.Apply(ctx, want, false); err != nil {
+			return err
+		}
 	}
-	return err
+	for _, o := range unwanted {
+		if _, _, err := d.Delete(ctx, directory.KindOf(o), o.GetMetadata().GetName(), 0, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isDue says whether the flags are to turn the object was into next. Either may be nil.
+func (f *follower) isDue(ctx context.Context, d store, was, next *directoryv1.Object) (bool, error) {
+	o := cmp.Or(next, was)
+	if counterpart(f.fileObjects(), o) != nil {
+		if next == nil {
+			return false, nil // the object has moved from the flags to the file
+		}
+		return false, fmt.Errorf("%s comes from %s, so the flags do not change it", directory.KeyOf(o), f.host.File)
+	}
+	stored, err := find(ctx, d, o)
+	switch {
+	case err != nil || isMounted(stored) && f.host.follows():
+		return false, err
+	case stored == nil && (was == nil || next == nil):
+		return next != nil, nil
+	case was != nil && isStored(ctx, d, was), next != nil && isStored(ctx, d, next):
+		return true, nil
+	}
+	return false, fmt.Errorf("%s has been changed since, and the new flags would undo that", directory.KeyOf(o))
 }
 
 func isStored(ctx context.Context, d store, o *directoryv1.Object) bool {

@@ -24,6 +24,7 @@ type store interface {
 	Read(ctx context.Context, kind string, revision int64, fn func(page []*directoryv1.Object, revision int64) error) (int64, error)
 	Apply(ctx context.Context, objs []*directoryv1.Object, dryRun bool) ([]directory.Change, int64, []directory.Problem, error)
 	ApplyLabelled(ctx context.Context, objs []*directoryv1.Object, label string, prune, dryRun bool) ([]directory.Change, int64, []directory.Problem, error)
+	Delete(ctx context.Context, kind, name string, revision int64, dryRun bool) (directory.Change, int64, error)
 	Close() error
 }
 
@@ -68,7 +69,7 @@ func (f *follower) adopt(ctx context.Context) {
 		f.progress.Init = &f.answers
 	}
 	h.noteUnapplied("The changed flags", errors.Join(err, h.writeProgress(f.progress)),
-		"Go back to the earlier flags, and make the change in the mounted file or with `postroadctl edit`.")
+		"Go back to the earlier flags, and make the change in the mounted file or with `postroadctl patch KIND NAME FIELD=VALUE`.")
 }
 
 // watch applies the file or folder now, and after each change of it or of a secret that it names.

@@ -29,6 +29,8 @@ type Host struct {
 	File string
 	// Terminal is where questions are answered; nil if nobody can be asked.
 	Terminal io.Reader
+	// Strays are the mistyped variables of this command.
+	Strays []StrayVariable
 	// Out gets the progress and the results. Log gets the logs of the child processes.
 	Out, Log io.Writer
 

@@ -39,6 +39,7 @@ func newFounder(h *Host) *founder { return &founder{Host: h, ctl: newCtlRunner(h
 
 // Init makes this host the first of a new organisation. Empty answers are asked for, or get their defaults.
 func Init(ctx context.Context, h *Host, a Answers) error {
+	h.warnOfStrays()
 	release, err := h.open()
 	if err != nil {
 		return err
@@ -65,12 +66,15 @@ func Init(ctx context.Context, h *Host, a Answers) error {
 		if err := a.agrees(*p.Init); err != nil {
 			return fmt.Errorf("%w. %s", err, h.anew())
 		}
+		if err := f.renewSecret(*p.Init, a.ProviderSecretFile); err != nil {
+			return err
+		}
 		a = *p.Init
 	default:
 		if err := f.plan(ctx, &a); err != nil {
 			return err
 		}
-		if err := f.writeChannel(a, p); err != nil {
+		if err := f.writeSecrets(&a, p); err != nil {
 			return err
 		}
 		p = progress{Organization: a.Organization, Server: a.Server, Init: &a}
@@ -84,6 +88,7 @@ func Init(ctx context.Context, h *Host, a Answers) error {
 		}
 	}
 	h.useOwnName(p)
+	h.reportStrays()
 	f.warnOfGateways(a, container.Gateways())
 	return launch(ctx, h, func(ctx context.Context, l launcher) (err error) {
 		if p.Done {
@@ -110,24 +115,63 @@ func (f *founder) resumeAsFirst(ctx context.Context, p *progress, a Answers) err
 		return fmt.Errorf("'postroad recover' has set this host up as %s of the organisation %s, and the flags are for %s of %s; "+
 			"give the flags of the lost host, or start this one with 'postroad join'", p.Server, p.Organization, a.Server, a.Organization)
 	}
-	if err := f.writeChannel(a, *p); err != nil {
+	if a.Provider != "" || a.Sender != "" || a.SecretKind != "" { // no earlier version has these flags
+		a.RepairsLineEnds = true
+		a.EveryHostSends = true
+	}
+	if err := f.writeSecrets(&a, *p); err != nil {
 		return err
 	}
 	p.Init = &a
 	return f.writeProgress(*p)
 }
 
+// writeSecrets stores the secrets before the answers, which do not hold them.
+func (f *founder) writeSecrets(a *Answers, p progress) error {
+	if err := f.writeChannel(*a, p); err != nil || a.providerSecret == "" {
+		return err
+	}
+	// In a container, a folder with other files than setup.json would be taken for the user's own.
+	if err := f.writeProgress(p); err != nil {
+		return err
+	}
+	return f.copySecret(a)
+}
+
+// FirstStart tells the user of a container that has no configuration what to do.
+const FirstStart = `To set up a relay, give the container the command init and your settings:
+
+  docker run -d --name relay -p 25:25 -v postroad:/var/lib/postroad \
+      -e POSTROAD_DOMAIN=example.com -e POSTROAD_HOSTNAME=relay.example.com -e POSTROAD_ADMIN=ada \
+      -e POSTROAD_PROVIDER=google-relay -e POSTROAD_SENDER=devices@example.com \
+      -e POSTROAD_RELAY_NETWORKS=10.1.0.0/16 IMAGE init
+
+'docker run --rm IMAGE init --help' lists all settings and providers. With 'docker run -it', init asks for them.
+To add this host to an organisation, use the command join`
+
 // plan completes the answers, and checks all that can be checked before anything is written.
 func (f *founder) plan(ctx context.Context, a *Answers) error {
-	// The ports come first, so that nobody answers the questions in vain.
-	if err := checkPorts(append(nodePorts(), portSubmission, portEtcd, portEtcdPeers)); err != nil {
+	if f.inImage && f.Terminal == nil && a.Domain == "" {
+		return errors.New("--domain: a value is required. " + FirstStart)
+	}
+	// The ports come first, so that nobody answers the questions in vain. Only a file can move the listeners.
+	ports := firstPorts()
+	if !f.follows() {
+		ports = append([]string{portSMTP, portSubmission}, ports...)
+	}
+	if err := checkPorts(ports); err != nil {
 		return err
 	}
 	if err := newPrompter(f.Host).complete(ctx, a); err != nil {
 		return err
 	}
 	a.RepairsLineEnds = true
-	if _, err := f.firstObjects(*a); err != nil {
+	a.EveryHostSends = true
+	objs, err := f.firstObjects(*a)
+	if err != nil {
+		return err
+	}
+	if err := checkPorts(listenerPorts(objs, a.Server)); err != nil {
 		return err
 	}
 	return errors.Join(a.checkNames(ctx, f.inImage), a.checkACMEPort(), checkContexts())
@@ -136,6 +180,11 @@ func (f *founder) plan(ctx context.Context, a *Answers) error {
 // found takes the steps of a first run, or those that an earlier run has left.
 func (f *founder) found(ctx context.Context, l launcher, p progress) error {
 	a := *p.Init
+	step := f.say
+	if a.Type == TypeRelay { // whose administrator need not know its parts
+		f.say("Setting up the relay %s.", a.Hostname)
+		step = func(string, ...any) {}
+	}
 	if err := f.makeFolders(true); err != nil {
 		return err
 	}
@@ -143,7 +192,7 @@ func (f *founder) found(ctx context.Context, l launcher, p progress) error {
 	if err != nil {
 		return err
 	}
-	f.say("Made the certificate authority in %s, and this host's certificates.", f.etc("ca"))
+	step("Made the certificate authority in %s, and this host's certificates.", f.etc("ca"))
 	admin, path, err := contextSaver{host: f.Host}.save(ca, a)
 	if err != nil {
 		return err
@@ -151,7 +200,7 @@ func (f *founder) found(ctx context.Context, l launcher, p progress) error {
 	if err := f.configure(a); err != nil {
 		return err
 	}
-	f.say("Wrote node.yaml, etcd.env and %s in %s.", organizationFile, f.etc())
+	step("Wrote node.yaml, etcd.env and %s in %s.", organizationFile, f.etc())
 
 	if err := member.AllowFounding(f.etcdData()); err != nil {
 		return err
@@ -162,7 +211,7 @@ func (f *founder) found(ctx context.Context, l launcher, p progress) error {
 	if err := f.load(ctx, l, a, admin, record); err != nil {
 		return err
 	}
-	f.say("Started etcd, and loaded the organisation %s.", a.Organization)
+	step("Started etcd, and loaded the organisation %s.", a.Organization)
 	if err := l.start(ctx, nodeService); err != nil {
 		return err
 	}
@@ -182,63 +231,51 @@ func (f *founder) found(ctx context.Context, l launcher, p progress) error {
 	if err := f.writeProgress(p); err != nil {
 		return err
 	}
-	if a.AwaitsProvider() && !f.follows() {
-		// Doctor would only repeat that the connector is disabled.
-		f.ctl.warnOfOtherMTA(ctx)
-		f.say("\nThe host is set up. Mail waits in its queue until you have applied the connector to your provider.")
-		return nil
+	if a.Type == TypeRelay {
+		f.finishRelay(ctx, a)
+	} else {
+		f.ctl.doctor(ctx)
 	}
-	f.ctl.doctor(ctx)
 	return nil
 }
 
 // advise prints the DNS records, for which it makes the DKIM key, and the next steps.
 func (f *founder) advise(ctx context.Context, a Answers) error {
-	var keys []*directoryv1.KeyStatus
-	if !a.AwaitsProvider() {
-		var err error
-		if keys, err = f.makeKeys(ctx); err != nil {
-			return err
-		}
-		f.say("Made a DKIM key.")
+	if a.Type == TypeRelay {
+		return f.adviseRelay(ctx, a)
 	}
+	keys, err := f.makeKeys(ctx)
+	if err != nil {
+		return err
+	}
+	f.say("Made a DKIM key.")
 	f.say("\nPublish these DNS records:\n")
 	addresses, others := a.addresses(ctx)
 	if err := a.printRecords(f.Out, addresses, others, keys, a.published(ctx)); err != nil {
 		return err
 	}
 	f.say("\nWhat to do next:")
-	if a.AwaitsProvider() && f.follows() {
-		f.say("- Put the SMTPConnector internet for your provider into %s, unless it is there. Mail waits without it.", f.File)
-	} else if a.AwaitsProvider() {
-		f.say("- Replace the disabled SMTPConnector internet with one for your provider, and run 'postroadctl "+
-			"doctor'.\n  Your routing group is %s, and this server is %s.", a.Group, a.Server)
-	} else {
-		f.say("- When the DKIM record is in DNS, run 'postroadctl dkim publish'. Mail is not signed until then.")
-		f.say("  'postroadctl dkim list' prints that record for a provider's web form.")
-	}
-	if a.Type == TypeInternet {
-		f.say("- The mailbox %s@%s signs in on port 587 as %[1]s, with the password in %[3]s.", a.Admin, a.Domain, f.etc(passwordFile))
-	} else {
-		f.say("- /usr/share/doc/postroad/printers.md has the steps for Microsoft 365, Google and Amazon SES, and for your devices.")
-	}
-	if a.Type == TypeRelay && a.RelayNetworks == "" {
-		f.say("- No device may relay yet. Allow each one with 'postroadctl device allow NAME ADDRESS', or on the console's page Devices.")
-	}
-	if a.ACME != "" {
-		f.say("- The public certificate arrives when %s is in DNS and the authority can reach port 80. 'postroadctl doctor' shows the state of the order.",
-			a.Hostname)
-	}
+	f.say("- When the DKIM record is in DNS, run 'postroadctl dkim publish'. Mail is not signed until then.")
+	f.say("  'postroadctl dkim list' prints that record for a provider's web form.")
+	f.say("- The mailbox %s@%s signs in on port 587 as %[1]s, with the password in %[3]s.", a.Admin, a.Domain, f.etc(passwordFile))
+	f.adviseOfACME(a)
 	if f.follows() { // the CA stays, because it renews the certificate that applies the file
 		f.say("- To change a setting, edit %s.", f.File)
 	} else {
 		f.say("- Move %s to a safe place off this host. Anybody who has it can make administrators.", f.etc("ca"))
-		f.say("- To change a setting, run 'postroadctl edit KIND NAME'. %s only records the first configuration.", f.etc(organizationFile))
+		f.say("- To change a setting, run 'postroadctl patch KIND NAME FIELD=VALUE'. %s only records the first configuration.", f.etc(organizationFile))
 	}
 	f.say("- To add a host, run 'postroadctl node add NAME --group GROUP'.")
 	f.tryChannel(ctx, a)
 	f.ctl.showConsole(ctx, a.Address, a.Admin)
 	return nil
+}
+
+func (f *founder) adviseOfACME(a Answers) {
+	if a.ACME != "" {
+		f.say("- The public certificate arrives when %s is in DNS and the authority can reach port 80. 'postroadctl doctor' shows the state of the order.",
+			a.Hostname)
+	}
 }
 
 // makeKeys makes a DKIM key, unless an earlier run has, and returns the keys.
@@ -359,6 +396,11 @@ func (f *founder) load(ctx context.Context, l launcher, a Answers, admin context
 	if err := trustsync.Add(ctx, d, record); err != nil || origin.GetIdentity() != "" {
 		return err
 	}
-	_, _, _, err = d.Apply(ctx, objs, false)
+	_, _, warnings, err := d.Apply(ctx, objs, false)
+	for _, w := range warnings {
+		if w.Kind == directory.KindSMTPConnector { // such as a sign-in that the provider is about to end
+			f.say("Warning: %v", w)
+		}
+	}
 	return err
 }

@@ -27,6 +27,7 @@ type joiner struct {
 // then only starts. A new token for the same Server gives the host a member of etcd, lets a
 // member that has lost its data join again, or gives a renamed host its new name.
 func Join(ctx context.Context, h *Host, token string) error {
+	h.warnOfStrays()
 	release, err := h.open()
 	if err != nil {
 		return err
@@ -65,6 +66,7 @@ func Join(ctx context.Context, h *Host, token string) error {
 			return err
 		}
 	}
+	h.reportStrays()
 	return launch(ctx, h, func(ctx context.Context, l launcher) error {
 		if j.progress.Done && !redeemed {
 			return l.resume(ctx)

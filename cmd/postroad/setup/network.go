@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/admin/doctor"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // The ports of a host with the default settings.
@@ -27,7 +29,29 @@ const (
 	portEtcdPeers  = "2380"
 )
 
-func nodePorts() []string   { return []string{portSMTP, portLinkState, portAdmin, portMetrics} }
+func nodePorts() []string { return []string{portSMTP, portLinkState, portAdmin, portMetrics} }
+
+// firstPorts are the ports of a first host, apart from those of its virtual servers.
+func firstPorts() []string {
+	return []string{portLinkState, portAdmin, portMetrics, portEtcd, portEtcdPeers}
+}
+
+// listenerPorts returns the ports on which the virtual servers of a server listen.
+func listenerPorts(objs []*directoryv1.Object, server string) (ports []string) {
+	for _, o := range objs {
+		v := o.GetVirtualServer()
+		if v.GetServer() != server {
+			continue
+		}
+		for _, binding := range directory.Bindings(v) {
+			if _, port, err := net.SplitHostPort(binding); err == nil && !slices.Contains(ports, port) {
+				ports = append(ports, port)
+			}
+		}
+	}
+	return ports
+}
+
 func memberPorts() []string { return []string{portEtcd, portEtcdPeers} }
 
 // checkPorts refuses a host on which another program has a port that the services need.

@@ -36,9 +36,11 @@ func (a Answers) organization(path string) ([]byte, error) {
 	err = t.Execute(&text, struct {
 		Answers
 		ChannelFile string
+		SecretFile  string
 		Relay       bool
 		Roles       []string // the addresses that RFC 2142 expects of a domain
-	}{a, filepath.Join(filepath.Dir(path), channelFile), a.Type == TypeRelay, slices.DeleteFunc([]string{"postmaster", "abuse"}, func(r string) bool { return r == a.Admin })})
+	}{a, filepath.Join(filepath.Dir(path), channelFile), filepath.Join(filepath.Dir(path), a.secretFile()),
+		a.Type == TypeRelay, slices.DeleteFunc([]string{"postmaster", "abuse"}, func(r string) bool { return r == a.Admin })})
 	return text.Bytes(), err
 }
 

@@ -30,7 +30,7 @@ func (p prompter) ask(ctx context.Context, terminal *bufio.Scanner, q question) 
 	hint := ""
 	if q.usual != nil && q.usual() != "" {
 		hint = " [" + q.usual() + "]"
-	} else if q.optional {
+	} else if q.mayBeEmpty() {
 		hint = " [none]"
 	}
 	for {
@@ -46,7 +46,7 @@ func (p prompter) ask(ctx context.Context, terminal *bufio.Scanner, q question) 
 			}
 		}
 		answer := terminal.Text()
-		if hint == " [none]" && strings.TrimSpace(answer) == "none" {
+		if hint == " [none]" && strings.TrimSpace(answer) == none {
 			answer = ""
 		}
 		err := q.take(answer)

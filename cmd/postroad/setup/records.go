@@ -36,9 +36,6 @@ type published struct{ spf, dmarc, otherMX bool }
 
 // published takes a lookup that fails for a missing record. Doctor reports a name server that does not answer.
 func (a Answers) published(ctx context.Context) published {
-	if a.Type == TypeRelay {
-		return published{}
-	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	hasText := func(name, version string) bool {
@@ -50,7 +47,13 @@ func (a Answers) published(ctx context.Context) published {
 	return published{spf: hasText(a.Domain, "v=spf1"), dmarc: hasText("_dmarc."+a.Domain, "v=dmarc1"), otherMX: len(hosts) > 0 && !here}
 }
 
-// printRecords prints the DNS records to publish, as lines of a zone file.
+func printKeyRecords(w io.Writer, keys []*directoryv1.KeyStatus) {
+	for _, k := range keys {
+		fmt.Fprintf(w, "%s.\tIN TXT\t%s\n", k.GetRecordName(), view.TXTValue(k.GetRecordValue()))
+	}
+}
+
+// printRecords prints the DNS records of an Internet host, as lines of a zone file.
 func (a Answers) printRecords(out io.Writer, addresses, others []netip.Addr, keys []*directoryv1.KeyStatus, has published) error {
 	w := tabwriter.NewWriter(out, 0, 0, 1, ' ', 0)
 	for _, at := range addresses {
@@ -67,14 +70,7 @@ func (a Answers) printRecords(out io.Writer, addresses, others []netip.Addr, key
 		}
 		fmt.Fprintf(w, "; This host also has %s. The record above needs the address that other hosts connect to.\n", strings.Join(texts, ", "))
 	}
-	for _, k := range keys {
-		fmt.Fprintf(w, "%s.\tIN TXT\t%s\n", k.GetRecordName(), view.TXTValue(k.GetRecordValue()))
-	}
-	// The domain of an inside relay has its MX, SPF and DMARC records for another mail system.
-	if a.Type == TypeRelay {
-		fmt.Fprintf(w, "; Only your own network needs the address of %s. Leave the MX records of %s as they are.\n", a.Hostname, a.Domain)
-		return w.Flush()
-	}
+	printKeyRecords(w, keys)
 	fmt.Fprintf(w, "%s.\tIN MX\t10 %s.\n", a.Domain, a.Hostname)
 	// Doctor extends an existing SPF record, and names this host by its address while the MX records lead elsewhere.
 	byDoctor := has.spf || has.otherMX && a.SmartHost == ""

@@ -18,7 +18,6 @@ func TestRecordsLeaveAnExistingMailSystemAlone(t *testing.T) {
 		{"domain with records", TypeInternet, "", published{spf: true, dmarc: true}, 0, 0, "one SPF record"},
 		{"mail elsewhere", TypeInternet, "", published{otherMX: true}, 0, 1, "MX record last"},
 		{"mail elsewhere, and a smart host", TypeInternet, "out.example.net", published{otherMX: true}, 1, 1, "include:"},
-		{"relay", TypeRelay, "", published{}, 0, 0, "Only your own network"},
 	} {
 		var out strings.Builder
 		a := Answers{Domain: "example.com", Hostname: "mail.example.com", Type: c.kind, SmartHost: c.smartHost}
@@ -49,7 +48,7 @@ func TestLikeliestAddress(t *testing.T) {
 }
 
 func TestGuessedAddressNamesTheOthers(t *testing.T) {
-	a := Answers{Domain: "example.com", Hostname: "mail.example.com", Type: TypeRelay}
+	a := Answers{Domain: "example.com", Hostname: "mail.example.com", Type: TypeInternet}
 	for others, want := range map[string]bool{"": false, "10.0.1.5 172.17.0.1": true} {
 		var out strings.Builder
 		err := a.printRecords(&out, addressesOf("10.0.0.5"), addressesOf(others), nil, published{})

@@ -50,13 +50,17 @@ func (f *founder) startBackups(ctx context.Context, a Answers, ca *trust.Authori
 		}
 		return nil
 	})
+	if a.Type == TypeRelay {
+		f.say("\nThe configuration is backed up by itself. Only the recovery key opens the backups.")
+	} else {
+		f.say("\nBackups are made by themselves in %s. Only the recovery key opens them.", recovery.Folder(f.etcdData()))
+	}
 	return f.handOverKey(key)
 }
 
 // handOverKey prints the key only for a person at a terminal. The output of a container, even with
 // a terminal, and that of a script end up in logs.
 func (f *founder) handOverKey(key recovery.Key) error {
-	f.say("\nBackups are made by themselves in %s. Only the recovery key opens them.", recovery.Folder(f.etcdData()))
 	path := f.etc(recovery.KeyFile)
 	if !f.Foreground && recovery.IsTerminal(f.Out) {
 		f.say("\n%s", key.Notice())

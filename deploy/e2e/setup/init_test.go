@@ -78,7 +78,7 @@ func TestInternetHost(t *testing.T) {
 	}
 	// The file is only a record, but scripts that change and apply it keep working.
 	const record = "/etc/postroad/organization.yaml"
-	harness.Has(t, p.out.String(), "postroadctl edit KIND NAME", record+" only records")
+	harness.Has(t, p.out.String(), "postroadctl patch KIND NAME", record+" only records")
 	h.run("sudo postroadctl diff -f " + record).OK(t)
 	h.write(record, strings.Replace(h.read(record), "50MiB", "60MiB", 1))
 	harness.Has(t, h.run("sudo postroadctl apply -f "+record).OK(t).Stdout, "Organization/example changed")

@@ -1,0 +1,233 @@
+package setup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/postroad/postroad/node/mail"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/directory/document"
+)
+
+// provider is the name of a connector preset, or empty.
+type provider string
+
+// These providers take any sender in the customer's domains. At every other one, the relay signs in as one mailbox.
+const (
+	microsoftConnector provider = "microsoft365-connector"
+	googleRelay        provider = "google-relay"
+	amazonSES          provider = "amazon-ses"
+)
+
+// Providers returns the names of the connector presets.
+func Providers() (names []string) {
+	presets := directoryv1.ConnectorPreset(0).Descriptor()
+	for i := 1; i < presets.Values().Len(); i++ {
+		names = append(names, directory.EnumText(presets, presets.Values().Get(i)))
+	}
+	return names
+}
+
+func (p provider) isMailbox() bool {
+	return !slices.Contains([]provider{"", microsoftConnector, googleRelay, amazonSES}, p)
+}
+
+func (p provider) needsSignIn() bool { return p.isMailbox() || p == amazonSES }
+
+// usesEntra says whether the provider takes the OAuth tokens of an application in Microsoft Entra.
+func (p provider) usesEntra() bool {
+	return p.isMailbox() && strings.HasPrefix(string(p), "microsoft365-")
+}
+
+func (p provider) isGoogle() bool { return p == googleRelay || p == "gmail" }
+
+func (a Answers) provider() provider { return provider(a.Provider) }
+
+// providerQuestions are the answers that describe the connector internet and the rule one-sender.
+func (a *Answers) providerQuestions() []question {
+	relay := func() bool { return a.Type == TypeRelay }
+	ses := func() bool { return a.provider() == amazonSES }
+	all := []question{
+		{flag: "provider", value: &a.Provider, check: a.checkProvider, asked: func() bool { return relay() && a.SmartHost == "" },
+			text: "The provider that takes your mail: " + strings.Join(Providers(), ", ") + ".\nFor another mail server, answer none"},
+		{flag: "smart-host", value: &a.SmartHost, text: "The smart host that takes outbound mail, as HOST or HOST:PORT", check: a.checkSmartHost,
+			asked: func() bool { return a.Provider == "" || a.lacksTenantHost() }, needed: a.lacksTenantHost,
+			lacking: "the MX host that the Microsoft 365 admin center shows, because it cannot be derived from this domain"},
+		{flag: "sender", value: &a.Sender, text: "The address from which all mail of your devices is sent", check: checkMailAddress,
+			asked: func() bool { return relay() && !a.AwaitsProvider() }, needed: func() bool { return a.provider().isMailbox() && a.ProviderUser == "" },
+			lacking: "the mailbox as which the relay signs in and sends"},
+		{flag: "provider-region", value: &a.ProviderRegion, text: "The AWS region of your SES account, such as eu-west-1", check: a.checkRegion,
+			asked: ses, needed: func() bool { return ses() && a.SmartHost == "" }, lacking: "the region of your SES account, such as eu-west-1"},
+		{flag: "provider-user", value: &a.ProviderUser, text: "The SMTP user name with which the relay signs in", check: checkUser,
+			asked: func() bool { return ses() || relay() && a.Provider == "" && a.SmartHost != "" }, needed: ses,
+			lacking: "the user name of your SMTP credentials at SES"},
+		{flag: "provider-tenant", value: &a.ProviderTenant, check: a.checkTenant,
+			text:  "Your tenant for OAuth, such as example.onmicrosoft.com. To sign in with a password, answer none",
+			asked: func() bool { return a.provider().usesEntra() }, needed: func() bool { return a.provider().usesEntra() && a.ProviderClientID != "" && a.ProviderClientID != none },
+			lacking: "OAuth needs both the tenant and the client ID"},
+		{flag: "provider-client-id", value: &a.ProviderClientID, text: "The application (client) ID", check: a.checkClientID,
+			asked: func() bool { return a.ProviderTenant != "" }, needed: func() bool { return a.ProviderTenant != "" },
+			lacking: "OAuth needs both the tenant and the client ID"},
+	}
+	for i := range all {
+		all[i].optional = true
+		all[i].takesNone = true
+	}
+	return all
+}
+
+func (a *Answers) checkProvider(s string) (string, error) {
+	s = strings.ToLower(s)
+	switch similar := document.Similar(Providers(), s); {
+	case slices.Contains(Providers(), s) && a.Type == TypeInternet:
+		return "", errors.New("is for a relay, and this host has the type internet; leave one of the two out")
+	case slices.Contains(Providers(), s):
+		return s, nil
+	case len(similar) > 0:
+		return "", fmt.Errorf("is no provider; did you mean %s?", strings.Join(similar, " or "))
+	}
+	return "", fmt.Errorf("must be one of %s; name any other mail server with --smart-host", strings.Join(Providers(), ", "))
+}
+
+func checkMailAddress(s string) (string, error) {
+	if _, err := mail.ParseAddress(s); err != nil || !strings.Contains(s, "@") || strings.ContainsAny(s, "<>$") {
+		return "", errors.New("must be one mail address, such as devices@example.com")
+	}
+	return s, nil
+}
+
+func checkUser(s string) (string, error) {
+	if strings.ContainsFunc(s, func(r rune) bool { return r < ' ' }) {
+		return "", errors.New("must be a user name on one line")
+	}
+	return s, nil
+}
+
+func (a *Answers) checkRegion(s string) (string, error) {
+	if a.provider() != amazonSES {
+		return "", errors.New("is only used with --provider " + string(amazonSES))
+	}
+	if refuses(&directoryv1.SMTPConnector{Preset: directoryv1.ConnectorPreset_CONNECTOR_PRESET_AMAZON_SES, Region: s}, "region") {
+		return "", errors.New("must be the code of an AWS region, such as eu-west-1")
+	}
+	return strings.ToLower(s), nil
+}
+
+func (a *Answers) checkTenant(s string) (string, error) {
+	if err := a.checkEntra(); err != nil {
+		return "", err
+	}
+	connector := &directoryv1.SMTPConnector{Credentials: &directoryv1.OutboundCredentials{Oauth: &directoryv1.OAuth{Tenant: s, SecretFile: "/secret"}}}
+	if refuses(connector, "credentials.oauth.tenant") {
+		return "", errors.New("must be the ID of your tenant, or one of its domains, such as example.onmicrosoft.com")
+	}
+	return s, nil
+}
+
+func (a *Answers) checkClientID(s string) (string, error) {
+	if err := a.checkEntra(); err != nil {
+		return "", err
+	}
+	if !guidForm().MatchString(s) {
+		return "", errors.New("must be the application (client) ID, such as 11111111-2222-3333-4444-555555555555")
+	}
+	return s, nil
+}
+
+func (a *Answers) checkEntra() error {
+	if a.provider().usesEntra() {
+		return nil
+	}
+	fitting := slices.DeleteFunc(Providers(), func(name string) bool { return !provider(name).usesEntra() })
+	return errors.New("is only used with --provider " + strings.Join(fitting, " or "))
+}
+
+// lacksTenantHost says whether the MX host of Microsoft's connector cannot be derived from the domain, as with a hyphen in it.
+func (a *Answers) lacksTenantHost() bool {
+	connector := &directoryv1.SMTPConnector{Preset: directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_CONNECTOR, TenantDomain: a.Domain}
+	return a.provider() == microsoftConnector && refuses(connector, "tenantDomain")
+}
+
+// refuses asks the rules of the configuration about one field of a connector, so that those rules are written once.
+func refuses(connector *directoryv1.SMTPConnector, field string) bool {
+	o := &directoryv1.Object{Metadata: &directoryv1.Metadata{Name: "internet"}, Spec: &directoryv1.Object_SmtpConnector{SmtpConnector: connector}}
+	return slices.ContainsFunc(directory.Validate([]*directoryv1.Object{o}), func(p directory.Problem) bool { return p.Field == field })
+}
+
+// checkProviderFlags refuses flags that are valid each, but do not fit together.
+func (a *Answers) checkProviderFlags() error {
+	direct := a.Provider == "" && a.SmartHost == ""
+	switch {
+	case direct && a.ProviderUser != "":
+		return errors.New("--provider-user: also give --provider or --smart-host")
+	case direct && a.Sender != "" && a.Type != TypeRelay:
+		return errors.New("--sender: also give --provider or --smart-host")
+	case a.provider() == microsoftConnector && a.ProviderUser != "":
+		return errors.New("--provider-user: Microsoft's connector recognises your IP address or certificate, and has no sign-in; leave the flag out")
+	}
+	return nil
+}
+
+// User is the name with which the relay signs in.
+func (a Answers) User() string { return cmp.Or(a.ProviderUser, a.Sender) }
+
+// ImplicitTLS says whether the smart host's port is that of RFC 8314, on which nobody offers STARTTLS.
+func (a Answers) ImplicitTLS() bool {
+	return (a.Provider != "" || a.SecretKind != "") && strings.HasSuffix(a.SmartHost, ":465")
+}
+
+// NeedsTenantDomain says whether the connector derives its smart host from the domain.
+func (a Answers) NeedsTenantDomain() bool {
+	return a.provider() == microsoftConnector && a.SmartHost == ""
+}
+
+// SparesUsers says whether clients that have signed in keep their own sender. A smart host that wants a
+// password may take only one sender, so it counts as a mailbox.
+func (a Answers) SparesUsers() bool {
+	if a.Provider == "" {
+		return a.SecretKind == ""
+	}
+	return !a.provider().isMailbox()
+}
+
+// destination names the provider or the smart host. It is empty if there is neither.
+func (a Answers) destination() string {
+	host, _, _ := splitSmartHost(a.SmartHost)
+	return cmp.Or(a.Provider, host)
+}
+
+// withProviderOf returns a with the provider, the sender and the sign-in that the flags of a later start describe.
+//
+// A start that gives the domain describes the whole host, so a flag that it leaves out has been removed. Otherwise,
+// and on a host whose answers were typed, such a flag keeps its value, and only the word none removes it.
+func (a Answers) withProviderOf(given Answers) (Answers, error) {
+	next := a
+	next.ProviderSecretFile = given.ProviderSecretFile
+	otherProvider := given.Provider != "" && !strings.EqualFold(given.Provider, a.Provider)
+	whole := given.Domain != "" && !a.Typed
+	flags := given.providerQuestions()
+	for i, q := range next.providerQuestions() {
+		// A smart host without a provider has always kept its value.
+		kept := q.value == &next.SmartHost && a.Provider+given.Provider == ""
+		removed := whole || otherProvider && q.value != &next.Sender
+		if *flags[i].value != "" || removed && !kept {
+			*q.value = *flags[i].value
+		}
+	}
+	if err := takeAll(next.providerQuestions()...); err != nil {
+		return a, err
+	}
+	// The copy of a secret serves for as long as the same destination is signed in to in the same way.
+	sameSignIn := next.destination() == a.destination() && (next.ProviderTenant == "") == (a.ProviderTenant == "")
+	if !sameSignIn || whole && !next.needsSecret() {
+		next.SecretKind = ""
+	}
+	if err := next.completeSecret(); err != nil {
+		return a, err
+	}
+	return next, nil
+}

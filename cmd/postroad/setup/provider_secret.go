@@ -1,0 +1,169 @@
+package setup
+
+import (
+	"bytes"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/postroad/postroad/store/textfile"
+)
+
+// The kinds of secret. The template of the organisation file names them too.
+const (
+	secretPassword    = "password" // with a tenant, it is the client secret
+	secretCertificate = "certificate"
+	secretGoogleKey   = "google-key"
+)
+
+// maxSecret is far above a certificate with its chain and key.
+const maxSecret = 64 << 10
+
+// secretFile is the name of the copy that the node reads. Each destination has a name of its own, so
+// that a change of provider never shows the secret of one provider to the other.
+func (a Answers) secretFile() string {
+	return strings.ReplaceAll(a.destination(), ":", "-") + ".secret"
+}
+
+func (a *Answers) needsSecret() bool { return a.provider().needsSignIn() || a.ProviderUser != "" }
+
+// secretQuestion asks for the file, and reads it.
+func (a *Answers) secretQuestion() question {
+	what := "the password"
+	switch {
+	case a.ProviderTenant != "":
+		what = "the value of the client secret"
+	case a.provider().isGoogle():
+		what = "the app password, or with the JSON key of a service account"
+	case a.provider() == amazonSES:
+		what = "the SMTP password"
+	}
+	return question{flag: secretFlag, value: &a.ProviderSecretFile, text: "The file with " + what, lacking: "a file with " + what, check: a.readSecret}
+}
+
+const secretFlag = "provider-secret-file"
+
+// completeSecret reads the file of the flag, unless the dialogue has, and checks that the sign-in lacks nothing.
+func (a *Answers) completeSecret() error {
+	if err := a.checkProviderFlags(); err != nil {
+		return err
+	}
+	if a.ProviderSecretFile == none {
+		a.ProviderSecretFile = ""
+		a.SecretKind = ""
+	}
+	if a.providerSecret == "" && (a.ProviderSecretFile != "" || a.needsSecret() && a.SecretKind == "") {
+		if err := takeAll(a.secretQuestion()); err != nil {
+			return err
+		}
+	}
+	if a.SecretKind != "" && a.User() == "" && a.provider() != microsoftConnector {
+		return errors.New("--provider-user: a name is required with a secret; give this flag or --sender")
+	}
+	return nil
+}
+
+// readSecret keeps the content of a file and its kind. Its errors repeat neither the content nor the
+// path, which may be the secret itself.
+func (a *Answers) readSecret(path string) (string, error) {
+	if a.destination() == "" {
+		return "", errors.New("is only used with --provider or --smart-host")
+	}
+	text, err := readMounted(path)
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return "", fmt.Errorf("cannot be read; let the user %d read the file and its folder", os.Geteuid())
+	case isFolder(path):
+		return "", errors.New("is a folder; Docker makes one if the source of a mount does not exist")
+	case err != nil:
+		return "", errors.New("names no plain file; write the secret into a file, and give the path of that file")
+	case len(text) > maxSecret:
+		return "", errors.New("is too large for a secret; name the file that holds only the secret")
+	}
+	text = textfile.Unmark(text)
+	kind, err := a.kindOf(text)
+	if err != nil {
+		return "", err
+	}
+	a.SecretKind = kind
+	a.providerSecret = string(text)
+	return path, nil
+}
+
+func isFolder(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
+// kindOf tells a password from a key, so that no key is ever sent as a password.
+func (a *Answers) kindOf(text []byte) (string, error) {
+	var key struct {
+		PrivateKey string `json:"private_key"`
+	}
+	isGoogleKey := json.Unmarshal(text, &key) == nil && key.PrivateKey != ""
+	isPEM := bytes.Contains(text, []byte("-----BEGIN "))
+	password, _ := textfile.Password(text) // doctor names lesser doubts if the sign-in fails
+	switch {
+	case isGoogleKey && a.provider().isGoogle():
+		return secretGoogleKey, nil
+	case isGoogleKey:
+		return "", errors.New("holds the key of a Google service account, which only Google takes; name a file with the password")
+	case isPEM && a.ProviderTenant == "" && a.provider() != microsoftConnector:
+		return "", errors.New("holds a certificate or a key, which only Microsoft's connector and OAuth take; name a file with the password")
+	case isPEM:
+		if _, err := tls.X509KeyPair(text, text); err != nil {
+			return "", errors.New("must hold a certificate and its key, without a passphrase; put both into the one file")
+		}
+		return secretCertificate, nil
+	case a.provider() == microsoftConnector:
+		return "", errors.New("holds no certificate, and Microsoft's connector takes no password; leave the flag out, or choose microsoft365-submission")
+	case password == "" || strings.ContainsAny(password, "\r\n"):
+		return "", errors.New("must hold the secret on one line, and nothing else")
+	}
+	return secretPassword, nil
+}
+
+// copySecret puts the secret where the node can read it, and takes it out of the answers.
+func (f *founder) copySecret(a *Answers) error {
+	text := a.providerSecret
+	a.providerSecret = ""
+	a.ProviderSecretFile = ""
+	if old, _ := os.ReadFile(f.etc(a.secretFile())); text == "" || string(old) == text {
+		return nil
+	}
+	return f.write(a.secretFile(), []byte(text))
+}
+
+// renewSecret lets the same command run again with a corrected secret. The original may have been deleted
+// since, or the copy may have been changed in its place, and then the copy stays.
+func (f *founder) renewSecret(a Answers, file string) error {
+	if file == "" {
+		return nil
+	}
+	if a.SecretKind == "" {
+		return fmt.Errorf("--%s: an earlier run has set this host up without a secret, and nothing is overwritten; leave the flag out", secretFlag)
+	}
+	original, gone := os.Stat(file)
+	if copied, err := os.Stat(f.etc(a.secretFile())); err == nil && (gone != nil || !original.ModTime().After(copied.ModTime())) {
+		return nil
+	}
+	kind := a.SecretKind
+	a.ProviderSecretFile = file
+	if err := a.completeSecret(); err != nil {
+		return err
+	}
+	if a.SecretKind != kind {
+		return fmt.Errorf("--%s: an earlier run has set this host up with another kind of secret (%s); change the SMTPConnector internet instead", secretFlag, kind)
+	}
+	return f.copySecret(&a)
+}
+
+// looksLikePath says whether an error may repeat the answer to a question for a secret's file.
+func looksLikePath(s string) bool {
+	return exists(s) || filepath.Dir(s) != "." && filepath.Dir(s) != "/" && isFolder(filepath.Dir(s))
+}

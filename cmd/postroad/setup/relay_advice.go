@@ -1,0 +1,148 @@
+package setup
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/postroad/postroad/node/admin/doctor"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+)
+
+// adviseRelay says what the administrator of a relay needs for the first message, and no more.
+func (f *founder) adviseRelay(ctx context.Context, a Answers) error {
+	if a.Provider == "" && a.SmartHost != "" { // a provider signs by itself
+		keys, err := f.makeKeys(ctx)
+		if err != nil {
+			return err
+		}
+		f.say("\nTo sign mail with DKIM, publish this DNS record, and then run 'postroadctl dkim publish':")
+		printKeyRecords(f.Out, keys)
+	}
+	f.say("\nWhat to do next:")
+	switch {
+	case a.AwaitsProvider() && f.follows():
+		f.say("- Put the SMTPConnector internet for your provider into %s, unless it is there. Mail waits without it.", f.File)
+	case a.AwaitsProvider() && f.inImage:
+		f.say("- Mail waits until the relay has a provider. Start the container with POSTROAD_PROVIDER or POSTROAD_SMART_HOST.")
+	case a.AwaitsProvider():
+		f.say("- Mail waits until you replace the disabled SMTPConnector internet with one for your provider. See %s.", f.manual("printers.md"))
+	case a.provider().isMailbox() && a.Sender == "":
+		f.say("- The provider may take only mail from %s, so give your devices that sender.", a.User())
+	}
+	if a.RelayNetworks == "" {
+		f.say("- No device may relay yet. Allow each one with 'postroadctl device allow NAME ADDRESS'.")
+	} else if f.inImage {
+		f.say("- Let your devices send to the published SMTP port of this container, without a password.")
+	} else {
+		f.say("- Let your devices send to %s, without a password.", a.At(portSMTP))
+	}
+	f.adviseOfACME(a)
+	if f.follows() {
+		f.say("- To change a setting, edit %s.", f.File)
+	} else if f.inImage {
+		f.say("- To change a setting, change its variable, or run 'postroadctl patch KIND NAME FIELD=VALUE'.")
+	} else {
+		f.say("- To change a setting, run 'postroadctl patch KIND NAME FIELD=VALUE'.")
+	}
+	f.tryChannel(ctx, a)
+	f.ctl.showConsole(ctx, a.Address, a.Admin)
+	return nil
+}
+
+// finishRelay signs in to the provider, and sends a test message or says how to. Neither can fail the setup.
+func (f *founder) finishRelay(ctx context.Context, a Answers) {
+	f.ctl.warnOfOtherMTA(ctx)
+	if a.AwaitsProvider() && !f.follows() {
+		f.say("\nThe host is set up. Mail waits in its queue until you have applied the connector to your provider.")
+		return
+	}
+	works := f.trySignIn(ctx, a)
+	if !works || !f.offerTestMessage(ctx, a) {
+		command := "postroad"
+		if f.inImage {
+			command = "docker exec -i CONTAINER postroad"
+		}
+		f.say("\nTo send a test message, run this command with an address of yours:\n  echo 'Subject: Test' | %s sendmail -f %s you@example.net",
+			command, a.postmaster())
+	}
+	f.say("\nThe host is set up.")
+}
+
+func (a Answers) postmaster() string { return a.Admin + "@" + a.Domain }
+
+// trySignIn has the node connect to its smart host as it does for mail, and reports whether that has worked.
+func (f *founder) trySignIn(ctx context.Context, a Answers) bool {
+	checks := []string{doctor.PasswordFile, doctor.SmartHostName, doctor.SmartHost, doctor.SmartHostTLS, doctor.SmartHostLogin}
+	cmd := f.ctl.command(ctx, "doctor", "--one", "--check", strings.Join(checks, ","), "--output", "json")
+	cmd.Stdout, cmd.Stderr = nil, nil
+	answer, _ := cmd.Output() // a failed check is an exit code, and any other failure leaves no findings
+	var diagnosis doctorv1.ExamineResponse
+	_ = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(answer, &diagnosis)
+	text, works := f.judgeSignIn(a, diagnosis.GetFindings())
+	f.say("\n%s", text)
+	return works
+}
+
+// judgeSignIn claims success only if doctor has seen it.
+func (f *founder) judgeSignIn(a Answers, findings []*doctorv1.Finding) (text string, works bool) {
+	name := a.destination()
+	if name == "" {
+		name = "its smart host" // which the followed file names
+	}
+	for _, found := range findings {
+		if r := found.GetResult(); (r == doctor.Fail || r == doctor.Warn) && found.GetCausedBy() == "" {
+			text += fmt.Sprintf("  %s\n  %s\n", found.GetText(), strings.TrimSpace(found.GetCure()+"\n  "+found.GetPaste()))
+		}
+	}
+	reached := slices.ContainsFunc(findings, func(found *doctorv1.Finding) bool {
+		return found.GetCode() == doctor.SmartHost && found.GetResult() == doctor.Pass
+	})
+	switch {
+	case text != "":
+		if a.SecretKind != "" && f.inImage {
+			text += "  To replace the secret, correct the mounted file, and restart the container.\n"
+		} else if a.SecretKind != "" {
+			text += "  The relay reads its secret from " + f.etc(a.secretFile()) + ".\n"
+		}
+		return fmt.Sprintf("WARNING: The relay cannot send through %s yet, so mail waits in its queue.\n%s  'postroadctl doctor' tries again.", name, text), false
+	case !reached:
+		return fmt.Sprintf("It is not known whether the relay can send through %s. Run 'postroadctl doctor'.", name), false
+	case a.SecretKind == "" || a.provider() == microsoftConnector:
+		return fmt.Sprintf("Connected to %s. Only a message to an address outside your domain shows whether it relays for this host.", name), true
+	}
+	return fmt.Sprintf("Signed in to %s as %s.", name, a.User()), true
+}
+
+// offerTestMessage reports whether it has sent a message. A script is not asked, even at a terminal.
+func (f *founder) offerTestMessage(ctx context.Context, a Answers) bool {
+	if !a.Typed || f.Terminal == nil {
+		return false
+	}
+	var to string
+	q := question{flag: "test message", value: &to, text: "The address that gets a test message", optional: true, check: checkMailAddress}
+	if newPrompter(f.Host).ask(ctx, bufio.NewScanner(f.Terminal), q) != nil || to == "" {
+		return false
+	}
+	cmd := exec.CommandContext(ctx, f.executable, "sendmail", "--data", f.data(), "-f", a.postmaster(), "--", to)
+	cmd.Stdin = strings.NewReader(fmt.Sprintf("To: %s\nSubject: Test\n\nThe relay %s works.\n", to, a.Hostname))
+	cmd.Stderr = f.Out
+	if cmd.Run() != nil {
+		return false
+	}
+	f.say("The message is on its way. If it does not arrive, 'postroadctl track find --recipient %s' shows why.", to)
+	return true
+}
+
+// manual names a page of the manual. The image has no copy of it.
+func (h *Host) manual(page string) string {
+	if h.inImage {
+		return page + " in the manual"
+	}
+	return "/usr/share/doc/postroad/" + page
+}
