@@ -32,6 +32,7 @@ func Passwords(files []Password, owner string) (found []Finding) {
 		switch {
 		case p.Err != "":
 			f.Text = "The password file cannot be read: " + sentence(p.Err)
+			f.Cure += " If another host has the file, copy it to the same path on this host."
 		case p.Empty:
 			f.Text = fmt.Sprintf("The password file %s is empty.", p.File)
 		case p.Doubt != "":

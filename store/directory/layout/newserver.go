@@ -69,9 +69,22 @@ func (l Layout) AddServer(n NewServer) (Edit, *directory.Object, error) {
 	for _, o := range l.Of(directory.KindSMTPConnector) {
 		if s := o.GetSmtpConnector(); s.GetRoutingGroup() == group && len(s.GetLocalBridgeheads()) == 0 {
 			e.notef("%s will send mail over %s, so its address must be in your SPF record or be allowed by the smart host.", n.Name, directory.KeyOf(o))
+			if files := signInFiles(s); len(files) > 0 {
+				e.notef("Copy %s to the same path on %s, so that its node can read it. Until then, %[2]s hands its mail to a host that can sign in.",
+					strings.Join(files, " and "), n.Name)
+			}
 		}
 	}
 	return e, server, nil
+}
+
+// signInFiles returns the files that a server needs to send over a connector.
+func signInFiles(s *directoryv1.SMTPConnector) []string {
+	files := []string{s.GetCredentials().GetPasswordFile(), s.GetClientCertificate().GetCertificateFile(), s.GetClientCertificate().GetKeyFile()}
+	if o := directory.OAuth(s.GetCredentials()); o != nil {
+		files = append(files, o.Files()...)
+	}
+	return slices.Compact(slices.DeleteFunc(files, func(file string) bool { return file == "" }))
 }
 
 // agreesWith keeps a repeated wish from changing a server that may already carry mail.
