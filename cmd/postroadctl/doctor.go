@@ -30,7 +30,7 @@ func doctorCommand(c *cli) *cobra.Command {
 nodes. The command changes nothing and sends no mail.
 
 Each finding has a code, which the manual explains, and a cure. What hurts mail now comes first,
-then what endangers it, and standing advice is listed apart at the end. A finding that another one
+then what endangers it, and standing advice and next steps are listed last. A finding that another one
 explains is listed below that cause as its effect.
 
 With --may-stop, the command only says whether a node can be stopped now: whether etcd keeps its

@@ -32,12 +32,12 @@ of doctor. To be quick, the command leaves out the checks that ask DNS, smart ho
 mailbox stores. Mail that is held because of one of them does show. If the organisation has a
 Channel, their failures show too, for as long as the notices have them as open.
 
-The exit code is 1 if something is broken: a node or a connector is down, a node refuses mail, or
-a check fails. Warnings, drains and mail that waits for another attempt leave it at 0. It is 5 if
-the node that you ask does not answer, and 6 if the queues could not all be counted.
+The exit code is 1 if something is broken: a node or a connector is down, a node refuses mail,
+mail has no route, or a check fails. Warnings, drains and mail that waits for another attempt leave
+it at 0. It is 5 if the node that you ask does not answer, and 6 if the queues could not all be counted.
 
-With -o json, "level" is good, warning or bad, as the first line is. Standing advice and drains
-leave it good. "findings" has all failures and warnings.`,
+With -o json, "level" is good, warning or bad, as the first line is. Standing advice, next steps
+and drains leave it good. "findings" has all failures and warnings, and next steps count as warnings.`,
 		Example: "  postroadctl status\n  postroadctl status --watch\n  postroadctl status -o json",
 		Args:    needs(),
 		PreRun:  c.waitForDoctor,

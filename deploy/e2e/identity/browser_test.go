@@ -95,7 +95,7 @@ func TestBrowserSignsInAtAProvider(t *testing.T) {
 		s.open("/queues", "Continue with Staff")
 		s.tab.Press("Continue with Staff")
 	}
-	s.doctorSays("WARN", "no ConsoleUser and no SignIn")
+	s.doctorSays("PASS", "no ConsoleUser and no SignIn")
 	s.Apply(fmt.Sprintf("{kind: SignIn, name: Staff, spec: {oidc: {issuer: %q, clientId: %q, secretFile: %q}, admins: {groups: [mail]}, operators: {groups: [desk]}}}",
 		p.Issuer, p.ClientID, p.SecretFile)).OK(t)
 	s.doctorSays("People can sign in")

@@ -27,7 +27,7 @@ func followChannelStep(t *testing.T, s *site, step section, teams net.Listener, 
 		}))
 	}()
 	const doctor = "postroadctl doctor --check no-channel,channel"
-	harness.Has(t, s.run(t, doctor).OK(t).Stdout, "WARN  no-channel")
+	harness.Has(t, s.run(t, doctor).OK(t).Stdout, "NEXT  no-channel")
 
 	s.write(t, "/chat.url", "https://"+teamsHost+"/invoke?sig=hush\r\n")
 	var last harness.Result

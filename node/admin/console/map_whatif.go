@@ -100,7 +100,7 @@ func (w *whatIf) describe(r *request, m *topologyv1.WhatIfResponse) {
 	case moved > 0:
 		w.Verdict = state{warning, syntax.Count(moved, "route") + " would change"}
 	default:
-		w.Verdict = state{good, "No route between sites would change"}
+		w.Verdict = state{good, "No route would change"}
 		return
 	}
 	w.Load = view.Load(m.GetMessages(), m.GetBytes())

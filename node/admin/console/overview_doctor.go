@@ -49,6 +49,7 @@ type doctorFinding struct {
 	Effects      []doctorFinding
 	Consequences string
 	BeginsAdvice bool // the finding is the first that is standing advice
+	BeginsSteps  bool // the finding is the first that is a next step
 }
 
 // examination is an answer of doctor, with the situation in which it was asked.
@@ -106,7 +107,8 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 	d.NoChannel = slices.ContainsFunc(m.GetFindings(), func(f *doctorv1.Finding) bool {
 		return f.GetCode() == doctor.NoChannel && f.GetText() == doctor.NoChannelInDemo
 	})
-	for _, g := range doctor.Groups(m.GetFindings()) {
+	others, steps := doctor.SplitSteps(doctor.Groups(m.GetFindings()))
+	for _, g := range append(others, steps...) {
 		outdated := moved && slices.Contains(ofLinks, g.Cause.GetCode())
 		if g.Cause.GetResult() >= doctor.Warn && !outdated {
 			d.add(g)
@@ -132,7 +134,12 @@ func (d *diagnosis) add(g doctor.Group) {
 	for _, effect := range g.Effects[:min(len(g.Effects), findingsShown)] {
 		f.Effects = append(f.Effects, newDoctorFinding(effect))
 	}
-	f.BeginsAdvice = g.Impact() == doctor.Advice && !slices.ContainsFunc(d.Findings, func(f doctorFinding) bool { return f.BeginsAdvice })
+	if g.NextStep() != "" {
+		f.Level = view.Idle
+		f.BeginsSteps = !slices.ContainsFunc(d.Findings, func(f doctorFinding) bool { return f.BeginsSteps })
+	} else {
+		f.BeginsAdvice = g.Impact() == doctor.Advice && !slices.ContainsFunc(d.Findings, func(f doctorFinding) bool { return f.BeginsAdvice })
+	}
 	d.Findings = append(d.Findings, f)
 }
 

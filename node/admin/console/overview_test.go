@@ -199,9 +199,11 @@ func TestAWarningLeadsTheOverview(t *testing.T) {
 func TestStandingAdviceIsListedApart(t *testing.T) {
 	f := healthyFake(3).set(doctorv1.DoctorService_Examine_FullMethodName, &doctorv1.ExamineResponse{Findings: []*doctorv1.Finding{
 		{Code: doctor.BackupsOnOneDisk, Result: doctor.Warn, Text: "All backups are on one disk."},
+		{Code: doctor.WideNetworks, Result: doctor.Warn, Text: "A wide network may relay."},
 		{Code: doctor.MailStalled, Result: doctor.Warn, Text: "3 messages wait."}}})
 	newRig(t, f).await(trust.RoleViewer, "/", "<h1>Warning: 3 messages wait.</h1>",
-		"<p>3 messages wait.</p>\n    </article>\n    <header id=\"advice\"><h2>Standing advice</h2>")
+		"<p>3 messages wait.</p>\n    </article>\n    <header id=\"advice\"><h2>Standing advice</h2>",
+		"<p>A wide network may relay.</p>\n    </article>\n    <header id=\"steps\"><h2>Next steps</h2>")
 }
 
 func TestAConnectorWhoseSmartHostFailsIsNotCalledUp(t *testing.T) {

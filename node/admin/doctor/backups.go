@@ -20,6 +20,7 @@ const (
 var backupChecks = []Check{
 	{Code: RecoveryKeyOnHost, Area: Host, Limit: localLimit, Passed: "No recovery key was left on the host.",
 		Impact: Advice, Title: "the recovery key is still on the host",
+		NextStep: "Move the recovery key from the host to your password manager.",
 		Explanation: "Without a terminal, `postroad init` writes the [recovery key](../backup.md#the-recovery-key) to a file. " +
 			"A key that stays there is lost together with the host, and opens all backups for an intruder."},
 	{Code: NoRecoveryKey, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "The organisation has a recovery key.",
@@ -32,6 +33,7 @@ var backupChecks = []Check{
 		Explanation: "A member of etcd has failed to make its last backup, has made none for 26 hours, or backs up the key of a replaced root."},
 	{Code: BackupsOnOneDisk, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "The backups are in more than one place.",
 		Impact: Advice, Title: "all backups are on one disk",
+		NextStep:    "Have the backups copied off the host.",
 		Explanation: "Only one member of etcd makes backups, and nothing [takes them off its host](../backup.md#how-do-i-take-the-backups-off-the-hosts)."},
 	{Code: BackupCopyFails, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "No copy of a backup has failed.",
 		Impact: Endangers, Title: "a backup cannot be copied off its host",

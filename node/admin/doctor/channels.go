@@ -18,6 +18,7 @@ const NoChannelInDemo = "The node listens on a loopback address, as in a demo."
 var channelChecks = []Check{
 	{Code: NoChannel, Area: Cluster, Limit: localLimit, Passed: "The organisation has a channel for notices.",
 		Impact: Advice, Title: "there is no channel for notices",
+		NextStep: "Add a channel, so that you are told when something goes wrong.",
 		Explanation: "The organisation has no Channel, so nobody is told when a check fails, unless Prometheus watches the nodes. " +
 			"[Notices](../notices.md) shows how to add one."},
 	{Code: ChannelFails, Area: World, Limit: localLimit, Cheap: true, Causes: []string{LinkDown, ProviderHold, SmartHost},
@@ -37,7 +38,7 @@ func HasChannel(conf *directory.Configuration, demo bool) []Finding {
 	}
 	return []Finding{{Code: NoChannel, Result: Warn, Object: "Organization/" + conf.Organization().Name,
 		Text: "Nobody is told when something goes wrong, because there is no Channel.",
-		Cure: "Upgrade any older nodes first. Write the URL of Slack, Teams or ntfy into a file that the user postroad can read on each host, " +
+		Cure: "Write the URL of Slack, Teams or ntfy into a file that the user postroad can read on each host, " +
 			"and apply a Channel like this one. /usr/share/doc/postroad/notices.md has the steps, also for mail and heartbeats.",
 		Paste: applyCommand("{kind: Channel, name: chat, spec: {type: slack, urlFile: /etc/postroad/chat.url}}")}}
 }

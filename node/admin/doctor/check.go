@@ -41,6 +41,8 @@ type Check struct {
 	Impact Impact
 	// OfWarning is the impact of a warning, if that is lower than the impact of a failure.
 	OfWarning Impact
+	// NextStep is set for standing advice that every correct first start gets. It says in one line what to do.
+	NextStep string
 	// Title says in a few plain words what is wrong. In a notice, it follows the name of the host.
 	Title string
 	// Consequence is set for a finding so grave that people must hear of it even if it is only the effect of another.
@@ -59,11 +61,11 @@ func Checks() []Check {
 	return all
 }
 
-// QuickCodes returns the codes of the cheap checks, and of those that ask only nodes and etcd.
+// QuickCodes returns the codes of the cheap checks, of the next steps, and of the checks that ask only nodes and etcd.
 func QuickCodes() (codes []string) {
 	for _, c := range Checks() {
 		asksOnlyCluster := c.Area == Cluster && c.Code != NameUnresolved
-		if c.Cheap || c.Code == ClockWrong || asksOnlyCluster {
+		if c.Cheap || c.Code == ClockWrong || c.NextStep != "" || asksOnlyCluster {
 			codes = append(codes, c.Code)
 		}
 	}

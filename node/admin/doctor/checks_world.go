@@ -265,7 +265,7 @@ var storeChecks = []Check{
 	{Code: ConsoleSignIn, Area: FiltersAndStores, Limit: LongestLimit, Causes: []string{SecretExpired, Resolver, EtcdDown, EtcdUnreachable},
 		Passed: "People can sign in to the web console.",
 		Impact: Endangers, OfWarning: Advice, Title: "the sign-in to the console has a fault",
-		Explanation: "A server with `signIn` needs a console that is switched on, and a ConsoleUser or a SignIn. For OpenID Connect, the node reads " +
+		Explanation: "A server with `signIn` needs a console that is switched on. For OpenID Connect, the node reads " +
 			"the client secret's file, and both the node and one member of etcd fetch the provider's signing keys. For LDAP, that member signs in " +
 			"with the source's credentials and looks for the groups. No person's password is tried, and only a sign-in shows whether the client secret " +
 			"is right. The check fails if Active Directory hides the state of users. See [signing in](../sign-in.md#why-can-somebody-not-sign-in)."},

@@ -45,8 +45,9 @@ func JudgeConsoleEntry(e ConsoleEntry) (found []Finding) {
 		f.DependsOn = []string{Etcd}
 		return []Finding{f}
 	case e.ConsoleUsers+len(e.SignIns) == 0:
-		f.Text = "People can sign in to the web console only with a link or a certificate, because there is no ConsoleUser and no SignIn."
-		f.Cure = "Give a person a password with `postroadctl user password NAME --role admin`, add a SignIn, or remove signIn from the Server."
+		f.Result = Pass // every new relay begins this way, and links work
+		f.Text = "People sign in to the web console with a link or a certificate, because there is no ConsoleUser and no SignIn. " +
+			"`postroadctl user password NAME --role admin` gives a person a password."
 		return []Finding{f}
 	}
 	for _, s := range e.SignIns {

@@ -23,7 +23,8 @@ var failedChecks = []Check{
 	{Code: MailFailed, Area: Cluster, Limit: LongestLimit, Passed: "No failed mail is kept.",
 		Impact: Endangers, Title: "failed mail waits to be sent again",
 		Explanation: "Mail has failed or expired, and the node keeps it so that `postroadctl message resend` can send it again. The warning " +
-			"ends when the mail is sent again, is deleted, or reaches `failedMail.maxAge`. The check also warns if the disk had no room for failed mail."},
+			"ends when the mail is sent again, is deleted, or reaches `failedMail.maxAge`. The check also warns if the disk had no room for failed mail. " +
+			"It passes if a node keeps at most 20 messages, and all have failed because of a wrong address or a full or closed mailbox."},
 	{Code: FailedMailNotKept, Area: Cluster, Limit: localLimit, Passed: "Mail that fails is kept, so it can be sent again.",
 		Impact: Advice, Title: "failed mail is not kept",
 		Explanation: "The Organization does not set `failedMail.keep`, so the content of a bounced message is gone. Printers and programs " +
@@ -44,6 +45,8 @@ type FailedMail struct {
 	// Oldest is the time of the first failure, and LastError the reason for the latest.
 	Oldest    time.Time
 	LastError string
+	// BadRecipients says that the messages are few, and that all have failed because of their recipients.
+	BadRecipients bool
 	// Lost is the number of messages for which there was no room.
 	Lost int
 	// Unreadable says why the folder cannot be read.
@@ -74,6 +77,11 @@ func (f FailedMail) Judge() (found []Finding) {
 		return found
 	}
 	on := " --node " + shellWord(f.Node)
+	if f.BadRecipients {
+		return append(found, Finding{Code: MailFailed, Result: Pass, Object: "failed mail of " + f.Node,
+			Text: syntax.CountOf(f.Messages, "message has", "messages have") + " failed only because of a wrong address or a full or closed mailbox. " +
+				"`postroadctl queue messages failed" + on + "` lists the mail."})
+	}
 	return append(found, Finding{Code: MailFailed, Result: Warn, Object: "failed mail of " + f.Node,
 		Text: fmt.Sprintf("%s and can be sent again, the oldest until %s. The latest failure: %s",
 			syntax.CountOf(f.Messages, "message has failed", "messages have failed"), date(f.Oldest.Add(f.Settings.MaxAge)), sentence(f.LastError)),

@@ -20,6 +20,7 @@ func (n *Node) failedMail() []doctor.Finding {
 		f.Lost = kept.Lost.Messages
 	}
 	f.Messages, f.Oldest = kept.Messages, kept.Oldest
+	f.BadRecipients = n.Stages.Failed.OnlyBadRecipients()
 	if err != nil {
 		f.Unreadable = err.Error()
 	} else if m, err := n.Stages.Failed.Load(kept.Latest); err == nil {

@@ -36,7 +36,7 @@ func TestConsoleSignIn(t *testing.T) {
 		{internetHost + ldap, nil, "", ""},
 		{serving + ldap, member(nil), "", ""},
 		{serving + ldap, nil, warns, "console is off"},
-		{serving, member(nil), warns, "no ConsoleUser and no SignIn"},
+		{serving, member(nil), "", ""},
 		{serving + ldap, member(map[string]error{"corp": errors.New("dc is down; start it")}), warns, "member of etcd: dc is down. Start it."},
 		{serving + ldap, member(map[string]error{"corp": grants.Refusal("a group is missing")}), warns, "Some people do not get their role"},
 		{serving + ldap, member(map[string]error{"": grants.ErrNotServed}), warns, "must upgrade"},

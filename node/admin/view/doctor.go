@@ -50,8 +50,12 @@ func unknownChecks(findings []*doctorv1.Finding, all bool) string {
 // results counts the findings by their result.
 func results(findings []*doctorv1.Finding) string {
 	skipped := doctor.Count(slices.DeleteFunc(slices.Clone(findings), doctor.Unknown), doctor.Skip)
+	_, steps := doctor.SplitSteps(doctor.Groups(findings))
 	text := fmt.Sprintf("%d failed, %s, %d passed, %d skipped", doctor.Count(findings, doctor.Fail),
-		syntax.Count(doctor.Count(findings, doctor.Warn), "warning"), doctor.Count(findings, doctor.Pass), skipped)
+		syntax.Count(doctor.Count(findings, doctor.Warn)-len(steps), "warning"), doctor.Count(findings, doctor.Pass), skipped)
+	if len(steps) > 0 {
+		text += ", " + syntax.Count(len(steps), "next step")
+	}
 	if n := doctor.CountUnknown(findings); n > 0 {
 		text += fmt.Sprintf(", %d unknown", n)
 	}
@@ -64,15 +68,22 @@ const (
 	mostEffects = 5
 )
 
-// adviceHeading stands above the warnings that are standing advice.
-const adviceHeading = "Standing advice"
+// The headings of the findings that are no trouble.
+const (
+	adviceHeading = "Standing advice"
+	stepsHeading  = "Next steps"
+)
 
-// Findings writes a paragraph for each cause, with its effects below it. Standing advice follows under a heading of its own.
+// Findings writes a paragraph for each cause, with its effects below it. Standing advice and next steps follow under their own headings.
 func Findings(findings []*doctorv1.Finding, all bool) string {
 	troubles, advice := doctor.Faults(findings)
+	advice, steps := doctor.SplitSteps(advice)
 	text := paragraphs(troubles, all)
 	if len(advice) > 0 {
 		text += adviceHeading + ":\n\n" + paragraphs(advice, all)
+	}
+	if len(steps) > 0 {
+		text += stepsHeading + ":\n\n" + paragraphs(steps, all)
 	}
 	var quiet string
 	for _, f := range findings {
@@ -92,7 +103,11 @@ func Findings(findings []*doctorv1.Finding, all bool) string {
 func paragraphs(groups []doctor.Group, all bool) string {
 	var b strings.Builder
 	for _, g := range groups {
-		b.WriteString(resultWord(g.Cause) + findingTitle(g.Cause) + "\n" + findingBody(g.Cause, findingIndent))
+		word := resultWord(g.Cause)
+		if g.NextStep() != "" {
+			word = "NEXT  "
+		}
+		b.WriteString(word + findingTitle(g.Cause) + "\n" + findingBody(g.Cause, findingIndent))
 		if grave := g.Consequences(); grave != "" {
 			b.WriteString(Wrap(findingIndent, grave))
 		}

@@ -163,6 +163,7 @@ func Status(o Overview, findings []*doctorv1.Finding) string {
 	}
 	text += "\n"
 	troubles, advice := doctor.Faults(findings)
+	advice, steps := doctor.SplitSteps(advice)
 	text += briefs(troubles[:min(len(troubles), mostFindings)])
 	switch room := mostFindings - len(troubles); {
 	case room > 0 && len(advice) > room:
@@ -172,10 +173,29 @@ func Status(o Overview, findings []*doctorv1.Finding) string {
 	case len(advice) > room:
 		text += fmt.Sprintf("… and %d more.\n", len(advice)-room)
 	}
-	if len(troubles)+len(advice) > 0 {
+	if len(troubles)+len(advice) <= 1 { // more would fill the screen
+		text += stepList(steps)
+	}
+	switch {
+	case len(troubles)+len(advice) > 0:
 		return text + "\n'postroadctl doctor' shows the cures, and also checks DNS and other hosts.\n"
+	case len(steps) > 0:
+		return text + "\n'postroadctl doctor' explains each step, and also checks DNS and other hosts.\n"
 	}
 	return text + "'postroadctl doctor' also checks DNS and other hosts.\n"
+}
+
+// stepList writes one line for each next step, however many nodes lack it.
+func stepList(steps []doctor.Group) (text string) {
+	for _, g := range steps {
+		if line := "  - " + g.NextStep() + "\n"; g.Cause.GetSilence() == nil && !strings.Contains(text, line) {
+			text += line
+		}
+	}
+	if text == "" {
+		return ""
+	}
+	return stepsHeading + ":\n" + text
 }
 
 // briefs writes at most three lines for each cause.

@@ -199,6 +199,7 @@ func (o Overview) Verdict() Verdict {
 	name(Bad, "/nodes", h.slow, "node", "has a slow disk", "have slow disks")
 	name(Bad, "/map", h.broken, "connector", "is down", "are down")
 	faults, advice := doctor.Faults(o.Findings)
+	advice, steps := doctor.SplitSteps(advice)
 	hurts := len(faults) > 0 && faults[0].Impact() == doctor.Hurts
 	failureHurts := hurts && faults[0].Cause.GetResult() == doctor.Fail
 	if failureHurts {
@@ -210,8 +211,12 @@ func (o Overview) Verdict() Verdict {
 			all[len(all)-1].Text = "up to " + all[len(all)-1].Text
 		}
 	}
+	noRoute := Bad
+	if len(h.drained)+len(h.resting) > 0 { // a drain makes mail wait by intent
+		noRoute = Warning
+	}
+	messages(noRoute, w.Unreachable, "has no route", "have no route")
 	name(Warning, "/nodes", h.silent(w.Missing), "node", "does not answer", "do not answer")
-	messages(Warning, w.Unreachable, "has no route", "have no route")
 	count(Warning, "/queues", w.Late, "queue has been retrying for over an hour", "queues have been retrying for over an hour")
 	if o.QueuesFailed {
 		all = append(all, Remark{Warning, "the queues cannot be read", "/queues"})
@@ -239,7 +244,7 @@ func (o Overview) Verdict() Verdict {
 	count(Idle, "/queues", w.Files, "file waits to be picked up", "files wait to be picked up")
 	notes := len(all) - troubles
 	from := " from " + cmp.Or(o.DoctorName, "doctor")
-	count(Warning, "#doctor", o.Warnings, "warning"+from, "warnings"+from)
+	count(Warning, "#doctor", o.Warnings-int64(len(steps)), "warning"+from, "warnings"+from)
 
 	complete := o.Complete && !w.Partial
 	switch said := min(troubles, 2); {

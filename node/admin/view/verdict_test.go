@@ -11,7 +11,8 @@ import (
 
 // The findings stand in the order in which an older node gives them.
 func TestStatusBeginsWithWhatHurtsMail(t *testing.T) {
-	advice := &doctorv1.Finding{Code: doctor.BackupsOnOneDisk, Result: doctor.Warn, Text: "All backups are on the disk of a."}
+	advice := &doctorv1.Finding{Code: doctor.WideNetworks, Result: doctor.Warn, Text: "A wide network may relay."}
+	step := &doctorv1.Finding{Code: doctor.NoChannel, Result: doctor.Warn, Text: "Nobody is told."}
 	expiry := &doctorv1.Finding{Code: doctor.CertExpiring, Result: doctor.Warn, Text: "The certificate expires soon."}
 	stalled := &doctorv1.Finding{Code: doctor.MailStalled, Result: doctor.Warn, Text: "3 messages wait."}
 	issuer := &doctorv1.Finding{Code: doctor.IssuerBroken, Result: doctor.Fail, Text: "The issuer lacks its key."}
@@ -26,6 +27,8 @@ func TestStatusBeginsWithWhatHurtsMail(t *testing.T) {
 	}{
 		{list{advice}, true, Warning, "Connector out cannot hand over its mail.", []string{"Standing advice:", advice.Text}},
 		{list{advice}, false, Good, "Nothing is broken, but there is standing advice.", []string{"Standing advice:", advice.Text}},
+		{list{step}, false, Good, "All is well.", []string{"Next steps:"}},
+		{list{step, advice}, false, Good, "Nothing is broken, but there is standing advice.", []string{advice.Text, "Next steps:"}},
 		{list{advice, expiry}, false, Warning, "Warning: The certificate expires soon.", []string{expiry.Code, "Standing advice:", advice.Code}},
 		{list{expiry, advice, stalled}, false, Warning, "Warning: 3 messages wait.", []string{stalled.Code, expiry.Code, "Standing advice:", advice.Code}},
 		{list{issuer}, true, Bad, "Connector out cannot hand over its mail, and 1 check has failed.", nil},
@@ -49,6 +52,27 @@ func TestStatusBeginsWithWhatHurtsMail(t *testing.T) {
 					t.Errorf("want %q in this order:\n%s", c.inOrder, text)
 				}
 			}
+		}
+	}
+}
+
+func TestNextStepsAreNoWarnings(t *testing.T) {
+	steps := []*doctorv1.Finding{{Code: doctor.NoChannel, Result: doctor.Warn}, {Code: doctor.RecoveryKeyOnHost, Result: doctor.Warn}}
+	status := Status(Overview{Complete: true, Findings: steps, Warnings: 2}, steps)
+	if strings.Contains(strings.ToLower(status), "warn") || !strings.Contains(status, "  - Add a channel") || !strings.Contains(status, "  - Move the recovery key") {
+		t.Errorf("status:\n%s", status)
+	}
+	text := Diagnosis(&doctorv1.ExamineResponse{Findings: steps}, false)
+	if !strings.Contains(text, "NEXT  no-channel") || !strings.Contains(text, "0 warnings, 0 passed, 0 skipped, 2 next steps") {
+		t.Errorf("doctor:\n%s", text)
+	}
+}
+
+func TestMailWithoutARouteIsAFailureUnlessDrained(t *testing.T) {
+	for drain, want := range map[string]string{"": Bad, "hard": Warning} {
+		links := LinkHealthOf(&topologyv1.ShowResponse{Connectors: []*topologyv1.Connector{{Name: "out", Up: true, Drain: drain}}})
+		if v := (Overview{Links: links, Waiting: Waiting{Unreachable: 1}}).Verdict(); v.Level != want || v.Sentence != "1 message has no route." {
+			t.Errorf("drain %q: got %s %q, want %s", drain, v.Level, v.Sentence, want)
 		}
 	}
 }

@@ -69,15 +69,16 @@ type record struct {
 }
 
 type failure struct {
-	Status    string `json:"status"`
-	Text      string `json:"text"`
-	Connector string `json:"connector,omitempty"`
+	Status    string       `json:"status"`
+	Text      string       `json:"text"`
+	Connector string       `json:"connector,omitempty"`
+	Command   mail.Command `json:"command,omitempty"`
 }
 
 func (m *Message) encode() ([]byte, error) {
 	r := record{Envelope: codec.EncodeEnvelope(m.Envelope), Targets: codec.EncodePlan(m.Targets)}
 	for _, o := range m.Outcomes {
-		r.Failures = append(r.Failures, failure{o.Status.String(), o.Text, o.Connector})
+		r.Failures = append(r.Failures, failure{o.Status.String(), o.Text, o.Connector, o.Command})
 	}
 	return json.Marshal(r)
 }
@@ -99,7 +100,7 @@ func (m *Message) decode(text []byte) (err error) {
 	}
 	for _, f := range r.Failures {
 		status, _ := mail.ParseStatus(f.Status) // it is only shown
-		m.Outcomes = append(m.Outcomes, mail.Outcome{Result: mail.Failed, Status: status, Text: f.Text, Connector: f.Connector})
+		m.Outcomes = append(m.Outcomes, mail.Outcome{Result: mail.Failed, Status: status, Text: f.Text, Connector: f.Connector, Command: f.Command})
 	}
 	return nil
 }

@@ -1,0 +1,49 @@
+package failed
+
+import (
+	"testing"
+
+	"github.com/postroad/postroad/node/mail"
+)
+
+func TestOnlyTheRecipientsFaultIsExcused(t *testing.T) {
+	for _, c := range []struct {
+		status, text string
+		command      mail.Command
+		excused      bool
+	}{
+		{"5.1.1", "550 5.1.1 User unknown", mail.CommandRcpt, true},
+		{"5.0.0", "550 no such user", mail.CommandRcpt, true},
+		{"5.4.1", "550 5.4.1 Recipient address rejected: Access denied", mail.CommandRcpt, true},
+		{"5.2.2", "552 5.2.2 over quota", mail.CommandRcpt, true},
+		{"5.1.1", "550 5.1.1 User unknown", mail.CommandMail, false},
+		{"5.1.1", "550 5.1.1 Sender address rejected: User unknown", mail.CommandRcpt, false},
+		{"5.7.1", "554 5.7.1 Relay access denied", mail.CommandRcpt, false},
+		{"5.4.7", "expired: 450 user unknown", mail.CommandRcpt, false},
+		{"5.0.0", "550 no", mail.CommandRcpt, false},
+	} {
+		r := newRig(t)
+		r.keep(1, "scan", "mistyped")
+		status, _ := mail.ParseStatus(c.status)
+		o := mail.Fail(status, c.text)
+		o.Command = c.command
+		a := mail.Address{Local: "ada", Domain: "far.test"}
+		env := &mail.Envelope{ID: mail.ID{2}, Size: 4, Recipients: []mail.Recipient{{Address: a}}}
+		if err := r.Keep(env, []mail.Target{{Address: a}}, []mail.Outcome{o}, text("scan")); err != nil {
+			t.Fatal(err)
+		}
+		if got := r.OnlyBadRecipients(); got != c.excused {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
+func TestManyUnknownRecipientsAreNotExcused(t *testing.T) {
+	r := newRig(t)
+	for n := byte(1); n <= mostMistyped+1; n++ {
+		r.keep(n, "scan", "mistyped")
+		if got := r.OnlyBadRecipients(); got != (n <= mostMistyped) {
+			t.Errorf("%d messages: got %v", n, got)
+		}
+	}
+}
