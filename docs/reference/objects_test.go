@@ -46,7 +46,14 @@ func example(t *testing.T, kind document.Explanation) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, p := range directory.Validate(append(threeSites(t), objects...)) {
+	sites := threeSites(t)
+	firstSite := map[directory.Key]*directory.Object{} // a connector without a routing group dates from the time of one site
+	for _, o := range sites {
+		if key := directory.KeyOf(o); key == (directory.Key{Kind: directory.KindRoutingGroup, Name: "paris"}) {
+			firstSite[key] = o
+		}
+	}
+	for _, p := range directory.Validate(append(sites, directory.PlaceConnectors(objects, firstSite, nil)...)) {
 		if p.Name == "example" && kind.Name != directory.KindOrganization { // of which there is one
 			t.Errorf("directory.proto: the example of %v", p)
 		}
