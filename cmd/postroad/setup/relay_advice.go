@@ -89,6 +89,8 @@ func (f *founder) trySignIn(ctx context.Context, a Answers) bool {
 	return works
 }
 
+func isFault(f *doctorv1.Finding) bool { return f.GetResult() == doctor.Fail || f.GetResult() == doctor.Warn }
+
 // judgeSignIn claims success only if doctor has seen it.
 func (f *founder) judgeSignIn(a Answers, findings []*doctorv1.Finding) (text string, works bool) {
 	name := a.destination()
@@ -96,7 +98,7 @@ func (f *founder) judgeSignIn(a Answers, findings []*doctorv1.Finding) (text str
 		name = "its smart host" // which the followed file names
 	}
 	for _, found := range findings {
-		if r := found.GetResult(); (r == doctor.Fail || r == doctor.Warn) && found.GetCausedBy() == "" {
+		if isFault(found) && found.GetCausedBy() == "" {
 			text += fmt.Sprintf("  %s\n  %s\n", found.GetText(), strings.TrimSpace(found.GetCure()+"\n  "+found.GetPaste()))
 		}
 	}
@@ -105,9 +107,12 @@ func (f *founder) judgeSignIn(a Answers, findings []*doctorv1.Finding) (text str
 	})
 	switch {
 	case text != "":
-		if a.SecretKind != "" && f.inImage {
+		ofSecret := a.SecretKind != "" && slices.ContainsFunc(findings, func(found *doctorv1.Finding) bool {
+			return found.GetCode() == doctor.SmartHostLogin && isFault(found)
+		})
+		if ofSecret && f.inImage {
 			text += "  To replace the secret, correct the mounted file, and restart the container.\n"
-		} else if a.SecretKind != "" {
+		} else if ofSecret {
 			text += "  The relay reads its secret from " + f.etc(a.secretFile()) + ".\n"
 		}
 		return fmt.Sprintf("WARNING: The relay cannot send through %s yet, so mail waits in its queue.\n%s  'postroadctl doctor' tries again.", name, text), false

@@ -91,7 +91,12 @@ func newEntrance(conf *directory.Configuration, server string, req *topologyv1.E
 }
 
 // trusts says whether a client may relay. known is false unless all the virtual servers agree.
+// A virtual server that demands a sign-in takes no mail from such a client, so it counts only if there is no other.
 func trusts(conf *directory.Configuration, servers []directory.VirtualServer, ip netip.Addr) (trusted, known bool) {
+	demandsSignIn := func(v directory.VirtualServer) bool { return v.Spec.GetAuthentication().GetRequired() }
+	if open := slices.DeleteFunc(slices.Clone(servers), demandsSignIn); len(open) > 0 {
+		servers = open
+	}
 	for i, v := range servers {
 		is, sure := vserver.Trusts(conf, v, ip)
 		if !sure || i > 0 && is != trusted {

@@ -18,7 +18,7 @@ func (a *Agent) present(c *mail.ClientCertificate, conf *tls.Config) error {
 	if c.ACMEName == "" {
 		var err error
 		if pair, err = signin.KeyPair(c.CertificateFile, c.KeyFile); err != nil {
-			return refuse(mail.Defer(statusSecurity, "the connector's client certificate cannot be used: "+err.Error())).
+			return refuse(mail.Defer(statusCredentials, "the connector's client certificate cannot be used: "+err.Error())).
 				withCure("put the certificate and its key in place in PEM format, and let the node's user read them")
 		}
 	} else if pair, _ = a.opts.ACME(c.ACMEName); pair == nil {
