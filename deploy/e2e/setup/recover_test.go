@@ -39,6 +39,7 @@ func newAccident(t *testing.T, adds ...string) *accident {
 	a.outside = new(harness.Outside).Serve(t, l)
 	a.running[first.Name] = first.start(fmt.Sprintf("sudo postroad init --foreground --domain example.test --hostname paris-1.example.test --group paris "+
 		"--smart-host %s --relay-networks %[1]s", outside.Addr)).says(setUp)
+	first.run("postroadctl group bridgeheads paris paris-1 --connector internet").OK(t) // so that outbound mail depends on the host that burns
 	a.key = first.read("/etc/postroad/recovery.key")
 	for _, h := range a.hosts {
 		h.write("/root/recovery.key", a.key)
