@@ -13,7 +13,7 @@ const failureEvery = 5 * time.Second
 // reportFailures says again and again why the member takes no changes, or "" if it takes them.
 func (e *Member) reportFailures(ctx context.Context, report func(string)) {
 	space := spaceKeeper{s: e.etcd.Server}
-	for pace.Sleep(ctx, failureEvery) {
+	for pace.Sleep(ctx, pace.Aligned(failureEvery)) {
 		switch {
 		case e.etcd.Server.Leader() == 0:
 			report("FAIL etcd has no leader: this member does not reach more than half of the members, so the configuration cannot be changed")

@@ -63,7 +63,7 @@ func (c Config) awaitForce(ctx context.Context, s *etcdserver.EtcdServer) {
 		case <-ctx.Done():
 		}
 	}
-	for led := time.Now(); c.startAlone != nil && pace.Sleep(ctx, lookAtRequest); {
+	for led := time.Now(); c.startAlone != nil && pace.Sleep(ctx, pace.Aligned(forcePause(s))); {
 		if s.Leader() != 0 && len(s.Cluster().Members()) > 1 {
 			led = time.Now()
 		}
@@ -72,6 +72,14 @@ func (c Config) awaitForce(ctx context.Context, s *etcdserver.EtcdServer) {
 			return
 		}
 	}
+}
+
+// forcePause lets a member that has a leader look for a request only when it wakes anyway.
+func forcePause(s *etcdserver.EtcdServer) time.Duration {
+	if s.Leader() != 0 {
+		return lookAtTrust
+	}
+	return lookAtRequest
 }
 
 // keepData copies the database of a stopped member, because etcd discards the changes that no

@@ -131,6 +131,9 @@ const (
 	// slowRequest is the time from which etcd logs a request with all its keys, before it answers. For
 	// thousands of keys that takes nearly as long as to write them, so only a request that is too late anyway is logged.
 	slowRequest = 5 * time.Second
+	// commitEvery is how often etcd looks for changes to commit to its database, which wakes an idle member too.
+	// A change is synced to the log before it is acknowledged, and a start replays the log, so no change waits for this.
+	commitEvery = 500 * time.Millisecond
 )
 
 // Start starts etcd and returns when it answers; one of several waits for a majority
@@ -295,6 +298,10 @@ func (c Config) server() (*embed.Config, string, error) {
 	}
 	if cfg.QuotaBackendBytes = cmp.Or(c.Quota, defaultQuota); cfg.QuotaBackendBytes < leastQuota {
 		return nil, "", fmt.Errorf("a quota of %d bytes is too small for any directory; give it at least 16MiB", c.Quota)
+	}
+	if cfg.QuotaBackendBytes >= defaultQuota {
+		// etcd holds the quota against the last commit, so a small quota needs etcd's own 100 ms.
+		cfg.BackendBatchInterval = commitEvery
 	}
 	cfg.MaxTxnOps = protocol.MaxTxnOps
 	cfg.MaxRequestBytes = maxRequest

@@ -40,7 +40,7 @@ func (c Config) followPeers(ctx context.Context, s *etcdserver.EtcdServer) {
 				c.PeersChanged(slices.Sorted(maps.Values(peers)))
 			}
 		}
-		if !pace.Sleep(ctx, lookAtPeers) {
+		if !pace.Sleep(ctx, pace.Aligned(lookAtPeers)) {
 			return
 		}
 	}

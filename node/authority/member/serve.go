@@ -131,7 +131,7 @@ type authorityFile struct {
 // member can start with that, and it is the member's turn.
 func (a *authorityFile) awaitChange(ctx context.Context, inUse []byte, untilTurn func(time.Time) time.Duration) {
 	due := func() bool { return a.matters() && a.changed(inUse) }
-	for pace.Sleep(ctx, lookAtAuthority) {
+	for pace.Sleep(ctx, pace.Aligned(lookAtAuthority)) {
 		if due() && pace.Sleep(ctx, untilTurn(time.Now())) && due() {
 			return
 		}

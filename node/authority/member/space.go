@@ -30,7 +30,8 @@ type spaceKeeper struct {
 	log *zap.Logger
 	// compacted is what was in use after the last time that the history was dropped.
 	compacted int64
-	told      bool // that it is full
+	told      bool   // that it is full
+	measured  uint64 // the entry of the log that had been applied at the last measurement
 }
 
 type spaceStep int
@@ -48,11 +49,14 @@ type spaceUse struct {
 	full                          bool
 }
 
+// isTight reports whether the database is near its quota.
+func (u spaceUse) isTight() bool { return u.size >= u.quota/4*3 || u.full }
+
 // next is what helps most. Each step changes what led to it, by more than a few writes could
 // undo.
 func (u spaceUse) next() spaceStep {
 	switch {
-	case u.size < u.quota/4*3 && !u.full:
+	case !u.isTight():
 		return stepNone
 	case u.inUse > u.compacted+u.quota/20:
 		return stepCompact
@@ -104,13 +108,22 @@ func (k *spaceKeeper) keep(ctx context.Context) {
 	k.told = u.full
 }
 
+// use measures the database. Its sizes are those of the last commit, and a fast disk takes megabytes
+// between two. But even an empty commit syncs the disk twice, so an idle member with room makes none.
 func (k *spaceKeeper) use() spaceUse {
-	b := k.s.Backend()
-	b.ForceCommit() // sizes are those of the last commit, and a fast disk takes megabytes between two
-	u := spaceUse{size: b.Size(), inUse: b.SizeInUse(), quota: k.s.Cfg.QuotaBackendBytes, full: len(k.alarms()) > 0}
+	if applied := k.s.AppliedIndex(); applied != k.measured || k.committed().isTight() {
+		k.measured = applied
+		k.s.Backend().ForceCommit()
+	}
+	u := k.committed()
 	k.compacted = min(k.compacted, u.inUse) // what a compaction frees shows a moment later
 	u.compacted = k.compacted
 	return u
+}
+
+func (k *spaceKeeper) committed() spaceUse {
+	b := k.s.Backend()
+	return spaceUse{size: b.Size(), inUse: b.SizeInUse(), quota: k.s.Cfg.QuotaBackendBytes, full: len(k.alarms()) > 0}
 }
 
 // alarms are those that this member has raised, and those of members that are gone.
