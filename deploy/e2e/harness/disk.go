@@ -76,6 +76,19 @@ func (d *Disk) Sync() {
 	Must(d.t, unix.Syncfs(int(root.Fd())))
 }
 
+// Traffic returns the counters of the device: the bytes written to it, and the flushes of its cache.
+func (d *Disk) Traffic() (bytes, flushes int64) {
+	d.t.Helper()
+	const sectorsField, flushesField, sector = 6, 15, 512 // see the kernel's Documentation/block/stat.rst
+	fields := strings.Fields(ReadFile(d.t, fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(d.device), unix.Minor(d.device))))
+	if len(fields) <= flushesField {
+		d.t.Fatal("the kernel does not count flushes; that needs Linux 5.5")
+	}
+	_, err := fmt.Sscan(fields[sectorsField]+" "+fields[flushesField], &bytes, &flushes)
+	Must(d.t, err)
+	return bytes * sector, flushes
+}
+
 // Stall keeps all writes to the disk waiting for a while, as a disk does whose sync takes that long.
 func (d *Disk) Stall(lasting time.Duration) {
 	d.t.Helper()

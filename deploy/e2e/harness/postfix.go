@@ -217,8 +217,15 @@ queue_run_delay = 1s
 alias_maps =
 `, p.dir, domain, uid, gid, strings.Join(relayed, ","))
 	p.file("main.cf", strings.Join(append(slices.DeleteFunc(strings.Split(usual, "\n"), own), settings...), "\n")+"\n")
-	p.file("master.cf", fmt.Sprintf("%d inet n - n - - smtpd\n", p.Port)+innerServices)
+	services := innerServices
+	if slices.Contains(settings, UsualQueueScans) {
+		services = strings.Replace(services, "qmgr unix n - n 1 ", "qmgr unix n - n 300 ", 1)
+	}
+	p.file("master.cf", fmt.Sprintf("%d inet n - n - - smtpd\n", p.Port)+services)
 }
+
+// UsualQueueScans is the setting with which Postfix scans its queues as seldom as it does by default, and not each second.
+const UsualQueueScans = "queue_run_delay = 300s"
 
 // innerServices are the lines of master.cf that every instance needs.
 const innerServices = `pickup unix n - n 60 1 pickup
