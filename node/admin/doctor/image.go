@@ -153,5 +153,8 @@ func InMountedFile(f *doctorv1.Finding, file string) {
 	key, _ := PatchedObject(f)
 	changes := strings.TrimPrefix(f.GetPaste(), directory.PatchCommand(key)+" ")
 	f.Cure = asSentence(f.GetCure()) + " " + key.String() + " comes from the mounted file " + file + ", so make this change in its spec there: " + changes
+	if strings.HasSuffix(changes, "=") {
+		f.Cure += " (remove the field)"
+	}
 	f.Paste = ""
 }

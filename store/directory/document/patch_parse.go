@@ -203,6 +203,10 @@ func parseValues(fd protoreflect.FieldDescriptor, text string, asList bool) ([]p
 		return nil, nil
 	}
 	several := asList && text[0] == '[' && strings.HasSuffix(text, "]") // "[::1]:25" is one address
+	// The brackets of a smart host decide whether MX records are used, so a guess could misroute mail.
+	if several && fd.Name() == "smart_hosts" && text != "[]" && !strings.ContainsAny(text, `,"'`) {
+		return nil, errors.New(`may be a list or one host in brackets; write ["[HOST]"] or [HOST]:25 for that host, or HOST for its MX records`)
+	}
 	quoted := text[0] == '"' || text[0] == '\''
 	// Text needs no quotes here, so that a * or a # in it cannot change its meaning.
 	var v any = text

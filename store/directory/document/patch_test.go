@@ -52,6 +52,7 @@ func TestPatchesChangeOnlyTheirFields(t *testing.T) {
 		{"SMTPConnector", "localBridgeheads: [a/out]", "localBridgeheads+=b/in | localBridgeheads-=a/out", "localBridgeheads: [b/in]"},
 		{"SMTPConnector", "", "addressSpaces+=SMTP:*.net;10", "addressSpaces: ['SMTP:*.net;10']"},
 		{"Recipient", "mailbox: {homeServer: a}", "mailbox= | group.members+=b", "group: {members: [b]}"},
+		{"SMTPConnector", "", `smartHosts=["[a.test]"] | smartHosts+=[b.test]:25`, "smartHosts: ['[a.test]', '[b.test]:25']"},
 		{"Account", "", "password=-", `password: "typed: #1"`},
 	} {
 		before := objectWith(t, c.kind, c.before)
@@ -84,6 +85,7 @@ func TestWrongPatchesNameTheCure(t *testing.T) {
 		{vs, twoLimits, "rateLimits[messages=2]=", "no entry has messages=2"},
 		{"Recipient", "mailbox: {homeServer: a}", "group.members+=b", "group excludes mailbox"},
 		{"Account", "", "password=hunter2", "write password=-"},
+		{"SMTPConnector", "", "smartHosts=[smtp.example.com]", "a list or one host in brackets"},
 		{"Account", "", "hunter2", "must be FIELD=VALUE"},
 		{"DKIMKey", "", "privateKey=hunter2", "write privateKey=-"},
 	} {
