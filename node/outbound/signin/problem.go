@@ -145,7 +145,7 @@ func LoginCure(o *mail.OAuth, user string, reply mail.Reply) string {
 		return "switch SMTP AUTH on for the mailbox with `Set-CASMailbox " + user +
 			" -SmtpClientAuthenticationDisabled $false`, and check that no sign-in policy of the tenant blocks it"
 	case o == nil && r.Is(codes.PasswordsOff, codes.SignInForbidden):
-		return "unless the reply says that the password is wrong or the account is locked, the tenant takes no password: " + passwordsOffCure
+		return "check the password if the reply blames it; otherwise note that " + passwordsOffCure
 	case o == nil && r.Is(codes.AppPasswordNeeded):
 		return "write an app password into the password file, or sign in with credentials.oauth"
 	case o == nil || reply.Code/100 == 4:
