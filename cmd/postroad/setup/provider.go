@@ -185,6 +185,9 @@ func (a Answers) NeedsTenantDomain() bool {
 	return a.provider() == microsoftConnector && a.SmartHost == ""
 }
 
+// InsideOnly says whether the provider takes only recipients in the organisation's own domain.
+func (a Answers) InsideOnly() bool { return a.provider() == "microsoft365-hve" }
+
 // SparesUsers says whether clients that have signed in keep their own sender. A smart host that wants a
 // password may take only one sender, so it counts as a mailbox.
 func (a Answers) SparesUsers() bool {

@@ -109,6 +109,22 @@ func TestOlderAnswersKeepTheirBridgehead(t *testing.T) {
 	}
 }
 
+func TestHighVolumeEmailGetsOnlyTheOwnDomain(t *testing.T) {
+	a := onRelay(Answers{Provider: "microsoft365-hve", Sender: devices, ProviderSecretFile: secretIn(t, "hush")})
+	noError(t, new(prompter).complete(t.Context(), &a))
+	objs, err := a.objects("/e/" + organizationFile)
+	noError(t, err, directory.Invalid(directory.Validate(objs)))
+	spaces := counterpart(objs, objectOf(t, "SMTPConnector", "internet", "")).GetSmtpConnector().GetAddressSpaces()
+	if len(spaces) != 1 || spaces[0].GetPattern() != "example.com" {
+		t.Errorf("the address spaces are %v", spaces)
+	}
+	for _, o := range objs {
+		if v := o.GetVirtualServer(); v != nil && !v.GetConnectorsOnly() {
+			t.Errorf("%s would send outside mail by DNS", o.GetMetadata().GetName())
+		}
+	}
+}
+
 func TestBadProviderFlags(t *testing.T) {
 	password := secretIn(t, "hush")
 	for want, a := range map[string]Answers{
