@@ -68,8 +68,12 @@ func (f *founder) finishRelay(ctx context.Context, a Answers) {
 		if f.inImage {
 			command = "docker exec -i CONTAINER postroad"
 		}
-		f.say("\nTo send a test message, run this command with an address of yours:\n  echo 'Subject: Test' | %s sendmail -f %s you@example.net",
-			command, a.postmaster())
+		recipient := "you@example.net"
+		if a.InsideOnly() {
+			recipient = "you@" + a.Domain
+		}
+		f.say("\nTo send a test message, run this command with an address of yours:\n  echo 'Subject: Test' | %s sendmail -f %s %s",
+			command, a.postmaster(), recipient)
 	}
 	f.say("\nThe host is set up.")
 }
