@@ -13,7 +13,7 @@ import (
 
 const teamsHost = "flow.teams.example"
 
-// followChannelStep ends the guide, and then adds a channel of the type mail through the provider.
+// followChannelStep adds the guide's channel, and then a channel of the type mail through the provider.
 func followChannelStep(t *testing.T, s *site, step section, teams net.Listener, p provider) {
 	var cards atomic.Value
 	cards.Store("")
@@ -30,11 +30,7 @@ func followChannelStep(t *testing.T, s *site, step section, teams net.Listener, 
 	harness.Has(t, s.run(t, doctor).OK(t).Stdout, "NEXT  no-channel")
 
 	s.write(t, "/chat.url", "https://"+teamsHost+"/invoke?sig=hush\r\n")
-	var last harness.Result
-	for _, line := range step.commands {
-		last = s.run(t, line).OK(t)
-	}
-	harness.Has(t, last.Stdout, "accepted", "Check in Teams")
+	harness.Has(t, s.follow(t, step.commands).Stdout, "accepted", "Check in Teams")
 	harness.Has(t, cards.Load().(string), "/invoke?sig=hush", "AdaptiveCard", "This is a test")
 	harness.Has(t, s.run(t, doctor).OK(t).Stdout, "0 warnings")
 

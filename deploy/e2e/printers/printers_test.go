@@ -1,10 +1,8 @@
-// Package printers follows docs/printers.md, with the commands and the YAML of that page, against
-// stand-ins that have the providers' host names.
+// Package printers follows quick-start.md, printers.md and second-relay.md, with the commands and the YAML
+// of those pages, against stand-ins that have the providers' host names.
 package printers
 
 import (
-	"fmt"
-	"net/mail"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -25,17 +23,17 @@ const (
 	nobody  = "nobody@example.com"
 )
 
-// section has the commands and the YAML below one heading of the guide.
+// section has the commands and the YAML below one heading of a guide.
 type section struct {
 	commands []string
 	yaml     string
 }
 
-func readGuide(t *testing.T) map[string]section {
+func readGuide(t *testing.T, page string) map[string]section {
 	guide := map[string]section{}
 	block := regexp.MustCompile("(?s)```(sh|yaml)\n(.*?)```")
 	command := regexp.MustCompile(`.*<<'EOF'\n(?s:.*?)\nEOF|.+`)
-	for _, text := range regexp.MustCompile(`(?m)^#+ `).Split(harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/printers.md")), -1) {
+	for _, text := range regexp.MustCompile(`(?m)^#+ `).Split(harness.ReadFile(t, filepath.Join(harness.Root(t), "docs", page)), -1) {
 		var s section
 		for _, b := range block.FindAllStringSubmatch(text, -1) {
 			if b[1] == "yaml" {
@@ -50,134 +48,135 @@ func readGuide(t *testing.T) map[string]section {
 	return guide
 }
 
-// provider is one of the guide's five choices, and the proof that its stand-in must see.
-type provider struct {
-	heading string
-	*standin.Provider
-	port                 string
-	account, certificate string
-	explained            string
+// quickStart returns the quick start's command for the package.
+func quickStart(t *testing.T) string {
+	return readGuide(t, "quick-start.md")["With the package"].commands[0]
 }
 
-// startProviders also leaves the secrets where the guide's reader would have saved them.
-func startProviders(t *testing.T, s *site) []provider {
-	connector := standin.Microsoft365Connector("example.com")
-	submission := standin.Microsoft365Submission()
-	relay := standin.GoogleRelay("example.com")
-	gmail := standin.Gmail()
-	ses := standin.AmazonSES("example.com")
-
-	connector.ListedAddress = true
-	submission.Tokens = new(standin.Tokens)
-	submission.Tokens.Serve(t, s.listen(t, standin.MicrosoftLogin, "443"), s.authority)
-	s.write(t, "/entra.secret", standin.Secret+"\n")
-	relay.ListedAddress = true
-	gmail.Passwords = map[string]string{devices: "abcdefghijklmnop"}
-	s.write(t, "/gmail.password", "abcdefghijklmnop\n")
-	ses.Passwords = map[string]string{"AKIAEXAMPLE": "BOr4+stand/in"}
-	s.write(t, "/ses.password", "BOr4+stand/in\n")
-
-	all := []provider{
-		{"Microsoft 365 connector", connector, "25", "", "", "connects over IPv4 only"},
-		{"Microsoft 365 with OAuth", submission, "587", devices, "", "signs in as devices@example.com with an OAuth token"},
-		{"Google's relay", relay, "587", "", "", "TLS is required, and the host's certificate must be valid"},
-		{"Gmail", gmail, "587", devices, "", "signs in as devices@example.com with the password in /etc/postroad/gmail.password"},
-		{"Amazon SES", ses, "587", "AKIAEXAMPLE", "", "signs in as AKIAEXAMPLE with the password"},
-	}
-	for _, p := range all {
-		p.Unknown = []string{nobody}
-		p.Serve(t, s.listen(t, p.Host, p.port), s.authority)
-	}
-	return all
+// scan returns the quick start's line that sends a scan, for another recipient.
+func scan(t *testing.T, recipient string) string {
+	line := readGuide(t, "quick-start.md")["4. Send a scan"].commands[0]
+	return strings.NewReplacer(pat, recipient, "relay.example.com", "127.0.0.1").Replace(line)
 }
 
-// takes waits for a message to a recipient, and checks its sender and the relay's proof.
-func (p provider) takes(t *testing.T, recipient string) (mail.Header, string) {
-	t.Helper()
-	var m standin.Message
-	harness.Eventually(t, time.Minute, func() error {
-		for _, m = range p.Accepted() {
-			if slices.Contains(m.To, recipient) {
-				return nil
-			}
+func explain(client string) string {
+	return "postroadctl route explain " + pat + " --sender " + scanner + " --client " + client
+}
+
+func TestQuickStartIsShort(t *testing.T) {
+	page := harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/quick-start.md"))
+	harness.Has(t, strings.ToLower(harness.OneLine(page)), "!routing group", "!bridgehead", "!etcd", "!```yaml")
+	if len(page) > 4500 {
+		t.Errorf("the page has %d bytes, want about 4,000", len(page))
+	}
+	for _, heading := range []string{"With the package", "With Docker"} {
+		if commands := readGuide(t, "quick-start.md")[heading].commands; len(commands) != 1 {
+			t.Errorf("%q has the commands %q, want one", heading, commands)
 		}
-		return fmt.Errorf("%s has no message for %s; its refusals are %v", p.Host, recipient, p.Refusals())
-	})
-	parsed, err := mail.ReadMessage(strings.NewReader(m.Content))
-	harness.Must(t, err)
-	if from, err := mail.ParseAddress(parsed.Header.Get("From")); err != nil || from.Address != devices || m.From != devices {
-		t.Errorf("the sender is <%s>, and From is %q; want %s in both", m.From, parsed.Header.Get("From"), devices)
 	}
-	if m.Account != p.account || m.Certificate != p.certificate {
-		t.Errorf("the account is %q and the certificate %q, want %q and %q", m.Account, m.Certificate, p.account, p.certificate)
-	}
-	return parsed.Header, m.Content
 }
 
-// One relay takes the providers in turn, because each connector replaces the one before it.
-func TestGuide(t *testing.T) {
-	guide := readGuide(t)
-	s := newSite(t)
-	providers := startProviders(t, s)
-	teams := s.listen(t, teamsHost, "443")
-	s.network.Start()
-	setUp := guide["1. Set the host up"].commands
-	rule := guide["3. Give the devices one sender"].yaml
-	check := guide["4. Apply and check"].commands
-	scan := guide["5. Send a scan"].commands
-
-	harness.Has(t, s.start(t, setUp[0]), "printers.md")
-	harness.Has(t, s.run(t, "postroadctl get Organization example -o yaml").OK(t).Stdout, "security: strict")
-	// Mail that comes before the connector waits for it.
-	s.run(t, strings.Replace(scan[0], pat, early, 1)).OK(t)
-
-	for _, p := range providers {
+func TestOneCommandForEachProvider(t *testing.T) {
+	guide := readGuide(t, "printers.md")
+	for _, p := range []provider{microsoftConnector(), microsoftMailbox(), googleRelay(), gmail(), amazonSES()} {
 		t.Run(p.heading, func(t *testing.T) {
-			own := guide[p.heading]
-			commands := slices.Concat(own.commands, check, scan)
-			if n, lines := len(setUp)+len(commands), strings.Count(own.yaml+rule, "\n"); n > 5 || lines > 20 {
-				t.Errorf("the guide needs %d commands and %d lines of YAML, and promises 5 and 20", n, lines)
-			}
-			for _, line := range commands {
-				line = strings.NewReplacer("CONNECTOR\n", own.yaml, "RULE\n", rule).Replace(line)
-				r := s.run(t, line).OK(t)
-				if strings.HasPrefix(line, "postroadctl doctor") {
-					// Other warnings, such as those of a full disk, depend on the machine.
-					if needless := regexp.MustCompile(`WARN +(internal-certificate|dkim|spf|smart-host|rewriting|connector)`); needless.MatchString(r.Stdout) {
-						t.Errorf("doctor warns of the guide's own setup:\n%s", r.Stdout)
-					}
-				}
-			}
+			t.Parallel()
+			s := newSite(t)
+			p.serve(t, s)
+			s.network.Start()
+			s.write(t, "/provider.secret", p.secret+"\n")
+			own := guide[p.heading].commands
+
+			harness.Has(t, s.start(t, own[0]), p.greeted(), "!WARNING", "!older nodes")
+			s.isWell(t)
+			s.run(t, scan(t, pat)).OK(t)
 			header, _ := p.takes(t, pat)
 			harness.Has(t, header.Get("Reply-To"), scanner)
-			harness.Has(t, s.run(t, "postroadctl route explain "+pat+" --sender "+scanner+" --client 10.1.0.40").OK(t).Stdout, p.Host, p.explained)
+			harness.Has(t, s.run(t, explain("10.1.0.40")).OK(t).Stdout, p.Host, p.explained)
 
-			s.run(t, strings.Replace(scan[0], pat, nobody, 1)).OK(t)
+			// Other warnings, such as those of a full disk, depend on the machine.
+			needless := regexp.MustCompile(`WARN +(internal-certificate|dkim|spf|smart-host|rewriting|connector)`)
+			if said := s.run(t, "postroadctl doctor").OK(t).Stdout; needless.MatchString(said) {
+				t.Errorf("doctor warns of the guide's own setup:\n%s", said)
+			}
+
+			s.run(t, scan(t, nobody)).OK(t)
 			_, bounce := p.takes(t, "ada@example.com")
 			harness.Has(t, bounce, nobody, "Status: 5.1.1", scanner)
+			s.isWell(t)
+			for _, optional := range own[1:] {
+				s.run(t, optional).OK(t)
+			}
 		})
 	}
-	providers[0].takes(t, early)
+}
 
-	// The last provider is Amazon SES. The relay has a DKIM key, and this application signs twice.
-	s.run(t, strings.Replace(scan[0], pat, signed, 1)+" --add-header DKIM-Signature:s=one --add-header DKIM-Signature:s=two").OK(t)
-	if header, _ := providers[len(providers)-1].takes(t, signed); !slices.Equal(header["Dkim-Signature"], []string{"s=one"}) {
+// The relay of the quick start begins with a wrong password, and then goes through the other sections of printers.md.
+func TestGuide(t *testing.T) {
+	t.Parallel()
+	guide := readGuide(t, "printers.md")
+	s := newSite(t)
+	google := gmail().serve(t, s)
+	amazon := amazonSES().serve(t, s)
+	teams := s.listen(t, teamsHost, "443")
+	s.network.Start()
+
+	t.Log("a wrong password is reported, and the mail waits for the right one")
+	s.write(t, "/provider.secret", "mistyped\n")
+	harness.Has(t, s.start(t, quickStart(t)), "Username and Password not accepted", "!mistyped")
+	harness.Has(t, s.run(t, "postroadctl get Organization example -o yaml").OK(t).Stdout, "security: strict")
+	s.run(t, scan(t, early)).OK(t)
+	harness.Shows(t, time.Minute, s.prints(t, "postroadctl status"), "!All is well", "internet")
+	s.write(t, "/provider.secret", google.secret+"\n")
+	s.follow(t, guide["How do I correct a secret or a setting?"].commands)
+	google.takes(t, early)
+	s.isWell(t)
+
+	t.Log("the quick start ends with a scan")
+	s.run(t, scan(t, pat)).OK(t)
+	google.takes(t, pat)
+	harness.Shows(t, time.Minute, s.prints(t, readGuide(t, "quick-start.md")["4. Send a scan"].commands[1]), "SEND", pat)
+
+	t.Log("a device outside the relay networks is allowed")
+	harness.Has(t, s.prints(t, explain("10.3.0.40"))(), "5.7.1")
+	devicesList := s.follow(t, guide["How do I allow another device?"].commands)
+	harness.Has(t, devicesList.Stdout, "scanner-2", "Facilities")
+	harness.Shows(t, time.Minute, s.prints(t, explain("10.3.0.40")), "is the device scanner-2", "!5.7.1")
+	followChannelStep(t, s, guide["How am I told of trouble?"], teams, google)
+
+	t.Log("the page shows the objects that init has made, and changes the provider")
+	s.run(t, "postroadctl diff -f /etc/postroad/organization.yaml").OK(t)
+	s.write(t, "/shown.yaml", guide["What has the command set up?"].yaml)
+	s.run(t, "postroadctl diff -f /shown.yaml").OK(t)
+	s.write(t, "/provider.secret", amazon.secret+"\n")
+	s.follow(t, guide["How do I change the provider?"].commands)
+	harness.Shows(t, time.Minute, s.prints(t, explain("10.1.0.40")), amazon.Host)
+
+	// Amazon SES refuses a message with two signatures.
+	s.run(t, scan(t, signed)+" --add-header DKIM-Signature:s=one --add-header DKIM-Signature:s=two").OK(t)
+	if header, _ := amazon.takes(t, signed); !slices.Equal(header["Dkim-Signature"], []string{"s=one"}) {
 		t.Errorf("Amazon SES got the signatures %q", header["Dkim-Signature"])
 	}
-	harness.Has(t, s.run(t, "postroadctl route explain ada@example.com --sender "+scanner+" --client 10.2.0.40").Stdout, "5.7.1", "relay.only")
-	allow := guide["How do I allow another device?"].commands
-	s.run(t, allow[0]).OK(t)
-	harness.Shows(t, time.Minute, func() string {
-		return s.run(t, "postroadctl route explain "+pat+" --sender "+scanner+" --client 10.3.0.40").Stdout
-	}, "is the device scanner-2", "!5.7.1")
-	harness.Has(t, s.run(t, allow[1]).OK(t).Stdout, "scanner-2", "Facilities", "not known", "127.0.0.1", "active")
-	followChannelStep(t, s, guide["6. Be told of trouble"], teams, providers[len(providers)-1])
-	// Scripts apply the file that init has written, and that must not undo the connector.
-	s.run(t, "postroadctl diff -f /etc/postroad/organization.yaml").OK(t)
+}
 
-	harness.InstallEditor(t, s.root, "  relay: {only: true, networks: [10.1.0.0/16, 10.2.0.40]}\n")
-	harness.Has(t, s.run(t, "postroadctl edit VirtualServer mx").OK(t).Stderr, "!file")
-	harness.Shows(t, time.Minute, func() string {
-		return s.run(t, "postroadctl route explain "+pat+" --sender "+scanner+" --client 10.2.0.40").Stdout
-	}, providers[len(providers)-1].Host, "!5.7.1")
+// Scripts set a relay up without --provider, and apply a file that names a routing group and a bridgehead.
+func TestRelayFromAFile(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	tenant := microsoftConnector()
+	tenant.ListedAddress = false
+	tenant.certificate = "relay.example.com"
+	tenant.serve(t, s)
+	s.network.Start()
+	certificate, key := standin.Files(t, s.authority.Issue(tenant.certificate))
+	s.write(t, "/relay.pem", harness.ReadFile(t, certificate)+harness.ReadFile(t, key))
+	s.write(t, "/relay.yaml", harness.ReadFile(t, "testdata/relay.yaml"))
+
+	s.start(t, "postroad init --type relay --domain example.com --hostname relay.example.com --admin ada --relay-networks 10.1.0.0/16,127.0.0.1")
+	s.run(t, scan(t, early)).OK(t)
+	s.follow(t, []string{"install -m 640 -g postroad relay.pem /etc/postroad/relay.pem", "postroadctl apply -f /relay.yaml", "postroadctl doctor"})
+	tenant.takes(t, early)
+
+	// Scripts also apply the file that init has written, and that must not undo the connector.
+	s.run(t, "postroadctl diff -f /etc/postroad/organization.yaml").OK(t)
 }

@@ -23,6 +23,14 @@ services:
   oslo-1: {dns: 127.0.0.1}
 `
 
+// composeProgram returns the command of Compose, which was a program of its own in version 1.
+func composeProgram(t *testing.T) []string {
+	if exec.Command("docker", "compose", "version").Run() != nil {
+		return []string{harness.Program(t, "docker-compose")}
+	}
+	return []string{"docker", "compose"}
+}
+
 // The Compose file makes three sites, and starts the same organisation again from its volumes.
 func TestCompose(t *testing.T) {
 	if *image == "" {
@@ -30,11 +38,7 @@ func TestCompose(t *testing.T) {
 	}
 	t.Setenv("POSTROAD_IMAGE", *image)
 	override := harness.TempFile(t, enclosed)
-	program := []string{"docker", "compose"}
-	if exec.Command("docker", "compose", "version").Run() != nil {
-		program = []string{harness.Program(t, "docker-compose")}
-	}
-	program = append(program, "-p", fmt.Sprint("postroad-test-", os.Getpid()), "-f", filepath.Join(harness.Root(t), "deploy/docker/compose.yaml"), "-f", override)
+	program := append(composeProgram(t), "-p", fmt.Sprint("postroad-test-", os.Getpid()), "-f", filepath.Join(harness.Root(t), "deploy/docker/compose.yaml"), "-f", override)
 	compose := func(line string) harness.Result {
 		t.Helper()
 		return harness.Command(t, "", program[0], append(program[1:len(program):len(program)], strings.Fields(line)...)...)

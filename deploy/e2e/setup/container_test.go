@@ -19,7 +19,7 @@ import (
 
 const patience = 2 * time.Minute
 
-// engine runs the lines of docs/containers.md in Docker, on an internal network whose gateway is the test.
+// engine runs the lines of the manual in Docker, on an internal network whose gateway is the test.
 type engine struct {
 	t *testing.T
 	// name is that of the network, of the container, and the beginning of the volumes' names.
@@ -140,19 +140,24 @@ func blocks(t *testing.T, page, heading, language string) (all []string) {
 	return all
 }
 
+// relayRecipe returns a relay whose provider is in a mounted file, as earlier versions of the page had it.
 func relayRecipe(t *testing.T) (file, command string) {
-	const heading = "How do I run a relay for Microsoft 365?"
-	return strings.Join(blocks(t, "containers.md", heading, "yaml"), "---\n"), strings.Join(blocks(t, "containers.md", heading, "sh"), "")
+	return harness.ReadFile(t, "testdata/mounted-relay.yaml"), `docker run -d --name relay --restart unless-stopped --read-only --cap-drop ALL -p 25:25 ` +
+		`-v "$PWD/postroad:/etc/postroad:ro" -v postroad:/var/lib/postroad -e POSTROAD_TYPE=relay -e POSTROAD_DOMAIN=example.com ` +
+		`-e POSTROAD_HOSTNAME=relay.example.com -e POSTROAD_ADMIN=ada -e POSTROAD_RELAY_NETWORKS=10.1.0.0/16 postroad init`
 }
 
-func TestRelayTakesOneFileAndOneCommand(t *testing.T) {
-	file, command := relayRecipe(t)
-	if lines, commands := strings.Count(file, "\n"), strings.Count(command, "\n"); lines > 30 || commands != 1 {
-		t.Errorf("the page needs %d lines and %d commands, want at most 30 and 1", lines, commands)
-	}
-}
+const oauthConnector = `kind: SMTPConnector
+name: internet
+spec:
+  addressSpaces: ["SMTP:*"]
+  preset: microsoft365-submission
+  credentials:
+    user: devices@example.com
+    oauth: {tenant: ` + standin.Tenant + `, clientId: ` + standin.ClientID + `, secretFile: /etc/postroad/entra.secret}
+`
 
-func TestContainerFollowsThePage(t *testing.T) {
+func TestContainerFollowsAFile(t *testing.T) {
 	e := newEngine(t, 1)
 	file, run := relayRecipe(t)
 	const path, schedule = "postroad/organization.yaml", "---\n{kind: Schedule, name: night, spec: {open: [\"Mon-Fri 20:00-23:00\"]}}\n"
@@ -203,7 +208,7 @@ func TestContainerFollowsThePage(t *testing.T) {
 	mailbox.Tokens.Serve(t, e.listen("443"), e.authority)
 	e.serve(mailbox, "587")
 	_, rule, _ := strings.Cut(file, "---\n")
-	e.write(path, blocks(t, "printers.md", "Microsoft 365 with OAuth", "yaml")[0]+"---\n"+rule)
+	e.write(path, oauthConnector+"---\n"+rule)
 	e.write("postroad/node.yaml", "metrics: 0.0.0.0:9700\n")
 	e.write("postroad/etcd.env", "POSTROAD_ETCD=--backup-folder /backups\n")
 	e.sh("install -d -o 6910 backups").OK(t)
