@@ -3,6 +3,7 @@
 package printers
 
 import (
+	"cmp"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -78,7 +79,7 @@ func TestQuickStartIsShort(t *testing.T) {
 
 func TestOneCommandForEachProvider(t *testing.T) {
 	guide := readGuide(t, "printers.md")
-	for _, p := range []provider{microsoftConnector(), microsoftMailbox(), googleRelay(), gmail(), amazonSES()} {
+	for _, p := range []provider{microsoftConnector(), microsoftMailbox(), highVolumeEmail(), googleRelay(), gmail(), amazonSES()} {
 		t.Run(p.heading, func(t *testing.T) {
 			t.Parallel()
 			s := newSite(t)
@@ -88,11 +89,12 @@ func TestOneCommandForEachProvider(t *testing.T) {
 			own := guide[p.heading].commands
 
 			harness.Has(t, s.start(t, own[0]), p.greeted(), "!WARNING", "!older nodes")
-			s.isWell(t)
-			s.run(t, scan(t, pat)).OK(t)
-			header, _ := p.takes(t, pat)
+			p.leavesWell(t, s)
+			to := cmp.Or(p.recipient, pat)
+			s.run(t, scan(t, to)).OK(t)
+			header, _ := p.takes(t, to)
 			harness.Has(t, header.Get("Reply-To"), scanner)
-			harness.Has(t, s.run(t, explain("10.1.0.40")).OK(t).Stdout, p.Host, p.explained)
+			harness.Has(t, s.run(t, strings.Replace(explain("10.1.0.40"), pat, to, 1)).OK(t).Stdout, p.Host, p.explained)
 
 			// Other warnings, such as those of a full disk, depend on the machine.
 			needless := regexp.MustCompile(`WARN +(internal-certificate|dkim|spf|smart-host|rewriting|connector)`)
@@ -103,7 +105,7 @@ func TestOneCommandForEachProvider(t *testing.T) {
 			s.run(t, scan(t, nobody)).OK(t)
 			_, bounce := p.takes(t, "ada@example.com")
 			harness.Has(t, bounce, nobody, "Status: 5.1.1", scanner)
-			s.isWell(t)
+			p.leavesWell(t, s)
 			for _, optional := range own[1:] {
 				s.run(t, optional).OK(t)
 			}

@@ -18,6 +18,7 @@ type provider struct {
 	heading, port                string
 	secret, account, certificate string
 	explained                    string
+	recipient                    string // of the scan, if the provider takes no outside recipient
 }
 
 func microsoftConnector() provider {
@@ -30,6 +31,15 @@ func microsoftMailbox() provider {
 	p := provider{Provider: standin.Microsoft365Submission(), heading: "Microsoft 365 with OAuth", port: "587", secret: standin.Secret, account: devices,
 		explained: "signs in as devices@example.com with an OAuth token"}
 	p.Tokens = new(standin.Tokens)
+	return p
+}
+
+func highVolumeEmail() provider {
+	p := microsoftMailbox()
+	p.Provider = standin.Microsoft365HVE("example.com")
+	p.Tokens = new(standin.Tokens)
+	p.heading = "Microsoft's High Volume Email"
+	p.recipient = "grace@example.com"
 	return p
 }
 
@@ -57,6 +67,16 @@ func (p provider) greeted() string {
 		return "Connected to "
 	}
 	return " as " + p.account + "."
+}
+
+// leavesWell waits until all is well. A relay that can send only to its own domain has that one piece of advice.
+func (p provider) leavesWell(t *testing.T, s *site) {
+	t.Helper()
+	if p.recipient == "" {
+		s.isWell(t)
+		return
+	}
+	harness.Shows(t, time.Minute, s.prints(t, "postroadctl status"), "Nothing is broken", "1 warning", "no-way-out")
 }
 
 // serve gives the stand-in and its token service their hosts in the site.

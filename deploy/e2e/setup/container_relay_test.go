@@ -13,6 +13,21 @@ import (
 
 const appPassword = "abcdefghijklmnop"
 
+// newRelayEngine sends from an address beside the network's gateway, because doctor warns if the gateway may relay.
+func newRelayEngine(t *testing.T, number int) *engine {
+	e := newEngine(t, number)
+	e.sh(fmt.Sprintf("bridge=br-$(docker network inspect -f '{{slice .Id 0 12}}' %s) && ip address add %s/32 dev $bridge && "+
+		"ip route replace %s.0/24 dev $bridge src %[2]s", e.name, e.device(), e.subnet)).OK(t)
+	return e
+}
+
+func (e *engine) device() string { return e.subnet + ".2" }
+
+// forDevice puts the test's address in place of the page's relay network.
+func (e *engine) forDevice(text string) string {
+	return strings.Replace(text, "10.1.0.0/16", e.device(), 1)
+}
+
 // provide starts a stand-in that accepts the secret from the guide's user, and mounts that secret as the quick start does.
 func (e *engine) provide(p *standin.Provider, port, secret string) *standin.Provider {
 	p.ListedAddress = true
@@ -60,32 +75,39 @@ func TestContainerForEachProvider(t *testing.T) {
 	}{
 		{"Microsoft 365 connector", standin.Microsoft365Connector("example.com"), "25", "", "Connected to microsoft365-connector"},
 		{"Microsoft 365 with OAuth", standin.Microsoft365Submission(), "587", standin.Secret, "Signed in to microsoft365-submission"},
+		{"Microsoft's High Volume Email", standin.Microsoft365HVE("example.com"), "587", standin.Secret, "Signed in to microsoft365-hve"},
 		{"Google's relay", standin.GoogleRelay("example.com"), "587", "", "Connected to google-relay"},
 		{"Gmail", standin.Gmail(), "587", appPassword, "Signed in to gmail"},
 		{"Amazon SES", standin.AmazonSES("example.com"), "587", "BOr4+stand/in", "Signed in to amazon-ses"},
 	} {
 		t.Run(c.provider.Host, func(t *testing.T) {
-			e := newEngine(t, 30+i)
+			e := newRelayEngine(t, 30+i)
 			e.provide(c.provider, c.port, c.secret)
-			e.start(quickStartFor(t, c.heading))
+			e.start(e.forDevice(quickStartFor(t, c.heading)))
 			harness.Shows(t, patience, e.log, c.said, setUp, "!WARNING")
-			e.isWell()
-			harness.Must(t, e.send("scan"))
+			to := "pat@partner.example"
+			status := []string{"All is well", "!WARN"}
+			if strings.HasSuffix(c.said, "-hve") { // which takes no outside recipient
+				to = "grace@example.com"
+				status = []string{"Nothing is broken", "1 warning", "no-way-out"}
+			}
+			harness.Shows(t, patience, e.prints("status"), status...)
+			harness.Must(t, harness.SendLetter(t, e.address()+":25", "scan@mfp3.local", "scan", "A scan.", to))
 			e.arrives(c.provider, "scan")
-			e.isWell()
+			harness.Shows(t, patience, e.prints("status"), status...)
 		})
 	}
 }
 
 func TestContainerFollowsItsVariables(t *testing.T) {
-	e := newEngine(t, 36)
+	e := newRelayEngine(t, 36)
 	gmail := e.provide(standin.Gmail(), "587", appPassword)
-	run := quickStart(t)
+	run := e.forDevice(quickStart(t))
 
 	t.Log("a wrong password and a mistyped variable are reported, and the relay takes mail")
-	e.saveSecret("mistyped-password")
+	e.saveSecret("qwertzuiop")
 	e.start(strings.Replace(run, "-e ", "-e POSTROAD_SMARTHOST=smtp.example.net -e ", 1))
-	harness.Shows(t, patience, e.log, "Username and Password not accepted", "POSTROAD_SMART_HOST", setUp, "!mistyped-password")
+	harness.Shows(t, patience, e.log, "Username and Password not accepted", "POSTROAD_SMART_HOST", setUp, "!qwertzuiop")
 	harness.Must(t, e.send("early"))
 	harness.Shows(t, patience, e.prints("status"), "internet", "!All is well")
 
@@ -97,7 +119,8 @@ func TestContainerFollowsItsVariables(t *testing.T) {
 
 	t.Log("the next start has another provider, sender and network")
 	tenant := e.provide(standin.Microsoft365Connector("example.com"), "25", "")
-	e.start(strings.NewReplacer("=devices@", "=scans@", "10.1.0.0/16", "10.1.0.0/16,10.2.0.0/16").Replace(quickStartFor(t, "Microsoft 365 connector")))
+	run = e.forDevice(quickStartFor(t, "Microsoft 365 connector"))
+	e.start(strings.NewReplacer("=devices@", "=scans@", "NETWORKS=", "NETWORKS=10.2.0.0/16,").Replace(run))
 	harness.Shows(t, patience, e.prints("route explain pat@partner.example --sender scan@mfp3.local --client 10.2.0.40"), tenant.Host, "scans@example.com", "!5.7.1")
 	harness.Must(t, e.send("later"))
 	harness.Shows(t, patience, func() string { return fmt.Sprintf("%+v", tenant.Accepted()) }, "From:scans@example.com", "Subject: later")
@@ -105,15 +128,15 @@ func TestContainerFollowsItsVariables(t *testing.T) {
 
 	t.Log("the page adds a file to the variables")
 	e.write("postroad/organization.yaml", blocks(t, "containers.md", "How do I change the configuration?", "yaml")[0])
-	e.start(strings.Replace(quickStartFor(t, "Microsoft 365 connector"), "-e ", `-v "$PWD/postroad:/etc/postroad:ro" -e `, 1))
+	e.start(strings.Replace(run, "-e ", `-v "$PWD/postroad:/etc/postroad:ro" -e `, 1))
 	harness.Shows(t, patience, e.prints("get Recipient helpdesk"), "helpdesk@example.com")
 }
 
 func TestComposeRelay(t *testing.T) {
-	e := newEngine(t, 37)
+	e := newRelayEngine(t, 37)
 	gmail := e.provide(standin.Gmail(), "587", appPassword)
 	file := harness.ReadFile(t, filepath.Join(harness.Root(t), "deploy/docker/relay.yaml"))
-	e.write("compose.yaml", strings.Replace(file, `ports: ["25:25"]`, "", 1))
+	e.write("compose.yaml", strings.Replace(e.forDevice(file), `ports: ["25:25"]`, "", 1))
 	e.write("enclosed.yaml", fmt.Sprintf(`networks: {default: {external: true, name: %[1]s}}
 services:
   relay:
