@@ -53,7 +53,7 @@ var senderChecks = []Check{
 	{Code: DKIMKeyHolder, Area: World, Limit: time.Second, Cheap: true, Passed: "The node has the private DKIM keys only if it should.",
 		Impact: Hurts, OfWarning: Advice, Title: "the node lacks DKIM keys, or should not have them",
 		Explanation: "In a strict organisation, only servers that can send mail to outside hosts get the private DKIM keys. The check fails if such a " +
-			"server lacks them. It warns if another server has them, or if a server in the perimeter has them only because no connector takes its mail."},
+			"server lacks them. It warns if another server has them, or if a server in the perimeter has them although no connector names it."},
 	{Code: DKIMRotation, Area: World, Limit: time.Second, Cheap: true, Passed: "No DKIM key rotation waits for an administrator.",
 		Impact: Advice, Title: "a new DKIM key does not sign yet",
 		Explanation: "In a strict organisation, the check warns while a successor key, or a key of a followed file, waits for its record in DNS, " +
@@ -153,8 +153,27 @@ func JudgeDKIMKeys(conf *directory.Configuration, self directory.Server, now tim
 	case has && inPerimeter && !conf.NamedToSign(self):
 		holder(false, "The server is in the perimeter, and has the private DKIM keys because it may send mail to outside hosts without a connector.",
 			`Add an SMTPConnector for the address space "*" whose localBridgeheads are the servers that should send and sign.`)
+	case has && inPerimeter && sendsUnnamed(conf, self):
+		holder(false, "The server is in the perimeter, and has the private DKIM keys because a connector lets every server of its routing group send.",
+			"Name the servers that should send and sign with `postroadctl group bridgeheads GROUP SERVER... --connector NAME`.")
 	}
 	return append(found, judgeRotations(conf, now)...)
+}
+
+// sendsUnnamed says whether a server sends only because connectors name no bridgehead, although an inside server could send instead.
+func sendsUnnamed(conf *directory.Configuration, self directory.Server) (unnamed bool) {
+	group := self.Spec.GetRoutingGroup()
+	for _, c := range conf.SMTPConnectors() {
+		named := c.Spec.GetLocalBridgeheads()
+		if slices.Contains(named, self.Name) {
+			return false
+		}
+		unnamed = unnamed || c.Spec.GetRoutingGroup() == group && len(named) == 0
+	}
+	insideToo := slices.ContainsFunc(conf.Servers(), func(s directory.Server) bool {
+		return s.Spec.GetRoutingGroup() == group && directory.IsInside(s.Spec)
+	})
+	return unnamed && insideToo && !self.Spec.GetKeepDkimKeys()
 }
 
 // KeyRecord is the line of a zone file that publishes a DKIM key.

@@ -33,6 +33,7 @@ func strictWith(t *testing.T, objects ...string) *directory.Configuration {
 func TestJudgeDKIMKeys(t *testing.T) {
 	const (
 		server = "{kind: Server, name: mx, spec: {routingGroup: dmz, perimeter: true}}"
+		inside = "{kind: Server, name: mail, spec: {routingGroup: dmz}}"
 		own    = `{kind: SMTPConnector, name: out, spec: {routingGroup: dmz, addressSpaces: ["*"]}}`
 		other  = `{kind: SMTPConnector, name: out, spec: {routingGroup: office, addressSpaces: ["*"]}}`
 	)
@@ -47,6 +48,8 @@ func TestJudgeDKIMKeys(t *testing.T) {
 		{"lacks private DKIM keys", []string{server, own, lacks}},
 		{"etcd gives it", []string{server, other, has}},
 		{"in the perimeter", []string{server, has}},
+		{"lets every server", []string{server, inside, own, has}},
+		{"", []string{server, inside, strings.Replace(own, "dmz,", "dmz, localBridgeheads: [mx],", 1), has}},
 		{"has not been confirmed", []string{server, other, key("state: next")}},
 		{"no node has taken that step", []string{server, other, key(`state: seen, due: "2020-01-01T00:00:00Z"`)}},
 		{"", []string{server, other, key(`state: seen, due: "` + time.Now().Format(time.RFC3339) + `"`)}},

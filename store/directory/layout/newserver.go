@@ -66,13 +66,12 @@ func (l Layout) AddServer(n NewServer) (Edit, *directory.Object, error) {
 	}
 	e.Put = append(e.Put, server)
 	l.copyVirtualServers(&e, model, server)
-	for _, o := range l.Of(directory.KindSMTPConnector) {
-		if s := o.GetSmtpConnector(); s.GetRoutingGroup() == group && len(s.GetLocalBridgeheads()) == 0 {
-			e.notef("%s will send mail over %s, so its address must be in your SPF record or be allowed by the smart host.", n.Name, directory.KeyOf(o))
-			if files := signInFiles(s); len(files) > 0 {
-				e.notef("Copy %s to the same path on %s, so that its node can read it. Until then, %[2]s hands its mail to a host that can sign in.",
-					strings.Join(files, " and "), n.Name)
-			}
+	l.keepKeysInside(&e, server, group)
+	for _, o := range l.After(e).sentByAll(group) {
+		e.notef("%s will send mail over %s, so its address must be in your SPF record or be allowed by the smart host.", n.Name, directory.KeyOf(o))
+		if files := signInFiles(o.GetSmtpConnector()); len(files) > 0 {
+			e.notef("Copy %s to the same path on %s, so that its node can read it. Until then, %[2]s hands its mail to a host that can sign in.",
+				strings.Join(files, " and "), n.Name)
 		}
 	}
 	return e, server, nil

@@ -20,6 +20,7 @@ func (l Layout) MoveServer(server, group string) (Edit, error) {
 	}
 	var e Edit
 	e.change(s, func(o *directory.Object) { o.GetServer().RoutingGroup = nameOf(g) })
+	l.keepKeysInside(&e, s, nameOf(g))
 	l.noteEmptied(&e, s)
 	return e, l.retire(&e, s)
 }
