@@ -56,6 +56,8 @@ func TestStrayVariables(t *testing.T) {
 		"POSTROAD_TENANT=a":                           "POSTROAD_PROVIDER_TENANT",
 		"POSTROAD_SMART_HOST_PORT=587":                "POSTROAD_SMART_HOST",
 		"postroad_domain=a":                           "POSTROAD_DOMAIN",
+		"POSTROAD_VERSION=1":                          unlike,
+		"POSTROAD_TAG=1":                              unlike,
 		"POSTROAD_COLOUR=a":                           unlike,
 		"POSTROAD_SMARTHOST=":                         fine,
 		"POSTROAD_SMART_HOST=a":                       fine,

@@ -53,6 +53,9 @@ load balancer or a readiness probe. The findings of "postroadctl doctor" do not 
 					return err
 				}
 			}
+			if container.Inside() && setup.Founding(container.Current().Etc) {
+				return errors.New("the first start is not over yet")
+			}
 			h, err := askHealth(cmd.Context(), path)
 			if err != nil {
 				return fmt.Errorf("the node does not accept mail: %w", err)

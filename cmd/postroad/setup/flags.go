@@ -84,7 +84,9 @@ func (f *founder) takeFlags(a, earlier Answers) Answers {
 	if a.ChannelURLFile != "" {
 		f.noteUnapplied("--channel-url-file", f.copyChannelURL(a.ChannelURLFile), "Correct the file, and restart the container.")
 	}
-	revised, err := earlier.withProviderOf(a)
+	// A mistyped name looks like a variable that was left out, and must not remove its setting.
+	whole := a.Domain != "" && !earlier.Typed && !slices.ContainsFunc(f.Strays, StrayVariable.isMistyped)
+	revised, err := earlier.withProviderOf(a, whole)
 	if err == nil {
 		err = f.copySecret(&revised)
 	}
@@ -92,7 +94,18 @@ func (f *founder) takeFlags(a, earlier Answers) Answers {
 	if err != nil {
 		return earlier
 	}
+	f.tellOfRemovals(earlier, revised)
 	return revised
+}
+
+// tellOfRemovals names the settings of the provider that end with this start, because a forgotten variable ends one too.
+func (f *founder) tellOfRemovals(earlier, revised Answers) {
+	now := revised.providerQuestions()
+	for i, was := range earlier.providerQuestions() {
+		if *was.value != "" && *now[i].value == "" {
+			f.say("This start has no %s, so that setting is to be removed.", Variable(was.flag))
+		}
+	}
 }
 
 // copyChannelURL follows a mounted secret that has been replaced.

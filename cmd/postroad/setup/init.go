@@ -228,6 +228,7 @@ func (f *founder) found(ctx context.Context, l launcher, p progress) error {
 		return err
 	}
 	p.Done = true
+	p.File = f.File
 	if err := f.writeProgress(p); err != nil {
 		return err
 	}
@@ -255,7 +256,11 @@ func (f *founder) advise(ctx context.Context, a Answers) error {
 		return err
 	}
 	f.say("\nWhat to do next:")
-	f.say("- When the DKIM record is in DNS, run 'postroadctl dkim publish'. Mail is not signed until then.")
+	if needsPublishing(keys) {
+		f.say("- When the DKIM record is in DNS, run 'postroadctl dkim publish'. Mail is not signed until then.")
+	} else {
+		f.say("- Mail is signed as soon as a node finds the DKIM record in DNS.")
+	}
 	f.say("  'postroadctl dkim list' prints that record for a provider's web form.")
 	f.say("- The mailbox %s@%s signs in on port 587 as %[1]s, with the password in %[3]s.", a.Admin, a.Domain, f.etc(passwordFile))
 	f.adviseOfACME(a)
@@ -396,11 +401,15 @@ func (f *founder) load(ctx context.Context, l launcher, a Answers, admin context
 	if err := trustsync.Add(ctx, d, record); err != nil || origin.GetIdentity() != "" {
 		return err
 	}
+	own := copiesOfMounted(objs)
 	_, _, warnings, err := d.Apply(ctx, objs, false)
 	for _, w := range warnings {
 		if w.Kind == directory.KindSMTPConnector { // such as a sign-in that the provider is about to end
 			f.say("Warning: %v", w)
 		}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return (&follower{host: f.Host, answers: a}).claim(ctx, d, own)
 }

@@ -81,6 +81,7 @@ func (f *founder) firstObjects(a Answers) ([]*directoryv1.Object, error) {
 	if err := directory.CheckRequest(own); err != nil {
 		return nil, fmt.Errorf("%s: %w", f.File, err)
 	}
+	a.keepOffDNS(own)
 	for _, o := range objs {
 		keepProtections(counterpart(own, o), o)
 	}
@@ -109,6 +110,7 @@ func (f *follower) applyFile(ctx context.Context, d store, files *document.Snaps
 	if err != nil {
 		return err
 	}
+	f.answers.keepOffDNS(want)
 	base, err := f.answers.objects(h.etc(organizationFile))
 	if err != nil {
 		return err
@@ -146,6 +148,35 @@ func (f *follower) applyFile(ctx context.Context, d store, files *document.Snaps
 		}
 	}
 	return err
+}
+
+func copiesOfMounted(objs []*directoryv1.Object) (own []*directoryv1.Object) {
+	for _, o := range objs {
+		if isMounted(o) {
+			own = append(own, proto.CloneOf(o))
+		}
+	}
+	return own
+}
+
+// claim records which objects of the first configuration come from the file. From then on, a change
+// by other means is refused, where the file would silently undo it a few seconds later.
+func (f *follower) claim(ctx context.Context, d store, own []*directoryv1.Object) error {
+	if len(own) == 0 {
+		return nil
+	}
+	_, _, _, err := d.ApplyLabelled(f.asMounted(ctx, f.host.File, len(own)), own, directory.MountedLabel, false, false)
+	return err
+}
+
+// keepOffDNS gives the file's virtual servers the setting by which a relay for inside recipients refuses other mail.
+// One virtual server without it would send that mail straight to the MX hosts.
+func (a Answers) keepOffDNS(objs []*directoryv1.Object) {
+	for _, o := range objs {
+		if v := o.GetVirtualServer(); v != nil && a.InsideOnly() {
+			v.ConnectorsOnly = true
+		}
+	}
 }
 
 // adviseOnKey says what a DKIM key of the file still needs before it signs. Other objects need nothing.

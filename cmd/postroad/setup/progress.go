@@ -46,6 +46,13 @@ func (p progress) replacedByRecovery() bool {
 // Made reports whether `postroad init` or `postroad join` has written the files in a folder.
 func Made(folder string) bool { return exists(filepath.Join(folder, progressFile)) }
 
+// Founding says whether `postroad init` is still setting up the host whose files are in a folder.
+func Founding(folder string) bool {
+	var p progress
+	text, _ := os.ReadFile(filepath.Join(folder, progressFile)) // a host without that file was set up by hand
+	return json.Unmarshal(text, &p) == nil && p.Init != nil && !p.Done
+}
+
 // readProgress gives the zero value for a host that is not set up, and refuses one that was set up by hand.
 func (h *Host) readProgress() (p progress, err error) {
 	text, err := os.ReadFile(h.etc(progressFile))

@@ -205,17 +205,16 @@ func (a Answers) destination() string {
 
 // withProviderOf returns a with the provider, the sender and the sign-in that the flags of a later start describe.
 //
-// A start that gives the domain describes the whole host, so a flag that it leaves out has been removed. Otherwise,
-// and on a host whose answers were typed, such a flag keeps its value, and only the word none removes it.
-func (a Answers) withProviderOf(given Answers) (Answers, error) {
+// If those flags describe the whole host, a flag that they leave out has been removed. Otherwise such a flag
+// keeps its value, and only the word none removes it.
+func (a Answers) withProviderOf(given Answers, whole bool) (Answers, error) {
 	next := a
 	next.ProviderSecretFile = given.ProviderSecretFile
-	otherProvider := given.Provider != "" && !strings.EqualFold(given.Provider, a.Provider)
-	whole := given.Domain != "" && !a.Typed
+	otherProvider := given.Provider != "" && !strings.EqualFold(given.Provider, cmp.Or(a.Provider, none))
 	flags := given.providerQuestions()
 	for i, q := range next.providerQuestions() {
 		// A smart host without a provider has always kept its value.
-		kept := q.value == &next.SmartHost && a.Provider+given.Provider == ""
+		kept := q.value == &next.SmartHost && a.Provider == "" && !otherProvider
 		removed := whole || otherProvider && q.value != &next.Sender
 		if *flags[i].value != "" || removed && !kept {
 			*q.value = *flags[i].value
@@ -223,6 +222,10 @@ func (a Answers) withProviderOf(given Answers) (Answers, error) {
 	}
 	if err := takeAll(next.providerQuestions()...); err != nil {
 		return a, err
+	}
+	if next.Provider != "" && given.Provider == "" && !slices.Contains([]string{"", a.SmartHost}, next.SmartHost) {
+		// Otherwise a host that is meant to replace the provider would get the provider's secret.
+		return a, fmt.Errorf("--smart-host: also give --provider %s if this is a host of that provider, or else --provider %s", a.Provider, none)
 	}
 	// The copy of a secret serves for as long as the same destination is signed in to in the same way.
 	sameSignIn := next.destination() == a.destination() && (next.ProviderTenant == "") == (a.ProviderTenant == "")

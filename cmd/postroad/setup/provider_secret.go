@@ -24,10 +24,17 @@ const (
 // maxSecret is far above a certificate with its chain and key.
 const maxSecret = 64 << 10
 
-// secretFile is the name of the copy that the node reads. Each destination has a name of its own, so
-// that a change of provider never shows the secret of one provider to the other.
+// secretFile is the name of the copy that the node reads. Each destination and each way to sign in has a name of
+// its own, because the connector changes later than the copy, or not at all, and must never send another secret as its password.
 func (a Answers) secretFile() string {
-	return strings.ReplaceAll(a.destination(), ":", "-") + ".secret"
+	name := strings.ReplaceAll(a.destination(), ":", "-")
+	switch {
+	case a.SecretKind == secretCertificate:
+		name += "-certificate"
+	case a.SecretKind == secretGoogleKey || a.ProviderTenant != "":
+		name += "-oauth"
+	}
+	return name + ".secret"
 }
 
 func (a *Answers) needsSecret() bool { return a.provider().needsSignIn() || a.ProviderUser != "" }

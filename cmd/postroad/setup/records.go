@@ -47,6 +47,11 @@ func (a Answers) published(ctx context.Context) published {
 	return published{spf: hasText(a.Domain, "v=spf1"), dmarc: hasText("_dmarc."+a.Domain, "v=dmarc1"), otherMX: len(hosts) > 0 && !here}
 }
 
+// needsPublishing says whether a key waits for `dkim publish`. A followed file can ask for that step.
+func needsPublishing(keys []*directoryv1.KeyStatus) bool {
+	return slices.ContainsFunc(keys, func(k *directoryv1.KeyStatus) bool { return k.GetState() <= directoryv1.KeyState_KEY_STATE_CREATED })
+}
+
 func printKeyRecords(w io.Writer, keys []*directoryv1.KeyStatus) {
 	for _, k := range keys {
 		fmt.Fprintf(w, "%s.\tIN TXT\t%s\n", k.GetRecordName(), view.TXTValue(k.GetRecordValue()))

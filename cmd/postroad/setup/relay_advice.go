@@ -21,7 +21,11 @@ func (f *founder) adviseRelay(ctx context.Context, a Answers) error {
 		if err != nil {
 			return err
 		}
-		f.say("\nTo sign mail with DKIM, publish this DNS record, and then run 'postroadctl dkim publish':")
+		if needsPublishing(keys) {
+			f.say("\nTo sign mail with DKIM, publish this DNS record, and then run 'postroadctl dkim publish':")
+		} else {
+			f.say("\nMail is signed with DKIM as soon as DNS has this record:")
+		}
 		printKeyRecords(f.Out, keys)
 	}
 	f.say("\nWhat to do next:")
@@ -93,7 +97,9 @@ func (f *founder) trySignIn(ctx context.Context, a Answers) bool {
 	return works
 }
 
-func isFault(f *doctorv1.Finding) bool { return f.GetResult() == doctor.Fail || f.GetResult() == doctor.Warn }
+func isFault(f *doctorv1.Finding) bool {
+	return f.GetResult() == doctor.Fail || f.GetResult() == doctor.Warn
+}
 
 // judgeSignIn claims success only if doctor has seen it.
 func (f *founder) judgeSignIn(a Answers, findings []*doctorv1.Finding) (text string, works bool) {

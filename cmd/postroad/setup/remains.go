@@ -26,8 +26,8 @@ func (h *Host) checkRemains(p progress) error {
 	alone := flags != nil && !slices.Contains(flags, "--join") && len(c.Etcd.Endpoints) == 1
 	if p.Init != nil && alone && !member.HasData(h.etcdData()) && vacant(filepath.Join(c.Data, "catalog")) {
 		return fmt.Errorf("this host was set up before, but %s and %s have lost their data. If they are volumes, mount them. "+
-			"Otherwise 'postroad recover' restores the organisation from a backup; /usr/share/doc/postroad/backup.md also shows how to replace "+
-			"one of several hosts. %s", c.Data, h.etcdData(), h.anew())
+			"Otherwise 'postroad recover' restores the organisation from a backup; %s also shows how to replace "+
+			"one of several hosts. %s", c.Data, h.etcdData(), h.manual("backup.md"), h.anew())
 	}
 	return nil
 }

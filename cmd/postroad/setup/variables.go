@@ -81,11 +81,16 @@ func (h *Host) warnOfStrays() {
 }
 
 // reportStrays tells doctor and status. Only a command that stays takes its report back at the next start.
+// A name that resembles no setting, such as POSTROAD_VERSION, may be the user's own, so only the log has it.
 func (h *Host) reportStrays() {
 	if !h.Foreground {
 		return
 	}
 	for _, v := range h.Strays {
-		h.noteUnapplied(v.Name, v.problem(), "Correct the name of the variable or remove it, and start the host again.")
+		if v.isMistyped() {
+			h.noteUnapplied(v.Name, v.problem(), "Correct the name of the variable or remove it, and start the host again.")
+		}
 	}
 }
+
+func (v StrayVariable) isMistyped() bool { return len(v.Meant) > 0 }

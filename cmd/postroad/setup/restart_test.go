@@ -1,0 +1,108 @@
+package setup
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+func gmailAnswers() Answers {
+	a := relayAnswers()
+	a.Provider, a.Sender, a.SecretKind = "gmail", devices, secretPassword
+	return a
+}
+
+func TestOnlyAMistypedVariableFailsDoctor(t *testing.T) {
+	h := newContainer(t)
+	h.Foreground = true
+	h.Strays = []StrayVariable{{Name: "POSTROAD_VERSION"}, {Name: "POSTROAD_SENDR", Meant: []string{"POSTROAD_SENDER"}}}
+	h.reportStrays()
+	reports(t, h, "POSTROAD_SENDR")
+}
+
+func TestAMistypedVariableRemovesNothing(t *testing.T) {
+	h := newContainer(t)
+	out := new(strings.Builder)
+	h.Out = out
+	given := onRelay(Answers{Provider: "gmail", ProviderUser: devices})
+	if got := newFounder(h).takeFlags(given, gmailAnswers()); got.Sender != "" || !strings.Contains(out.String(), "no POSTROAD_SENDER") {
+		t.Errorf("without the variable, the sender is %q, and the log has %q", got.Sender, out)
+	}
+	h.Strays = []StrayVariable{{Name: "POSTROAD_SENDR", Meant: []string{"POSTROAD_SENDER"}}}
+	if got := newFounder(h).takeFlags(given, gmailAnswers()); got.Sender != devices {
+		t.Errorf("with a mistyped variable, the sender is %q", got.Sender)
+	}
+}
+
+func TestNoProviderKeepsTheSmartHost(t *testing.T) {
+	earlier := Answers{Type: TypeInternet, SmartHost: "[192.0.2.1]:25"}
+	for _, whole := range []bool{false, true} {
+		if got, err := earlier.withProviderOf(Answers{Provider: none}, whole); err != nil || got.SmartHost != earlier.SmartHost {
+			t.Errorf("got %q and %v, so mail would go to the MX hosts", got.SmartHost, err)
+		}
+	}
+}
+
+func TestASecretStaysWithItsSignIn(t *testing.T) {
+	h := newContainer(t)
+	f := newFounder(h)
+	if got := f.takeFlags(Answers{SmartHost: "192.0.2.1"}, gmailAnswers()); got != gmailAnswers() {
+		t.Errorf("another host would get the password: %+v", got)
+	}
+	reports(t, h, "also give --provider gmail")
+
+	noError(t, f.write("gmail.secret", []byte("password")))
+	got := f.takeFlags(Answers{ProviderSecretFile: secretIn(t, `{"private_key": "key"}`)}, gmailAnswers())
+	if kept, _ := os.ReadFile(h.etc("gmail.secret")); got.SecretKind != secretGoogleKey || string(kept) != "password" {
+		t.Errorf("after a change to %q, the present connector would send %q as its password", got.SecretKind, kept)
+	}
+}
+
+func TestFirstObjectsBelongToTheFileAtOnce(t *testing.T) {
+	f, d := newFollower(t)
+	putFile(t, f.host.File, "[{kind: RoutingGroup, name: annex}, {kind: DKIMKey, name: k, spec: {domain: example.com, selector: s, state: signing}}]")
+	objs, err := newFounder(f.host).firstObjects(f.answers)
+	noError(t, err)
+	own := copiesOfMounted(objs)
+	_, _, _, err = d.Apply(t.Context(), objs, false)
+	noError(t, err, f.claim(t.Context(), d, own))
+	if err := d.edit(t, "{kind: RoutingGroup, name: annex, spec: {description: by hand}}"); !errors.Is(err, directory.ErrMounted) {
+		t.Errorf("a change of the file's object: got %v, want a refusal", err)
+	}
+	noError(t, d.edit(t, "{kind: RoutingGroup, name: office, spec: {description: by hand}}"))
+	key, err := d.Get(t.Context(), directory.KindDKIMKey, "k")
+	noError(t, err)
+	if needsPublishing([]*directoryv1.KeyStatus{{State: key.GetDkimKey().GetState()}}) {
+		t.Error("init would advise dkim publish for a key that the file makes sign")
+	}
+}
+
+func TestAFileCannotSendOutsideMailByDNS(t *testing.T) {
+	h := newContainer(t)
+	putFile(t, h.File, `{kind: VirtualServer, name: mx, spec: {server: relay, bindings: [":2525"]}}`)
+	a := gmailAnswers()
+	a.Provider = "microsoft365-hve"
+	objs, err := newFounder(h).firstObjects(a)
+	noError(t, err)
+	objs, err = directory.Overlay(nil, objs)
+	noError(t, err)
+	conf, err := directory.NewConfiguration(0, objs)
+	noError(t, err)
+	if v, _ := conf.SendsAs("relay"); !v.Spec.GetConnectorsOnly() {
+		t.Errorf("%s sends mail that no connector takes", v.Name)
+	}
+}
+
+func TestFounding(t *testing.T) {
+	h := newContainer(t)
+	for p, want := range map[progress]bool{{Init: new(Answers)}: true, {Init: new(Answers), Done: true}: false, {Server: "joined"}: false} {
+		noError(t, h.writeProgress(p))
+		if Founding(h.etc()) != want {
+			t.Errorf("%+v: want %t", p, want)
+		}
+	}
+}
