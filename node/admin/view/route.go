@@ -39,16 +39,26 @@ func Route(m *topologyv1.ExplainResponse) string {
 		for _, k := range r.GetCandidates() {
 			fmt.Fprintf(w, "  %s %-18s %s\n", chosen(k.GetChosen()), k.GetConnector(), candidate(k))
 		}
+		bridgeheads := r.GetBridgeheads()
+		if sendsAlone(r, m.GetNode()) {
+			bridgeheads = nil
+		}
 		width := 0
-		for _, b := range r.GetBridgeheads() {
+		for _, b := range bridgeheads {
 			width = max(width, len(b.GetServer()))
 		}
-		for _, b := range r.GetBridgeheads() {
+		for _, b := range bridgeheads {
 			fmt.Fprintf(w, "  %s bridgehead %-*s %-4s weight %016x; %s\n",
 				chosen(b.GetChosen()), width, b.GetServer(), upDown(b.GetUp()), b.GetWeight(), b.GetReason())
 		}
 	}
 	return w.String()
+}
+
+// sendsAlone reports whether the node sends the mail out by itself, and had no other server to choose from.
+func sendsAlone(r *topologyv1.Route, node string) bool {
+	all := r.GetBridgeheads()
+	return len(r.GetPath()) <= 1 && len(all) == 1 && all[0].GetServer() == node && all[0].GetUp()
 }
 
 // tableWords names the routing table that gave the answer.

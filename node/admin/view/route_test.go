@@ -55,3 +55,16 @@ func TestRouteLog(t *testing.T) {
 		t.Errorf("name:\n%s", got)
 	}
 }
+
+func TestOneSenderIsNotRanked(t *testing.T) {
+	r := &topologyv1.Route{Result: "smart host", Connector: "internet",
+		Bridgeheads: []*topologyv1.RankedBridgehead{{Server: "relay", Up: true, Chosen: true}}}
+	m := &topologyv1.ExplainResponse{Node: "relay", Routes: []*topologyv1.Route{r}}
+	if got := Route(m); strings.Contains(got, "bridgehead") {
+		t.Errorf("one host:\n%s", got)
+	}
+	r.Bridgeheads = append(r.Bridgeheads, &topologyv1.RankedBridgehead{Server: "second"})
+	if got := Route(m); strings.Count(got, "bridgehead") != 2 {
+		t.Errorf("two hosts:\n%s", got)
+	}
+}
