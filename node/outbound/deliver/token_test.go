@@ -170,6 +170,10 @@ func TestClientCertificate(t *testing.T) {
 		certificateFile, keyFile := standin.Files(t, authority.Issue("new.a.example"))
 		_ = os.Rename(certificateFile, files.CertificateFile)
 		expect(files, "deferred: the connector's client certificate cannot be used")
+		// Only the status of a failed sign-in hands the mail to another server, which may have the files.
+		if e, ok := a.Serve(t.Context(), hop, newFeed(t, message(body, "u@x.example"))).(*ConnectError); !ok || e.Outcome.Status.String() != "4.7.8" {
+			t.Errorf("without its certificate, the server defers with %v, want 4.7.8", e)
+		}
 		_ = os.Rename(keyFile, files.KeyFile)
 		expect(files, "accepted from new.a.example")
 
