@@ -3554,7 +3554,7 @@ func (x *ServerOutbound) GetMaxConnections() int32 {
 }
 
 // A record of who drained the server or connector, when and why. The drain commands write it. It
-// has no effect on mail.
+// has no effect on mail, except that a server with the reason "node remove" hands its mail over.
 type DrainNote struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The administrator who gave the command.
@@ -3801,15 +3801,21 @@ func (x *LMTP) GetAddress() string {
 	return ""
 }
 
-// An SMTP listener on one server with its own rules, like an smtpd line in Postfix's master.cf. It
-// also holds the settings with which the server sends mail. A server can have several, for example
-// one for Internet mail, one for users' mail programs and one for printers.
+// An SMTP listener with its own rules, like an smtpd line in Postfix's master.cf. It runs on one
+// server, or on all servers of a routing group, and also holds the settings with which they send
+// mail. A server can have several, for example one for Internet mail, one for users' mail programs
+// and one for printers.
 // Example: {server: paris-1, bindings: [":25"], reverseLookup: true}.
 type VirtualServer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The Server on which this virtual server runs.
-	// Required. Example: paris-1.
+	// The Server on which this virtual server runs. Either this or routingGroup is required.
+	// Default: none. Example: paris-1.
 	Server string `protobuf:"bytes,1,opt,name=server,proto3" json:"server,omitempty"`
+	// Runs this virtual server on every server of a RoutingGroup, in place of server. It leaves out
+	// servers in the perimeter, and each server that has a virtual server of its own for the same
+	// binding and clients.
+	// Default: none. Example: paris.
+	RoutingGroup string `protobuf:"bytes,590,opt,name=routing_group,json=routingGroup,proto3" json:"routing_group,omitempty"`
 	// The addresses to listen on: "address:port", or ":port" for all addresses of the host. Two
 	// virtual servers of one server can share a binding only if they differ in their clients.
 	// Default: the port of the preset, otherwise ":25". Example: ["192.0.2.1:25"].
@@ -3940,6 +3946,13 @@ func (*VirtualServer) Descriptor() ([]byte, []int) {
 func (x *VirtualServer) GetServer() string {
 	if x != nil {
 		return x.Server
+	}
+	return ""
+}
+
+func (x *VirtualServer) GetRoutingGroup() string {
+	if x != nil {
+		return x.RoutingGroup
 	}
 	return ""
 }
@@ -12341,9 +12354,10 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\aMaildir\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\tR\x04root\" \n" +
 	"\x04LMTP\x12\x18\n" +
-	"\aaddress\x18\x01 \x01(\tR\aaddress\"\xd2\x10\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\"\xf8\x10\n" +
 	"\rVirtualServer\x12\x16\n" +
-	"\x06server\x18\x01 \x01(\tR\x06server\x12\x1a\n" +
+	"\x06server\x18\x01 \x01(\tR\x06server\x12$\n" +
+	"\rrouting_group\x18\xce\x04 \x01(\tR\froutingGroup\x12\x1a\n" +
 	"\bbindings\x18\x02 \x03(\tR\bbindings\x12\x12\n" +
 	"\x04fqdn\x18\x03 \x01(\tR\x04fqdn\x12\x1a\n" +
 	"\bgreeting\x18\x04 \x01(\tR\bgreeting\x122\n" +

@@ -113,7 +113,10 @@ type KeepRequest struct {
 	// IDs of messages that were taken over, and that the owner has deleted.
 	Ceded [][]byte `protobuf:"bytes,8,rep,name=ceded,proto3" json:"ceded,omitempty"`
 	// Absent: as before.
-	Orders        *Orders `protobuf:"bytes,9,opt,name=orders,proto3" json:"orders,omitempty"`
+	Orders *Orders `protobuf:"bytes,9,opt,name=orders,proto3" json:"orders,omitempty"`
+	// IDs of copies to take over because the owner leaves the organisation. They are in damaged too,
+	// for keepers that lack this field.
+	HandedOver    [][]byte `protobuf:"bytes,10,rep,name=handed_over,json=handedOver,proto3" json:"handed_over,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -207,6 +210,13 @@ func (x *KeepRequest) GetCeded() [][]byte {
 func (x *KeepRequest) GetOrders() *Orders {
 	if x != nil {
 		return x.Orders
+	}
+	return nil
+}
+
+func (x *KeepRequest) GetHandedOver() [][]byte {
+	if x != nil {
+		return x.HandedOver
 	}
 	return nil
 }
@@ -815,7 +825,7 @@ const file_postroad_secondcopy_v1_secondcopy_proto_rawDesc = "" +
 	"\n" +
 	"'postroad/secondcopy/v1/secondcopy.proto\x12\x16postroad.secondcopy.v1\"\x0f\n" +
 	"\rRemindRequest\"\x10\n" +
-	"\x0eRemindResponse\"\xf5\x02\n" +
+	"\x0eRemindResponse\"\x96\x03\n" +
 	"\vKeepRequest\x123\n" +
 	"\x05hello\x18\x01 \x01(\v2\x1d.postroad.secondcopy.v1.HelloR\x05hello\x120\n" +
 	"\x04mark\x18\x02 \x01(\v2\x1c.postroad.secondcopy.v1.MarkR\x04mark\x125\n" +
@@ -825,7 +835,10 @@ const file_postroad_secondcopy_v1_secondcopy_proto_rawDesc = "" +
 	"\x04lost\x18\x06 \x03(\fR\x04lost\x12\x18\n" +
 	"\adamaged\x18\a \x03(\fR\adamaged\x12\x14\n" +
 	"\x05ceded\x18\b \x03(\fR\x05ceded\x126\n" +
-	"\x06orders\x18\t \x01(\v2\x1e.postroad.secondcopy.v1.OrdersR\x06orders\"7\n" +
+	"\x06orders\x18\t \x01(\v2\x1e.postroad.secondcopy.v1.OrdersR\x06orders\x12\x1f\n" +
+	"\vhanded_over\x18\n" +
+	" \x03(\fR\n" +
+	"handedOver\"7\n" +
 	"\x05Hello\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05spool\x18\x02 \x01(\fR\x05spool\"0\n" +

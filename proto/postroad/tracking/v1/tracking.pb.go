@@ -1536,6 +1536,108 @@ func (x *Gap) GetNode() string {
 	return ""
 }
 
+// ReceiptRequest is the request of the call Receipt.
+type ReceiptRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The hash of the account and its idempotency key.
+	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReceiptRequest) Reset() {
+	*x = ReceiptRequest{}
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReceiptRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReceiptRequest) ProtoMessage() {}
+
+func (x *ReceiptRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReceiptRequest.ProtoReflect.Descriptor instead.
+func (*ReceiptRequest) Descriptor() ([]byte, []int) {
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ReceiptRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// ReceiptResponse is the answer of the call Receipt.
+type ReceiptResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The hash of the request that was accepted under the key, followed by the ID of its message. It
+	// is empty if the node has accepted none.
+	Receipt []byte `protobuf:"bytes,1,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	// Whether the node is working on a request with the key.
+	UnderWay      bool `protobuf:"varint,2,opt,name=under_way,json=underWay,proto3" json:"under_way,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReceiptResponse) Reset() {
+	*x = ReceiptResponse{}
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReceiptResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReceiptResponse) ProtoMessage() {}
+
+func (x *ReceiptResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReceiptResponse.ProtoReflect.Descriptor instead.
+func (*ReceiptResponse) Descriptor() ([]byte, []int) {
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ReceiptResponse) GetReceipt() []byte {
+	if x != nil {
+		return x.Receipt
+	}
+	return nil
+}
+
+func (x *ReceiptResponse) GetUnderWay() bool {
+	if x != nil {
+		return x.UnderWay
+	}
+	return false
+}
+
 var File_postroad_tracking_v1_tracking_proto protoreflect.FileDescriptor
 
 const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
@@ -1679,7 +1781,12 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\x03gap\x18\x03 \x01(\v2\x19.postroad.tracking.v1.GapR\x03gap\"R\n" +
 	"\x03Gap\x127\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1f.postroad.tracking.v1.GapReasonR\x06reason\x12\x12\n" +
-	"\x04node\x18\x02 \x01(\tR\x04node*\xff\x02\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\"$\n" +
+	"\x0eReceiptRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"H\n" +
+	"\x0fReceiptResponse\x12\x18\n" +
+	"\areceipt\x18\x01 \x01(\fR\areceipt\x12\x1b\n" +
+	"\tunder_way\x18\x02 \x01(\bR\bunderWay*\xff\x02\n" +
 	"\tEventKind\x12\x1a\n" +
 	"\x16EVENT_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12EVENT_KIND_RECEIVE\x10\x01\x12\x16\n" +
@@ -1717,12 +1824,13 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\fSTATE_QUEUED\x10\x06\x12\x0e\n" +
 	"\n" +
 	"STATE_SENT\x10\a\x12\x13\n" +
-	"\x0fSTATE_DELIVERED\x10\b2\xe2\x02\n" +
+	"\x0fSTATE_DELIVERED\x10\b2\xba\x03\n" +
 	"\x0fTrackingService\x12M\n" +
 	"\x04Find\x12!.postroad.tracking.v1.FindRequest\x1a\".postroad.tracking.v1.FindResponse\x12S\n" +
 	"\x06Follow\x12#.postroad.tracking.v1.FollowRequest\x1a$.postroad.tracking.v1.FollowResponse\x12S\n" +
 	"\x06Search\x12#.postroad.tracking.v1.SearchRequest\x1a$.postroad.tracking.v1.SearchResponse\x12V\n" +
-	"\aWaiting\x12$.postroad.tracking.v1.WaitingRequest\x1a%.postroad.tracking.v1.WaitingResponseBDZBgithub.com/postroad/postroad/proto/postroad/tracking/v1;trackingv1b\x06proto3"
+	"\aWaiting\x12$.postroad.tracking.v1.WaitingRequest\x1a%.postroad.tracking.v1.WaitingResponse\x12V\n" +
+	"\aReceipt\x12$.postroad.tracking.v1.ReceiptRequest\x1a%.postroad.tracking.v1.ReceiptResponseBDZBgithub.com/postroad/postroad/proto/postroad/tracking/v1;trackingv1b\x06proto3"
 
 var (
 	file_postroad_tracking_v1_tracking_proto_rawDescOnce sync.Once
@@ -1737,7 +1845,7 @@ func file_postroad_tracking_v1_tracking_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_tracking_v1_tracking_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_postroad_tracking_v1_tracking_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_postroad_tracking_v1_tracking_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_postroad_tracking_v1_tracking_proto_goTypes = []any{
 	(EventKind)(0),          // 0: postroad.tracking.v1.EventKind
 	(GapReason)(0),          // 1: postroad.tracking.v1.GapReason
@@ -1755,30 +1863,32 @@ var file_postroad_tracking_v1_tracking_proto_goTypes = []any{
 	(*MessageSummary)(nil),  // 13: postroad.tracking.v1.MessageSummary
 	(*Outcome)(nil),         // 14: postroad.tracking.v1.Outcome
 	(*Gap)(nil),             // 15: postroad.tracking.v1.Gap
-	nil,                     // 16: postroad.tracking.v1.WaitingResponse.MessagesEntry
-	nil,                     // 17: postroad.tracking.v1.FindResponse.MissingEntry
-	nil,                     // 18: postroad.tracking.v1.FindResponse.IncompleteEntry
-	nil,                     // 19: postroad.tracking.v1.FollowResponse.MissingEntry
-	nil,                     // 20: postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
-	nil,                     // 21: postroad.tracking.v1.FollowResponse.IncompleteEntry
-	nil,                     // 22: postroad.tracking.v1.SearchResponse.MissingEntry
-	nil,                     // 23: postroad.tracking.v1.SearchResponse.IncompleteEntry
+	(*ReceiptRequest)(nil),  // 16: postroad.tracking.v1.ReceiptRequest
+	(*ReceiptResponse)(nil), // 17: postroad.tracking.v1.ReceiptResponse
+	nil,                     // 18: postroad.tracking.v1.WaitingResponse.MessagesEntry
+	nil,                     // 19: postroad.tracking.v1.FindResponse.MissingEntry
+	nil,                     // 20: postroad.tracking.v1.FindResponse.IncompleteEntry
+	nil,                     // 21: postroad.tracking.v1.FollowResponse.MissingEntry
+	nil,                     // 22: postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
+	nil,                     // 23: postroad.tracking.v1.FollowResponse.IncompleteEntry
+	nil,                     // 24: postroad.tracking.v1.SearchResponse.MissingEntry
+	nil,                     // 25: postroad.tracking.v1.SearchResponse.IncompleteEntry
 }
 var file_postroad_tracking_v1_tracking_proto_depIdxs = []int32{
 	0,  // 0: postroad.tracking.v1.Event.kind:type_name -> postroad.tracking.v1.EventKind
-	16, // 1: postroad.tracking.v1.WaitingResponse.messages:type_name -> postroad.tracking.v1.WaitingResponse.MessagesEntry
+	18, // 1: postroad.tracking.v1.WaitingResponse.messages:type_name -> postroad.tracking.v1.WaitingResponse.MessagesEntry
 	3,  // 2: postroad.tracking.v1.FindResponse.events:type_name -> postroad.tracking.v1.Event
-	17, // 3: postroad.tracking.v1.FindResponse.missing:type_name -> postroad.tracking.v1.FindResponse.MissingEntry
-	18, // 4: postroad.tracking.v1.FindResponse.incomplete:type_name -> postroad.tracking.v1.FindResponse.IncompleteEntry
+	19, // 3: postroad.tracking.v1.FindResponse.missing:type_name -> postroad.tracking.v1.FindResponse.MissingEntry
+	20, // 4: postroad.tracking.v1.FindResponse.incomplete:type_name -> postroad.tracking.v1.FindResponse.IncompleteEntry
 	3,  // 5: postroad.tracking.v1.FollowResponse.events:type_name -> postroad.tracking.v1.Event
-	19, // 6: postroad.tracking.v1.FollowResponse.missing:type_name -> postroad.tracking.v1.FollowResponse.MissingEntry
-	20, // 7: postroad.tracking.v1.FollowResponse.clocks_ahead_us:type_name -> postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
-	21, // 8: postroad.tracking.v1.FollowResponse.incomplete:type_name -> postroad.tracking.v1.FollowResponse.IncompleteEntry
+	21, // 6: postroad.tracking.v1.FollowResponse.missing:type_name -> postroad.tracking.v1.FollowResponse.MissingEntry
+	22, // 7: postroad.tracking.v1.FollowResponse.clocks_ahead_us:type_name -> postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
+	23, // 8: postroad.tracking.v1.FollowResponse.incomplete:type_name -> postroad.tracking.v1.FollowResponse.IncompleteEntry
 	2,  // 9: postroad.tracking.v1.SearchRequest.states:type_name -> postroad.tracking.v1.State
 	0,  // 10: postroad.tracking.v1.SearchRequest.kinds:type_name -> postroad.tracking.v1.EventKind
 	3,  // 11: postroad.tracking.v1.SearchResponse.events:type_name -> postroad.tracking.v1.Event
-	22, // 12: postroad.tracking.v1.SearchResponse.missing:type_name -> postroad.tracking.v1.SearchResponse.MissingEntry
-	23, // 13: postroad.tracking.v1.SearchResponse.incomplete:type_name -> postroad.tracking.v1.SearchResponse.IncompleteEntry
+	24, // 12: postroad.tracking.v1.SearchResponse.missing:type_name -> postroad.tracking.v1.SearchResponse.MissingEntry
+	25, // 13: postroad.tracking.v1.SearchResponse.incomplete:type_name -> postroad.tracking.v1.SearchResponse.IncompleteEntry
 	13, // 14: postroad.tracking.v1.SearchResponse.messages:type_name -> postroad.tracking.v1.MessageSummary
 	14, // 15: postroad.tracking.v1.MessageSummary.outcomes:type_name -> postroad.tracking.v1.Outcome
 	15, // 16: postroad.tracking.v1.MessageSummary.gap:type_name -> postroad.tracking.v1.Gap
@@ -1791,12 +1901,14 @@ var file_postroad_tracking_v1_tracking_proto_depIdxs = []int32{
 	9,  // 23: postroad.tracking.v1.TrackingService.Follow:input_type -> postroad.tracking.v1.FollowRequest
 	11, // 24: postroad.tracking.v1.TrackingService.Search:input_type -> postroad.tracking.v1.SearchRequest
 	4,  // 25: postroad.tracking.v1.TrackingService.Waiting:input_type -> postroad.tracking.v1.WaitingRequest
-	8,  // 26: postroad.tracking.v1.TrackingService.Find:output_type -> postroad.tracking.v1.FindResponse
-	10, // 27: postroad.tracking.v1.TrackingService.Follow:output_type -> postroad.tracking.v1.FollowResponse
-	12, // 28: postroad.tracking.v1.TrackingService.Search:output_type -> postroad.tracking.v1.SearchResponse
-	5,  // 29: postroad.tracking.v1.TrackingService.Waiting:output_type -> postroad.tracking.v1.WaitingResponse
-	26, // [26:30] is the sub-list for method output_type
-	22, // [22:26] is the sub-list for method input_type
+	16, // 26: postroad.tracking.v1.TrackingService.Receipt:input_type -> postroad.tracking.v1.ReceiptRequest
+	8,  // 27: postroad.tracking.v1.TrackingService.Find:output_type -> postroad.tracking.v1.FindResponse
+	10, // 28: postroad.tracking.v1.TrackingService.Follow:output_type -> postroad.tracking.v1.FollowResponse
+	12, // 29: postroad.tracking.v1.TrackingService.Search:output_type -> postroad.tracking.v1.SearchResponse
+	5,  // 30: postroad.tracking.v1.TrackingService.Waiting:output_type -> postroad.tracking.v1.WaitingResponse
+	17, // 31: postroad.tracking.v1.TrackingService.Receipt:output_type -> postroad.tracking.v1.ReceiptResponse
+	27, // [27:32] is the sub-list for method output_type
+	22, // [22:27] is the sub-list for method input_type
 	22, // [22:22] is the sub-list for extension type_name
 	22, // [22:22] is the sub-list for extension extendee
 	0,  // [0:22] is the sub-list for field type_name
@@ -1813,7 +1925,7 @@ func file_postroad_tracking_v1_tracking_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_tracking_v1_tracking_proto_rawDesc), len(file_postroad_tracking_v1_tracking_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   21,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

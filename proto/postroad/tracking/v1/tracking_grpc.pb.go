@@ -25,6 +25,7 @@ const (
 	TrackingService_Follow_FullMethodName  = "/postroad.tracking.v1.TrackingService/Follow"
 	TrackingService_Search_FullMethodName  = "/postroad.tracking.v1.TrackingService/Search"
 	TrackingService_Waiting_FullMethodName = "/postroad.tracking.v1.TrackingService/Waiting"
+	TrackingService_Receipt_FullMethodName = "/postroad.tracking.v1.TrackingService/Receipt"
 )
 
 // TrackingServiceClient is the client API for TrackingService service.
@@ -43,6 +44,9 @@ type TrackingServiceClient interface {
 	// Waiting says which of some messages are still in the queues of the node that gets the call. A
 	// summary asks it, because a crash can lose the event with which a message has left.
 	Waiting(ctx context.Context, in *WaitingRequest, opts ...grpc.CallOption) (*WaitingResponse, error)
+	// Receipt says what the node knows of an idempotency key of the submission API. Only the other
+	// nodes of its routing group may ask.
+	Receipt(ctx context.Context, in *ReceiptRequest, opts ...grpc.CallOption) (*ReceiptResponse, error)
 }
 
 type trackingServiceClient struct {
@@ -93,6 +97,16 @@ func (c *trackingServiceClient) Waiting(ctx context.Context, in *WaitingRequest,
 	return out, nil
 }
 
+func (c *trackingServiceClient) Receipt(ctx context.Context, in *ReceiptRequest, opts ...grpc.CallOption) (*ReceiptResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReceiptResponse)
+	err := c.cc.Invoke(ctx, TrackingService_Receipt_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // TrackingServiceServer is the server API for TrackingService service.
 // All implementations must embed UnimplementedTrackingServiceServer
 // for forward compatibility.
@@ -109,6 +123,9 @@ type TrackingServiceServer interface {
 	// Waiting says which of some messages are still in the queues of the node that gets the call. A
 	// summary asks it, because a crash can lose the event with which a message has left.
 	Waiting(context.Context, *WaitingRequest) (*WaitingResponse, error)
+	// Receipt says what the node knows of an idempotency key of the submission API. Only the other
+	// nodes of its routing group may ask.
+	Receipt(context.Context, *ReceiptRequest) (*ReceiptResponse, error)
 	mustEmbedUnimplementedTrackingServiceServer()
 }
 
@@ -130,6 +147,9 @@ func (UnimplementedTrackingServiceServer) Search(context.Context, *SearchRequest
 }
 func (UnimplementedTrackingServiceServer) Waiting(context.Context, *WaitingRequest) (*WaitingResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Waiting not implemented")
+}
+func (UnimplementedTrackingServiceServer) Receipt(context.Context, *ReceiptRequest) (*ReceiptResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Receipt not implemented")
 }
 func (UnimplementedTrackingServiceServer) mustEmbedUnimplementedTrackingServiceServer() {}
 func (UnimplementedTrackingServiceServer) testEmbeddedByValue()                         {}
@@ -224,6 +244,24 @@ func _TrackingService_Waiting_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _TrackingService_Receipt_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReceiptRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TrackingServiceServer).Receipt(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TrackingService_Receipt_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TrackingServiceServer).Receipt(ctx, req.(*ReceiptRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // TrackingService_ServiceDesc is the grpc.ServiceDesc for TrackingService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -246,6 +284,10 @@ var TrackingService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Waiting",
 			Handler:    _TrackingService_Waiting_Handler,
+		},
+		{
+			MethodName: "Receipt",
+			Handler:    _TrackingService_Receipt_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
