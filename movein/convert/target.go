@@ -123,7 +123,7 @@ func (p *place) replaced(o *directory.Object) string {
 	for _, old := range p.replaceable {
 		v, c := old.GetVirtualServer(), old.GetSmtpConnector()
 		switch {
-		case v.GetServer() == p.server && o.GetVirtualServer() != nil && samePort(v, o.GetVirtualServer()):
+		case p.listensAlone(old) && o.GetVirtualServer() != nil && samePort(v, o.GetVirtualServer()):
 		case p.sendsAlone(c) && len(c.GetConnectedGroups()) == 0 &&
 			len(c.GetAddressSpaces()) > 0 && len(commonSpaces(c, o.GetSmtpConnector())) == len(c.GetAddressSpaces()):
 		case coversShared(o.GetRecipientPolicy(), old.GetRecipientPolicy()):
@@ -134,6 +134,15 @@ func (p *place) replaced(o *directory.Object) string {
 		return old.GetMetadata().GetName()
 	}
 	return ""
+}
+
+// listensAlone says whether o is a virtual server that runs on the server and on no other.
+func (p *place) listensAlone(o *directory.Object) bool {
+	if v := o.GetVirtualServer(); !directory.OfGroup(v) {
+		return v.GetServer() == p.server
+	}
+	on := slices.DeleteFunc(directory.Listeners(p.replaceable), func(l *directory.Object) bool { return directory.KeyOf(l) != directory.KeyOf(o) })
+	return len(on) == 1 && on[0].GetVirtualServer().GetServer() == p.server
 }
 
 // sendsAlone says whether the server is the only bridgehead of a connector, which may be nil.

@@ -43,7 +43,7 @@ func (d *directoryService) applyWarnings(ctx context.Context, warnings []directo
 	if author, _ := ctx.Value(directory.AuthorKey{}).(directory.Author); !author.Apply.GetEdited() {
 		resets = directory.Resets(changes)
 	}
-	return slices.Concat(d.s.takenAway(changes), warnings, resets, directory.Stranded(changes, d.server),
+	return slices.Concat(d.s.takenAway(changes), warnings, resets, directory.Stranded(changes, d.s.server),
 		directory.Weakenings(changes), directory.PublicDevices(changes), d.strictWarnings(ctx, changes), d.s.unknownSettings(ctx, changes))
 }
 
@@ -55,16 +55,19 @@ func (s *Server) takenAway(changes []directory.Change) []directory.Problem {
 	return s.cfg.TakenAway(changes)
 }
 
+// applying makes the change of one kind of apply.
+type applying func(context.Context) (changes []directory.Change, revision int64, warnings []directory.Problem, err error)
+
 // applyInParts is [answerInParts] for the kinds of apply, which share their author and warnings.
-func (d *directoryService) applyInParts(ctx context.Context, req *directoryv1.ApplyRequest, send func(*directoryv1.ApplyResponse) error,
-	apply func(context.Context) ([]directory.Change, int64, []directory.Problem, error),
+func (d *directoryService) applyInParts(ctx context.Context, req *directoryv1.ApplyRequest, objs []*directory.Object,
+	send func(*directoryv1.ApplyResponse) error, apply applying,
 ) error {
 	ctx, err := d.applyContext(ctx, req)
 	if err != nil {
 		return err
 	}
 	return answerInParts(send, func() ([]directory.Change, int64, []directory.Problem, error) {
-		changes, revision, warnings, err := apply(ctx)
+		changes, revision, warnings, err := d.s.mindingOlderNodes(ctx, objs, apply)
 		return changes, revision, d.applyWarnings(ctx, warnings, changes), err
 	})
 }

@@ -27,7 +27,9 @@ func (d *directoryService) Apply(ctx context.Context, req *directoryv1.ApplyRequ
 	if err != nil {
 		return nil, err
 	}
-	changes, revision, warnings, err := d.s.cfg.Directory.Apply(ctx, req.GetObjects(), req.GetDryRun())
+	changes, revision, warnings, err := d.s.mindingOlderNodes(ctx, req.GetObjects(), func(ctx context.Context) ([]directory.Change, int64, []directory.Problem, error) {
+		return d.s.cfg.Directory.Apply(ctx, req.GetObjects(), req.GetDryRun())
+	})
 	if err != nil {
 		return nil, grpcError(err)
 	}
@@ -42,8 +44,8 @@ func (d *directoryService) Apply(ctx context.Context, req *directoryv1.ApplyRequ
 }
 
 // server is a Server object as this node knows it; nil if it does not.
-func (d *directoryService) server(name string) *directoryv1.Server {
-	objs, _, _, err := d.s.cfg.Catalog.Objects(directory.KindServer, name)
+func (s *Server) server(name string) *directoryv1.Server {
+	objs, _, _, err := s.cfg.Catalog.Objects(directory.KindServer, name)
 	if err != nil || len(objs) != 1 {
 		return nil
 	}
@@ -69,7 +71,7 @@ func (d *directoryService) ApplyAll(s grpc.BidiStreamingServer[directoryv1.Apply
 		return err
 	}
 	send := func(part *directoryv1.ApplyResponse) error { return s.Send(&directoryv1.ApplyAllResponse{Part: part}) }
-	return d.applyInParts(s.Context(), first.GetPart(), send, func(ctx context.Context) ([]directory.Change, int64, []directory.Problem, error) {
+	return d.applyInParts(s.Context(), first.GetPart(), objs, send, func(ctx context.Context) ([]directory.Change, int64, []directory.Problem, error) {
 		return d.s.cfg.Directory.Apply(ctx, objs, first.GetPart().GetDryRun())
 	})
 }
@@ -83,7 +85,7 @@ func (d *directoryService) ApplyLabelled(s grpc.BidiStreamingServer[directoryv1.
 	send := func(part *directoryv1.ApplyResponse) error {
 		return s.Send(&directoryv1.ApplyLabelledResponse{Part: part})
 	}
-	return d.applyInParts(s.Context(), first.GetPart(), send, func(ctx context.Context) ([]directory.Change, int64, []directory.Problem, error) {
+	return d.applyInParts(s.Context(), first.GetPart(), objs, send, func(ctx context.Context) ([]directory.Change, int64, []directory.Problem, error) {
 		return d.s.cfg.Directory.ApplyLabelled(ctx, objs, first.GetLabel(), first.GetPrune(), first.GetPart().GetDryRun())
 	})
 }

@@ -38,7 +38,7 @@ func (s *Server) unknownSettings(ctx context.Context, changes []directory.Change
 	answering, missing := s.vocabularies(ctx)
 	var silent []*nodev1.StatusResponse
 	for _, name := range sortedNames(missing) {
-		silent = append(silent, &nodev1.StatusResponse{Name: name})
+		silent = append(silent, &nodev1.StatusResponse{Name: name, Group: s.server(name).GetRoutingGroup()})
 	}
 	warn("%s does not work on these nodes, because their version does not know it: %s; upgrade them before you use it", answering)
 	warn("%s may be unknown to these nodes, which do not answer: %s; run `postroadctl doctor` when they are back", silent)

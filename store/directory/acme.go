@@ -132,7 +132,7 @@ func (c *checker) acmeHosts(v *directoryv1.VirtualServer, a *directoryv1.ACME) {
 // would not answer each other's challenges.
 func (c *checker) acmeShared(name string, v *directoryv1.VirtualServer) {
 	a := v.GetTls().GetAcme()
-	for _, o := range c.byKind[KindVirtualServer] {
+	for _, o := range c.listeners {
 		w := o.GetVirtualServer()
 		if b := w.GetTls().GetAcme(); b != nil && slices.Contains(acmeNames(w, c.servers[w.GetServer()]), name) {
 			other := o.GetMetadata().GetName()
@@ -140,7 +140,7 @@ func (c *checker) acmeShared(name string, v *directoryv1.VirtualServer) {
 			case ACMEURL(a) != ACMEURL(b) || (a.GetDnsUpdate() == nil) != (b.GetDnsUpdate() == nil):
 				c.failf("tls.acme", "shares the name %s with VirtualServer/%s; give both the same url, and dnsUpdate to both or neither", name, other)
 				return
-			case w.GetServer() == v.GetServer() && !sameOrders(a, b):
+			case placeOf(w) == placeOf(v) && !sameOrders(a, b):
 				c.failf("tls.acme", "shares the name %s with VirtualServer/%s on the same server; give both the same settings, apart from names", name, other)
 				return
 			}

@@ -50,7 +50,7 @@ func ComparesAddressee(f *filter.Filter) bool {
 // hashedAddressees warns of a check or a refuse rule that cannot see aliases on one of its servers.
 func (c *checker) hashedAddressees() {
 	const warning = "has the field addressee, but Server/%s has hashedRecipients and cannot tell aliases; name each address of the recipient"
-	for _, o := range c.byKind[KindVirtualServer] {
+	for _, o := range c.listeners {
 		v := o.GetVirtualServer()
 		for i, k := range v.GetChecks() {
 			if c.servers[v.GetServer()].GetHashedRecipients() && Compares(k, filter.Addressee) {

@@ -427,6 +427,7 @@ func References(o *directoryv1.Object) []Key {
 		add(KindRoutingGroup, s.Server.GetRoutingGroup())
 	case *directoryv1.Object_VirtualServer:
 		add(KindServer, s.VirtualServer.GetServer())
+		add(KindRoutingGroup, s.VirtualServer.GetRoutingGroup())
 		add(KindMessageFilter, s.VirtualServer.GetFiltering().GetFilters()...)
 		add(KindDirectorySource, s.VirtualServer.GetAuthentication().GetLdap().GetSource())
 	case *directoryv1.Object_RoutingGroupConnector:

@@ -76,6 +76,7 @@ type Configuration struct {
 	// name, so this set has no index by name.
 	connectors set[connectorSpec]
 
+	listeners        []VirtualServer            // see [Listeners]
 	virtualServersOf map[string][]VirtualServer // by name of the server
 	domains          map[string]bool            // DomainKey -> shared
 	domainNames      []string                   // sorted keys of domains
@@ -211,7 +212,12 @@ func (c *Configuration) derive() {
 		return s.Spec
 	})
 	c.virtualServersOf = make(map[string][]VirtualServer)
-	for _, v := range c.virtualServers.list {
+	for _, o := range Listeners(c.objects) {
+		v, _ := c.VirtualServer(KeyOf(o).Name)
+		if OfGroup(v.Spec) {
+			v.Spec = WithPreset(o.GetVirtualServer())
+		}
+		c.listeners = append(c.listeners, v)
 		c.virtualServersOf[v.Spec.GetServer()] = append(c.virtualServersOf[v.Spec.GetServer()], v)
 	}
 	c.domains, c.separators = make(map[string]bool), make(map[string]string)
@@ -348,15 +354,31 @@ func (c *Configuration) ServerByDomain(domain string) (Server, bool) {
 	return c.servers.list[i], true
 }
 
-// VirtualServers lists the virtual servers of all servers.
-func (c *Configuration) VirtualServers() []VirtualServer { return c.virtualServers.list }
+// VirtualServers lists the virtual servers of all servers. One of a routing group appears for each server that it covers.
+func (c *Configuration) VirtualServers() []VirtualServer { return c.listeners }
 
-// VirtualServer finds a virtual server by name.
+// VirtualServerOn finds a virtual server by name among those that a server runs.
+func (c *Configuration) VirtualServerOn(server, name string) (VirtualServer, bool) {
+	for _, v := range c.virtualServersOf[server] {
+		if v.Name == name {
+			return v, true
+		}
+	}
+	return VirtualServer{}, false
+}
+
+// guidOn is VirtualServerOn for a GUID.
+func (c *Configuration) guidOn(server string, g GUID) (VirtualServer, bool) {
+	v, _ := c.VirtualServerByGUID(g)
+	return c.VirtualServerOn(server, v.Name)
+}
+
+// VirtualServer finds a virtual server by name. One of a routing group names no server here.
 func (c *Configuration) VirtualServer(name string) (VirtualServer, bool) {
 	return c.virtualServers.named(name)
 }
 
-// VirtualServerByGUID finds a virtual server.
+// VirtualServerByGUID finds a virtual server. One of a routing group names no server here.
 func (c *Configuration) VirtualServerByGUID(g GUID) (VirtualServer, bool) {
 	return c.virtualServers.guid(g)
 }
@@ -388,7 +410,7 @@ func (c *Configuration) SendsAs(server string) (VirtualServer, bool) {
 
 // SendsBy is the virtual server that a hop names, or the one of SendsAs if the server has no such virtual server.
 func (c *Configuration) SendsBy(server string, hop mail.Hop) VirtualServer {
-	if v, ok := c.VirtualServerByGUID(hop.VirtualServer); ok && v.Spec.GetServer() == server {
+	if v, ok := c.guidOn(server, hop.VirtualServer); ok {
 		return v
 	}
 	v, _ := c.SendsAs(server)
@@ -419,7 +441,7 @@ func trueFirst(a, b bool) int {
 // none took, or one that is gone, each field is what the first virtual server by name
 // that has it says.
 func (c *Configuration) Undeliverable(server string, taker GUID) Undeliverable {
-	if v, ok := c.VirtualServerByGUID(taker); ok && v.Spec.GetServer() == server {
+	if v, ok := c.guidOn(server, taker); ok {
 		return Undeliverable{v.Spec.GetNdrCopyTo(), v.Spec.GetBadmailDirectory(), v.Spec.GetUnresolvedHost(), v.Spec.GetNdrCopyHeadersOnly()}
 	}
 	var u Undeliverable

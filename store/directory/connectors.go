@@ -300,7 +300,7 @@ func (c *checker) isOwnHost(h, server string) bool {
 	if target == strings.ToLower(SMTPAddress(s)) || (DomainKey(host) == DomainKey(s.GetFqdn()) && port == "25") {
 		return true
 	}
-	for _, o := range c.byKind[KindVirtualServer] {
+	for _, o := range c.listeners {
 		v := o.GetVirtualServer()
 		if v.GetServer() != server {
 			continue
@@ -405,7 +405,7 @@ func JoinBridgeheads(o *Object) *Object {
 func (c *Configuration) SendsOver(connector GUID, server string) (v VirtualServer, named bool) {
 	if e, ok := c.connectors.guid(connector); ok {
 		for _, b := range e.Spec.GetBridgeheadVirtualServers() {
-			if v, ok := c.VirtualServer(b.GetVirtualServer()); ok && b.GetServer() == server && v.Spec.GetServer() == server {
+			if v, ok := c.VirtualServerOn(server, b.GetVirtualServer()); ok && b.GetServer() == server {
 				return v, true
 			}
 		}
@@ -443,7 +443,12 @@ func (c *checker) bridgeheadVirtualServers(h connectorSpec) {
 		}
 		as[server] = name
 		v, exists := c.virtualServers[name]
-		if c.references(at, KindVirtualServer, name, exists) && v.GetServer() != server {
+		switch {
+		case !c.references(at, KindVirtualServer, name, exists) || c.runsOn(name, server):
+		case OfGroup(v) && c.servers[server] == nil: // the Server is missing, or in other files
+		case OfGroup(v):
+			c.failf(at, "VirtualServer/%s of routing group %s does not cover Server/%s; name a virtual server of that server", name, v.GetRoutingGroup(), server)
+		default:
 			c.failf(at, "VirtualServer/%s is one of Server/%s, must be one of Server/%s; name a virtual server of that server", name, v.GetServer(), server)
 		}
 	}

@@ -119,7 +119,7 @@ func WhyNoDevices(v *directoryv1.VirtualServer) string {
 // may have them too, and removing the last network must not shut the devices out.
 func TakesDevicesByDefault(v *directoryv1.VirtualServer, on *directoryv1.Server) bool {
 	return (v.GetPreset() == directoryv1.Preset_PRESET_RELAY || v.GetRelay().GetOnly()) &&
-		WhyNoDevices(v) == "" && !on.GetPerimeter() && !on.GetHashedRecipients()
+		WhyNoDevices(v) == "" && !Exposed(on)
 }
 
 // TakesAllDevices says whether a new device can relay at a virtual server without naming it. One
@@ -214,7 +214,7 @@ func (e Entrances) Serving(d *directoryv1.Device) (names []string) {
 			names = append(names, v.Name)
 		}
 	}
-	return names
+	return slices.Compact(names)
 }
 
 func (v *entrance) admits(ip netip.Addr) bool {

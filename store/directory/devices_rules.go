@@ -89,7 +89,7 @@ func (c *checker) device(d *directoryv1.Device) {
 			continue
 		}
 		for _, other := range listing {
-			if b := SharedBinding(Bindings(v.Spec), Bindings(other.Spec)); b != "" && other.Spec.GetServer() == v.Spec.GetServer() {
+			if b := SharedBinding(Bindings(v.Spec), Bindings(other.Spec)); b != "" && c.shareServer(other, v) {
 				c.failf(at, "VirtualServer/%s shares %s with VirtualServer/%s, and only one can take the device; remove one of the two", name, b, other.Name)
 			}
 		}

@@ -119,10 +119,10 @@ func (c *checker) triggers(s *directoryv1.SMTPConnector) {
 // virtual servers ([Configuration.SendsAs]), unless a connector names another one.
 func (c *checker) sending() {
 	named := c.namedSenders()
-	of := map[string][]*Object{} // by server
-	for _, o := range c.byKind[KindVirtualServer] {
-		server := o.GetVirtualServer().GetServer()
-		of[server] = append(of[server], o)
+	of := map[Key][]*Object{}
+	for _, o := range c.listeners {
+		place := placeOf(o.GetVirtualServer())
+		of[place] = append(of[place], o)
 	}
 	for _, list := range of {
 		slices.SortFunc(list, func(a, b *Object) int { return cmp.Compare(a.GetMetadata().GetName(), b.GetMetadata().GetName()) })
@@ -161,6 +161,7 @@ func (c *checker) namedSenders() map[string]bool {
 
 func (c *checker) sendsAs(v *directoryv1.VirtualServer, sender *Object) {
 	used := sender.GetVirtualServer()
+	server := cmp.Or(v.GetServer(), "SERVER")
 	for _, f := range []struct {
 		field  string
 		unused bool
@@ -172,7 +173,7 @@ func (c *checker) sendsAs(v *directoryv1.VirtualServer, sender *Object) {
 		if f.unused {
 			c.warnf(f.field, "is not used: %s sends as VirtualServer/%s, and no connector names this one; "+
 				"set it there, write defaultSender: true here, or %s/%s into localBridgeheads of a connector",
-				v.GetServer(), sender.GetMetadata().GetName(), v.GetServer(), c.at.Name)
+				server, sender.GetMetadata().GetName(), server, c.at.Name)
 		}
 	}
 }

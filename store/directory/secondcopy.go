@@ -82,7 +82,8 @@ func secondCopyOf(group string, sets ...*directoryv1.SecondCopy) SecondCopy {
 const keepersInGroup = 4
 
 // Keepers are the servers that may keep second copies for one, the preferred first. Each
-// begins with another, so that all keep about as much. Drained ones count only if there is no other.
+// begins with another, so that all keep about as much. Drained ones count only if there is no other,
+// and those that leave never do.
 // A perimeter server keeps the mail of the inside only if keptIn is set or as the last resort, and never with insideOnly.
 func (c *Configuration) Keepers(server GUID) []Server {
 	self, ok := c.ServerByGUID(server)
@@ -119,7 +120,7 @@ func (c *Configuration) keepers(self Server, perimeterToo, drainedToo bool) []Se
 			first = c.guestsBefore(self, group, place)
 		}
 		ring = slices.DeleteFunc(ring, func(s Server) bool {
-			return lostTogether(s.Spec, self.Spec) || !drainedToo && s.Spec.GetDrain() != directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED
+			return lostTogether(s.Spec, self.Spec) || Leaves(s.Spec) || !drainedToo && s.Spec.GetDrain() != directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED
 		})
 		for i := range min(len(ring), keepersInGroup) {
 			keepers = append(keepers, ring[(first+i)%len(ring)])

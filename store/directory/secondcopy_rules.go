@@ -24,7 +24,7 @@ func (c *checker) secondCopies() {
 		groups[c.at.Name] = g.GetSecondCopy()
 		c.secondCopy(g.GetSecondCopy())
 	})
-	each(c, KindVirtualServer, (*Object).GetVirtualServer, func(v *directoryv1.VirtualServer) {
+	c.eachListener(func(v *directoryv1.VirtualServer) {
 		takers[v.GetServer()] = append(takers[v.GetServer()], c.at.Name)
 		c.secondCopy(v.GetSecondCopy())
 	})

@@ -53,8 +53,8 @@ func isMuchOfTheInternet(p netip.Prefix) bool { return p.Bits() <= 3 }
 
 // bindings checks that each connection to a server has at most one virtual server to take it.
 func (c *checker) bindings() {
-	byServer := map[string][]VirtualServer{}
-	for _, o := range c.byKind[KindVirtualServer] {
+	byPlace := map[Key][]VirtualServer{}
+	for _, o := range c.listeners {
 		c.at = KeyOf(o)
 		v := o.GetVirtualServer()
 		for i, b := range v.GetBindings() {
@@ -62,7 +62,7 @@ func (c *checker) bindings() {
 				c.failf("bindings", "%s is covered by an earlier entry; remove one of the two", b)
 			}
 		}
-		for _, other := range byServer[v.GetServer()] {
+		for _, other := range byPlace[placeOf(v)] {
 			switch tie, ok := TieOf(v, other.Spec); {
 			case ok && tie.Own == "":
 				c.failf("bindings", "%s is taken by VirtualServer/%s on the same server; "+
@@ -72,10 +72,10 @@ func (c *checker) bindings() {
 					tie.Own, tie.Other, other.Name, tie.Binding)
 			}
 		}
-		byServer[v.GetServer()] = append(byServer[v.GetServer()], VirtualServer{Name: c.at.Name, Spec: v, Devices: c.devicesOf(c.at.Name)})
+		byPlace[placeOf(v)] = append(byPlace[placeOf(v)], VirtualServer{Name: c.at.Name, Spec: v, Devices: c.devicesOf(c.at.Name)})
 	}
-	for _, o := range c.byKind[KindServer] {
-		c.apiPorts(byServer[KeyOf(o).Name])
+	for _, o := range slices.Concat(c.byKind[KindServer], c.byKind[KindRoutingGroup]) {
+		c.apiPorts(byPlace[KeyOf(o)])
 	}
 }
 

@@ -135,7 +135,7 @@ func (c *checker) clientCertificate(s *directoryv1.SMTPConnector, bridgeheads []
 		c.failf(field, "cannot be used with connectedGroups, since nodes present their own certificates to each other; leave it out")
 	case cert.ACMEName != "":
 		for _, server := range bridgeheads {
-			if !slices.ContainsFunc(c.byKind[KindVirtualServer], func(o *Object) bool {
+			if !slices.ContainsFunc(c.listeners, func(o *Object) bool {
 				v := o.GetVirtualServer()
 				return v.GetServer() == server && slices.Contains(acmeNames(v, c.servers[server]), cert.ACMEName)
 			}) {

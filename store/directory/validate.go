@@ -71,6 +71,8 @@ type checker struct {
 	servers map[string]*directoryv1.Server
 	// virtualServers are those of all servers.
 	virtualServers map[string]*directoryv1.VirtualServer
+	// listeners has them as the servers run them; see [listenersToCheck].
+	listeners []*Object
 	// withDevices has them with their presets and devices. It is empty if there is no device.
 	withDevices set[*directoryv1.VirtualServer]
 	deviceIndex deviceIndex
@@ -93,6 +95,8 @@ func newChecker(config []*Object) *checker {
 	c := &checker{
 		byKind:  map[string][]*Object{},
 		servers: map[string]*directoryv1.Server{},
+
+		listeners: listenersToCheck(config),
 
 		virtualServers: map[string]*directoryv1.VirtualServer{},
 
@@ -139,7 +143,8 @@ func (c *checker) configuration() {
 	c.indexDevices()
 	each(c, KindOrganization, (*Object).GetOrganization, c.organization)
 	each(c, KindServer, (*Object).GetServer, c.server)
-	each(c, KindVirtualServer, (*Object).GetVirtualServer, c.virtualServer)
+	each(c, KindVirtualServer, (*Object).GetVirtualServer, c.place)
+	c.eachListener(c.virtualServer)
 	each(c, KindRoutingGroupConnector, (*Object).GetRoutingGroupConnector, c.groupConnector)
 	each(c, KindSMTPConnector, (*Object).GetSmtpConnector, c.smtpConnector)
 	each(c, KindForeignConnector, (*Object).GetForeignConnector, c.foreignConnector)
@@ -263,7 +268,12 @@ func sortProblems(p []Problem) []Problem {
 	slices.SortStableFunc(p, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(order[a.Kind], order[b.Kind]), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Field, b.Field))
 	})
-	return slices.Compact(p)
+	seen := make(map[Problem]bool, len(p)) // a virtual server of a routing group has its problems once for each server
+	return slices.DeleteFunc(p, func(problem Problem) bool {
+		repeated := seen[problem]
+		seen[problem] = true
+		return repeated
+	})
 }
 
 func item(field string, i int) string { return fmt.Sprintf("%s[%d]", field, i) }

@@ -317,7 +317,6 @@ func (c *checker) folder(field, p string) {
 }
 
 func (c *checker) virtualServer(v *directoryv1.VirtualServer) {
-	server := c.references("server", KindServer, v.GetServer(), c.servers[v.GetServer()] != nil)
 	for i, b := range v.GetBindings() {
 		if !validBinding(b) {
 			c.failf(item("bindings", i), `is %q, must be ADDRESS:PORT with an IP address or nothing before the colon; write "127.0.0.1:2525" or ":25"`, b)
@@ -341,7 +340,7 @@ func (c *checker) virtualServer(v *directoryv1.VirtualServer) {
 	}
 	for _, h := range SmartHosts(v.GetSmartHost()) {
 		c.smartHost("smartHost", h)
-		if server && c.isOwnHost(h, v.GetServer()) {
+		if c.isOwnHost(h, v.GetServer()) {
 			c.failf("smartHost", "is %s, which is this server itself: mail would loop; name the host that shall take the mail", h)
 		}
 	}

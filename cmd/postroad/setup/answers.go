@@ -51,6 +51,8 @@ type Answers struct {
 	RepairsLineEnds bool `json:"repairsLineEnds,omitempty"`
 	// EveryHostSends is no flag either. It is false on a host whose connector names that host as its bridgehead.
 	EveryHostSends bool `json:"everyHostSends,omitempty"`
+	// GroupListens is no flag either. It is false on a host whose virtual servers name that host, and not its routing group.
+	GroupListens bool `json:"groupListens,omitempty"`
 	// Typed says that the answers come from the dialogue, so that the flags of a later start do not describe the whole host.
 	Typed bool `json:"typed,omitempty"`
 

@@ -118,6 +118,7 @@ func (f *founder) resumeAsFirst(ctx context.Context, p *progress, a Answers) err
 	if a.Provider != "" || a.Sender != "" || a.SecretKind != "" { // no earlier version has these flags
 		a.RepairsLineEnds = true
 		a.EveryHostSends = true
+		a.GroupListens = a.Type == TypeRelay
 	}
 	if err := f.writeSecrets(&a, *p); err != nil {
 		return err
@@ -167,6 +168,7 @@ func (f *founder) plan(ctx context.Context, a *Answers) error {
 	}
 	a.RepairsLineEnds = true
 	a.EveryHostSends = true
+	a.GroupListens = a.Type == TypeRelay // each host on the Internet has a name and a certificate of its own
 	objs, err := f.firstObjects(*a)
 	if err != nil {
 		return err

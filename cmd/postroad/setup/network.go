@@ -38,7 +38,7 @@ func firstPorts() []string {
 
 // listenerPorts returns the ports on which the virtual servers of a server listen.
 func listenerPorts(objs []*directoryv1.Object, server string) (ports []string) {
-	for _, o := range objs {
+	for _, o := range directory.Listeners(objs) {
 		v := o.GetVirtualServer()
 		if v.GetServer() != server {
 			continue

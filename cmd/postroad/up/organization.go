@@ -90,6 +90,9 @@ func place(objs []*directoryv1.Object, basePort int) (*organization, error) {
 	if len(servers) == 0 {
 		return nil, fmt.Errorf("the organisation has no Server object: nothing to start")
 	}
+	if err := refuseSharedListeners(objs); err != nil && !keep {
+		return nil, err
+	}
 	o.moved = !keep
 	slices.SortFunc(servers, func(a, b *directoryv1.Object) int {
 		return strings.Compare(a.GetMetadata().GetName(), b.GetMetadata().GetName())
@@ -117,15 +120,30 @@ func place(objs []*directoryv1.Object, basePort int) (*organization, error) {
 	return o, nil
 }
 
+// refuseSharedListeners refuses a virtual server of a routing group whose servers would all bind the same port here.
+func refuseSharedListeners(objs []*directoryv1.Object) error {
+	seen := map[*directoryv1.Metadata]bool{}
+	for _, l := range directory.Listeners(objs) {
+		if seen[l.GetMetadata()] {
+			return fmt.Errorf("%s covers several servers, which cannot share its ports on one machine; write one virtual server for each", directory.KeyOf(l))
+		}
+		seen[l.GetMetadata()] = true
+	}
+	return nil
+}
+
 // rebind moves a server's virtual servers to loopback: the first one to the
 // address at which other nodes reach the server, each further one to a port from
 // next on. Virtual servers that share a port stay together. It returns the next free port.
 func (o *organization) rebind(server, smtp string, next int) int {
 	var moved []*directoryv1.VirtualServer
 	var were [][]string
+	listeners := directory.Listeners(o.objects)
 	for _, obj := range o.objects {
 		vs := obj.GetVirtualServer()
-		if vs == nil || vs.GetServer() != server {
+		if !slices.ContainsFunc(listeners, func(l *directoryv1.Object) bool {
+			return l.GetMetadata() == obj.GetMetadata() && l.GetVirtualServer().GetServer() == server
+		}) {
 			continue
 		}
 		was := directory.Bindings(vs)

@@ -135,7 +135,7 @@ func mailHosts(r *request) ([]string, error) {
 	}
 	listeners, err := r.objects(directory.KindVirtualServer)
 	var all, perimeter []string
-	for _, o := range listeners {
+	for _, o := range directory.Listeners(slices.Concat(servers, listeners)) {
 		v := o.GetVirtualServer()
 		i := slices.IndexFunc(servers, func(s *directoryv1.Object) bool { return s.GetMetadata().GetName() == v.GetServer() })
 		if i < 0 || !takesInternetMail(v) {

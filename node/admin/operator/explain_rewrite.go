@@ -48,9 +48,9 @@ func newEntrance(conf *directory.Configuration, server string, req *topologyv1.E
 	}
 	servers := conf.VirtualServersOf(server)
 	if name := req.GetVirtualServer(); name != "" {
-		v, ok := conf.VirtualServer(name)
-		if !ok {
-			return nil, fmt.Errorf("virtual server: none is called %q; `postroadctl get VirtualServer` lists them", name)
+		v, err := listenerNamed(conf, server, name)
+		if err != nil {
+			return nil, err
 		}
 		servers = []directory.VirtualServer{v}
 	} else if ip, err := netip.ParseAddr(strings.Trim(req.GetClient(), "[]")); err == nil {
@@ -275,4 +275,17 @@ func openRule(rule *rewrite.Rule, unknown []filter.Field) string {
 		return fmt.Sprintf("rule %s rewrites it if that server is %s", rule.Name, strings.Join(rule.Servers, " or "))
 	}
 	return fmt.Sprintf("rule %s rewrites it if %s; the question does not give %s", rule.Name, rule.Match, strings.Join(missing, ", "))
+}
+
+// listenerNamed finds a virtual server as the server runs it, or else as another server does.
+func listenerNamed(conf *directory.Configuration, server, name string) (directory.VirtualServer, error) {
+	for _, v := range slices.Concat(conf.VirtualServersOf(server), conf.VirtualServers()) {
+		if v.Name == name {
+			return v, nil
+		}
+	}
+	if v, ok := conf.VirtualServer(name); ok {
+		return v, fmt.Errorf("virtual server: %s covers no server of routing group %s; name another one", name, v.Spec.GetRoutingGroup())
+	}
+	return directory.VirtualServer{}, fmt.Errorf("virtual server: none is called %q; `postroadctl get VirtualServer` lists them", name)
 }

@@ -144,7 +144,7 @@ func (op *Operator) Objects(kind, name string) []*nodev1.ObjectStatus {
 		if name != "" && s.Name != name {
 			continue
 		}
-		v, _ := conf.VirtualServer(s.Name)
+		v, _ := conf.VirtualServerOn(op.mailQueues.node, s.Name)
 		sender, _ := conf.SendsAs(v.Spec.GetServer())
 		all = append(all, &nodev1.ObjectStatus{
 			Node: op.mailQueues.node, Kind: directory.KindVirtualServer, Name: s.Name, State: s.State, Reason: s.Reason,

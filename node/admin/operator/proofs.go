@@ -46,7 +46,7 @@ func (op *Operator) addTLS(s *nodev1.ObjectStatus) {
 		s.Certificates = append(s.Certificates, &nodev1.Certificate{File: c.File, Names: c.Leaf.DNSNames, Tlsa: dane.RecordFor(c.Leaf).String(), Acme: c.ACME})
 	}
 	conf := op.stages.Catalog.Config()
-	v, _ := conf.VirtualServer(s.GetName())
+	v, _ := conf.VirtualServerOn(s.GetNode(), s.GetName())
 	for _, name := range conf.ACMENames(v.Spec) {
 		if c, _ := op.stages.ACME.Certificate(name); c == nil {
 			s.AwaitedCertificates = append(s.AwaitedCertificates, name)

@@ -182,8 +182,8 @@ func (tp *topology) virtualServer(name string) (mail.GUID, error) {
 	if name == "" {
 		return mail.GUID{}, nil
 	}
-	v, ok := tp.catalog.Config().VirtualServer(name)
-	if !ok || v.Spec.GetServer() != tp.node {
+	v, ok := tp.catalog.Config().VirtualServerOn(tp.node, name)
+	if !ok {
 		return mail.GUID{}, fmt.Errorf("virtual server %[2]q: Server/%[1]s has none of that name; `postroadctl virtualserver list` names them", tp.node, name)
 	}
 	return v.GUID, nil

@@ -31,7 +31,7 @@ func ObjectSummary(o *directoryv1.Object) string {
 		return "group " + s.Server.GetRoutingGroup() + ", " + s.Server.GetSmtpAddress()
 	case *directoryv1.Object_VirtualServer:
 		v := s.VirtualServer
-		text := "on " + v.GetServer() + ", " + strings.Join(v.GetBindings(), " ")
+		text := "on " + cmp.Or(v.GetServer(), "the servers of "+v.GetRoutingGroup()) + ", " + strings.Join(v.GetBindings(), " ")
 		if len(v.GetClients()) > 0 {
 			text = strings.TrimSuffix(text, ", ") + ", for " + clientWords(v.GetClients())
 		}

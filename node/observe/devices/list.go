@@ -86,6 +86,8 @@ func (l *listing) addNetworks() {
 			}
 		}
 	}
+	l.DefaultVirtualServers = slices.Compact(l.DefaultVirtualServers)
+	l.OtherVirtualServers = slices.Compact(l.OtherVirtualServers)
 	slices.SortFunc(l.lengths, func(a, b int) int { return b - a })
 	l.lengths = slices.Compact(l.lengths)
 	for _, p := range slices.SortedFunc(maps.Keys(l.networks), netip.Prefix.Compare) {
@@ -127,9 +129,8 @@ func (l *listing) addDevices() {
 func (l *listing) recordedSince(virtualServers []string, ranges ...directory.ClientRange) (since int64) {
 	for _, r := range ranges {
 		key := rangeKey(r)
-		for _, name := range virtualServers {
-			v, _ := l.conf.VirtualServer(name)
-			if _, away := l.Missing[v.Spec.GetServer()]; !away {
+		for _, v := range l.conf.VirtualServers() {
+			if _, away := l.Missing[v.Spec.GetServer()]; !away && slices.Contains(virtualServers, v.Name) {
 				// A node that has yet to learn of an entry has recorded nothing.
 				since = max(since, l.forgotten, cmp.Or(l.records[v.Spec.GetServer()].GetRecordedSinceUnix()[key], l.now))
 			}

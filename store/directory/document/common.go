@@ -10,7 +10,7 @@ import (
 var commonFields = map[string]string{
 	"Organization":          "postmaster maxMessageSize maxRecipients secondCopy tracking security",
 	"Server":                "routingGroup fqdn smtpAddress gossipAddress adminAddress localDelivery",
-	"VirtualServer":         "server preset bindings fqdn tls authentication relay limits smartHost retry",
+	"VirtualServer":         "server routingGroup preset bindings fqdn tls authentication relay limits smartHost retry",
 	"RoutingGroupConnector": "sourceGroup targetGroup cost localBridgeheads remoteBridgeheads",
 	"SMTPConnector":         "routingGroup localBridgeheads addressSpaces smartHosts preset tls credentials",
 	"ForeignConnector":      "routingGroup localBridgeheads addressSpaces lmtp dropDirectory",

@@ -42,9 +42,22 @@ func (l Layout) AllowDevice(name string, given *directoryv1.Device) (e Edit, err
 
 // extendDevices lets the devices that name a virtual server relay at its copy too, as its relay networks do.
 func (l Layout) extendDevices(e *Edit, model, copied string) {
-	for _, o := range l.Of(directory.KindDevice) {
+	for _, o := range l.After(*e).Of(directory.KindDevice) {
 		if slices.Contains(o.GetDevice().GetVirtualServers(), model) {
+			e.Put = slices.DeleteFunc(e.Put, func(planned *directory.Object) bool { return planned == o })
 			e.change(o, func(o *directory.Object) { o.GetDevice().VirtualServers = append(o.GetDevice().VirtualServers, copied) })
+		}
+	}
+}
+
+// releaseDevices takes the virtual servers that an edit deletes out of the devices' lists. The last name
+// stays, because an empty list has another meaning.
+func (l Layout) releaseDevices(e *Edit) {
+	gone := namesOf(Layout(e.Delete).Of(directory.KindVirtualServer))
+	for _, o := range l.Of(directory.KindDevice) {
+		rest := slices.DeleteFunc(slices.Clone(o.GetDevice().GetVirtualServers()), func(name string) bool { return slices.Contains(gone, name) })
+		if len(rest) > 0 {
+			e.change(o, func(o *directory.Object) { o.GetDevice().VirtualServers = rest })
 		}
 	}
 }

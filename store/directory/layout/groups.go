@@ -84,6 +84,12 @@ func (l Layout) RemoveGroup(name string) (Edit, error) {
 			e.Delete = append(e.Delete, o)
 		}
 	}
+	for _, o := range l.Of(directory.KindVirtualServer) {
+		if o.GetVirtualServer().GetRoutingGroup() == nameOf(g) {
+			e.Delete = append(e.Delete, o)
+		}
+	}
+	l.releaseDevices(&e)
 	e.Delete = append(e.Delete, g)
 	return e, l.unused(e)
 }
@@ -171,7 +177,7 @@ func (l Layout) hub() string {
 		if ends := endsOf(o); len(ends) > 0 {
 			connectors[ends[0].group]++
 		}
-		if s := o.GetServer(); s != nil && !exposed(s) {
+		if s := o.GetServer(); s != nil && !directory.Exposed(s) {
 			servers[s.GetRoutingGroup()]++
 		}
 	}

@@ -33,7 +33,7 @@ type NewServer struct {
 	Perimeter bool
 }
 
-// AddServer creates a server and its virtual servers, and its routing group if that is new. It
+// AddServer creates a server and the virtual servers that it lacks, and its routing group if that is new. It
 // returns the Server too. If the Server exists as wished, the edit is empty.
 func (l Layout) AddServer(n NewServer) (Edit, *directory.Object, error) {
 	n.Name = directory.TrimKind(directory.KindServer, n.Name)
@@ -65,7 +65,7 @@ func (l Layout) AddServer(n NewServer) (Edit, *directory.Object, error) {
 		return Edit{}, nil, err
 	}
 	e.Put = append(e.Put, server)
-	l.copyVirtualServers(&e, model, server)
+	l.giveVirtualServers(&e, model, server, n.Like != "")
 	l.keepKeysInside(&e, server, group)
 	for _, o := range l.After(e).sentByAll(group) {
 		e.notef("%s will send mail over %s, so its address must be in your SPF record or be allowed by the smart host.", n.Name, directory.KeyOf(o))
@@ -153,7 +153,7 @@ func (l Layout) modelFor(n NewServer, group string) (*directory.Object, error) {
 	}
 	rank := func(o *directory.Object) (points int) {
 		s := o.GetServer()
-		for _, good := range []bool{l.inboundOf(o) != nil, s.GetRoutingGroup() == group, exposed(s) == n.Perimeter, s.GetRoutingGroup() == hub} {
+		for _, good := range []bool{l.inboundOf(o) != nil, s.GetRoutingGroup() == group, directory.Exposed(s) == n.Perimeter, s.GetRoutingGroup() == hub} {
 			points *= 2
 			if good {
 				points++
@@ -167,8 +167,6 @@ func (l Layout) modelFor(n NewServer, group string) (*directory.Object, error) {
 		return cmp.Or(cmp.Compare(rank(b), rank(a)), cmp.Compare(age(a), age(b)))
 	}), nil
 }
-
-func exposed(s *directoryv1.Server) bool { return s.GetPerimeter() || s.GetHashedRecipients() }
 
 // server makes the Server object. It has the ports of the model, and its place in the perimeter.
 func (n NewServer) server(e *Edit, group string, model *directory.Object) (*directory.Object, error) {
@@ -192,10 +190,10 @@ func (n NewServer) server(e *Edit, group string, model *directory.Object) (*dire
 	if n.Address == "" {
 		e.notef("The other nodes look the host up as %s, so that name must be in DNS.", s.Fqdn)
 	}
-	if exposed(s) && !n.Perimeter {
+	if directory.Exposed(s) && !n.Perimeter {
 		e.notef("%s is in the perimeter, as %s is.", n.Name, nameOf(model))
 	}
-	if s.SignIn = m.GetSignIn() && !exposed(s); s.SignIn {
+	if s.SignIn = m.GetSignIn() && !directory.Exposed(s); s.SignIn {
 		e.notef("People can sign in to the web console of %s, as they can on %s.", n.Name, nameOf(model))
 	}
 	return &directory.Object{Metadata: metadata(directory.KindServer, n.Name), Spec: &directoryv1.Object_Server{Server: s}}, nil

@@ -13,9 +13,9 @@ import (
 func (l Layout) keepKeysInside(e *Edit, server *directory.Object, group string) {
 	inside := l.ServersIn(group)
 	mixed := slices.ContainsFunc(l, func(o *directory.Object) bool {
-		return o.GetServer().GetRoutingGroup() == group && exposed(o.GetServer())
+		return o.GetServer().GetRoutingGroup() == group && directory.Exposed(o.GetServer())
 	})
-	if !exposed(server.GetServer()) || len(inside) == 0 || mixed || !slices.ContainsFunc(l, directory.IsStrict) {
+	if !directory.Exposed(server.GetServer()) || len(inside) == 0 || mixed || !slices.ContainsFunc(l, directory.IsStrict) {
 		return
 	}
 	for _, o := range l.sentByAll(group) {

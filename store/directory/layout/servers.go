@@ -20,9 +20,32 @@ func (l Layout) MoveServer(server, group string) (Edit, error) {
 	}
 	var e Edit
 	e.change(s, func(o *directory.Object) { o.GetServer().RoutingGroup = nameOf(g) })
+	l.keepListening(&e, s, e.Put[0])
 	l.keepKeysInside(&e, s, nameOf(g))
 	l.noteEmptied(&e, s)
 	return e, l.retire(&e, s)
+}
+
+// keepListening gives a server that moves its own copy of each virtual server of its old routing group, unless the new
+// group has one in its place. Otherwise the move would close the server's ports.
+func (l Layout) keepListening(e *Edit, before, after *directory.Object) {
+	server := nameOf(before)
+	offered := l.After(*e).listenersOf(server)
+	sender := l.senderOf(server).Name
+	for _, o := range slices.DeleteFunc(l.listenersOf(server), func(o *directory.Object) bool { return !isShared(o) }) {
+		v := o.GetVirtualServer()
+		if i := slices.IndexFunc(offered, func(other *directory.Object) bool { return directory.Displaces(v, other.GetVirtualServer()) }); i >= 0 {
+			e.notef("%s runs %s of its new routing group in place of %s.", server, directory.KeyOf(offered[i]), directory.KeyOf(o))
+			continue
+		}
+		name := l.After(*e).freeName(server+"-"+nameOf(o), directory.KindVirtualServer)
+		v.RoutingGroup = ""
+		v.DefaultSender = sender == nameOf(o) &&
+			!slices.ContainsFunc(offered, func(other *directory.Object) bool { return other.GetVirtualServer().GetDefaultSender() })
+		e.Put = append(e.Put, &directory.Object{Metadata: metadata(directory.KindVirtualServer, name), Spec: o.GetSpec()})
+		l.extendDevices(e, nameOf(o), name)
+		e.notef("%s does not cover routing group %s, so %s gets the copy %s.", directory.KeyOf(o), after.GetServer().GetRoutingGroup(), server, name)
+	}
 }
 
 // RemoveServer deletes a server with its virtual servers, and takes it out of the lists that name
@@ -52,13 +75,7 @@ func (l Layout) RemoveServer(server string) (Edit, error) {
 		e.change(o, func(o *directory.Object) { without(&o.GetChannel().Servers) })
 	}
 	e.Delete = append(l.virtualServersOf(nameOf(s)), s)
-	gone := namesOf(e.Delete[:len(e.Delete)-1])
-	for _, o := range l.Of(directory.KindDevice) {
-		rest := slices.DeleteFunc(slices.Clone(o.GetDevice().GetVirtualServers()), func(name string) bool { return slices.Contains(gone, name) })
-		if len(rest) > 0 {
-			e.change(o, func(o *directory.Object) { o.GetDevice().VirtualServers = rest })
-		}
-	}
+	l.releaseDevices(&e)
 	l.noteEmptied(&e, s)
 	if err := l.unused(e); err != nil {
 		return Edit{}, err
@@ -66,7 +83,7 @@ func (l Layout) RemoveServer(server string) (Edit, error) {
 	return e, l.keepersRemain(e)
 }
 
-// StopVirtualServers ends the SMTP sessions of a server, each after its current message.
+// StopVirtualServers ends the SMTP sessions of a server's own virtual servers, each after its current message.
 func (l Layout) StopVirtualServers(server string) (e Edit) {
 	for _, o := range l.virtualServersOf(server) {
 		e.change(o, func(o *directory.Object) { o.GetVirtualServer().State = directoryv1.RunState_RUN_STATE_STOPPED })

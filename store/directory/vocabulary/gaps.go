@@ -43,15 +43,28 @@ func (g *gaps) add(object directory.Key, s setting, node string) {
 	gap.Nodes = append(gap.Nodes, node)
 }
 
-// servers returns the only servers that act on an object. It returns none if any server may.
+// servers returns the only servers that act on an object. It returns none if the object names none.
 func servers(o *directory.Object) []string {
-	if v := o.GetVirtualServer(); v != nil {
+	if v := o.GetVirtualServer(); v.GetServer() != "" {
 		return []string{v.GetServer()}
 	}
 	return o.GetMailRule().GetServers()
 }
 
-func concerns(only []string, node string) bool { return len(only) == 0 || slices.Contains(only, node) }
+// concerns reports whether a node, which is in a routing group, may act on an object.
+func concerns(o *directory.Object, node, group string) bool {
+	if v := o.GetVirtualServer(); directory.OfGroup(v) {
+		return v.GetRoutingGroup() == group
+	}
+	only := servers(o)
+	return len(only) == 0 || slices.Contains(only, node)
+}
+
+// KnowsGroupListeners reports whether a node runs the virtual servers of its routing group.
+func KnowsGroupListeners(node *nodev1.StatusResponse) bool {
+	spec := (*directoryv1.VirtualServer)(nil).ProtoReflect().Descriptor()
+	return Of(node).terms[numbered(spec, int32(spec.Fields().ByName("routing_group").Number()))]
+}
 
 // mostUnreadable bounds the report of a node.
 const mostUnreadable = 50
@@ -62,8 +75,12 @@ func Report(node string, objs []*directory.Object, unknownKinds []directory.Key)
 	for _, key := range unknownKinds {
 		unreadable = append(unreadable, &nodev1.UnreadableObject{Kind: key.Kind, Name: key.Name})
 	}
+	var group string
+	if i := slices.IndexFunc(objs, func(o *directory.Object) bool { return o.GetServer() != nil && o.GetMetadata().GetName() == node }); i >= 0 {
+		group = objs[i].GetServer().GetRoutingGroup()
+	}
 	for _, o := range objs {
-		if !concerns(servers(o), node) {
+		if !concerns(o, node, group) {
 			continue
 		}
 		key := directory.KeyOf(o)
@@ -85,7 +102,7 @@ func Gaps(objs []*directory.Object, nodes []*nodev1.StatusResponse) []Gap {
 		known := Of(n)
 		explained := map[place]bool{}
 		for i, o := range objs {
-			if !concerns(servers(o), n.GetName()) {
+			if !concerns(o, n.GetName(), n.GetGroup()) {
 				continue
 			}
 			for _, s := range known.lacks(settings[i]) {
@@ -148,7 +165,7 @@ func GapsOf(novelties []Novelty, nodes []*nodev1.StatusResponse) []Gap {
 	for _, n := range nodes {
 		known := Of(n)
 		for _, novelty := range novelties {
-			if !concerns(servers(novelty.object), n.GetName()) {
+			if !concerns(novelty.object, n.GetName(), n.GetGroup()) {
 				continue
 			}
 			for _, s := range known.lacks(novelty.settings) {
