@@ -29,24 +29,21 @@ import (
 	"github.com/postroad/postroad/store/directory/layout"
 )
 
-const (
-	// emptiedNote is the reason of the drain once `node remove` has seen the node empty. By it a
-	// repeated command knows why the node, whose certificate is withdrawn next, does not answer.
-	emptiedNote = "emptied by node remove"
-	// settleWithin is how long etcd may refuse a removal because a member has only just connected.
-	settleWithin = 20 * time.Second
-)
+// settleWithin is how long etcd may refuse a removal because a member has only just connected.
+const settleWithin = 20 * time.Second
 
 func nodeRemove(c *cli) *cobra.Command {
 	r := &removal{cli: c}
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Take a host out of the organisation for good",
-		Long: `Take a host out of the organisation for good. The command drains the node, and waits until its
-queues are empty and the second copies that it keeps have moved. Until then, 'node undrain' calls
-the removal off. The command then stops the virtual servers, removes the host's etcd member,
-withdraws every certificate of the host, and deletes the Server with its virtual servers. If the
-command is interrupted or --timeout passes, run it again.
+		Long: `Take a host out of the organisation for good. The command drains the node, which hands its waiting
+mail to a node of its routing group that stays. Frozen and held mail stays so there. Without such a
+node, it must deliver the mail itself. The command waits until the queues are empty and the second
+copies that the node keeps have moved. Until then, 'node undrain' calls the removal off. The
+command then stops the virtual servers, removes the host's etcd member, withdraws every certificate
+of the host, and deletes the Server with its own virtual servers. If the command is interrupted or
+--timeout passes, run it again.
 
 Use --lost for a host that is gone or has never joined. Other servers then send the mail of which
 they keep second copies. Any other mail on that host is lost.
@@ -167,7 +164,7 @@ func (r *removal) inspect(ctx context.Context, l layout.Layout, server *director
 	if len(reasons) > 0 {
 		return &failure{fmt.Errorf("%s cannot be removed:%s", r.name, strings.Join(reasons, "")), exitConflict}
 	}
-	if !r.answers && !r.lost && server.GetServer().GetDrainNote().GetReason() != emptiedNote {
+	if !r.answers && !r.lost && server.GetServer().GetDrainNote().GetReason() != directory.ReasonEmptied {
 		return &failure{fmt.Errorf("%s does not answer (%s), and may hold mail; start it, or use --lost if it is gone or has never joined",
 			r.name, nodes.GetMissing()[r.name]), exitUnavailable}
 	}

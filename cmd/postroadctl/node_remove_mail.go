@@ -17,7 +17,7 @@ import (
 
 // empty returns when no mail depends on the host any more.
 func (r *removal) empty(ctx context.Context, server *directory.Object) error {
-	if !r.answers && server.GetServer().GetDrainNote().GetReason() == emptiedNote {
+	if !r.answers && server.GetServer().GetDrainNote().GetReason() == directory.ReasonEmptied {
 		return nil
 	}
 	if r.lost && !r.yes {
@@ -30,7 +30,7 @@ func (r *removal) empty(ctx context.Context, server *directory.Object) error {
 	if err := r.giveUpFailedMail(ctx); err != nil {
 		return err
 	}
-	m, err := r.drainHard(ctx, "node remove", false)
+	m, err := r.drainHard(ctx, directory.ReasonLeaving, false)
 	if err != nil {
 		return err
 	}
@@ -55,13 +55,13 @@ func (r *removal) empty(ctx context.Context, server *directory.Object) error {
 	if err := queues.follow(); err != nil {
 		return err
 	}
-	_, err = r.drainHard(ctx, emptiedNote, false)
+	_, err = r.drainHard(ctx, directory.ReasonEmptied, false)
 	return err
 }
 
-// giveUpFailedMail asks before the node takes with it the failed mail that it keeps.
+// giveUpFailedMail asks, or with --yes warns, before the node takes with it the failed mail that it keeps.
 func (r *removal) giveUpFailedMail(ctx context.Context) error {
-	if !r.answers || r.yes {
+	if !r.answers {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, questionWithin)
@@ -71,6 +71,10 @@ func (r *removal) giveUpFailedMail(ctx context.Context) error {
 	if len(m.GetMessages()) == 0 {
 		return nil
 	}
+	if r.yes {
+		r.warn([]string{r.name + " keeps failed mail, which is not handed over and cannot be sent again after the removal"})
+		return nil
+	}
 	return r.confirm(fmt.Sprintf(
 		"%[1]s keeps failed mail, which nobody can send again afterwards; 'postroadctl queue messages failed --node %[1]s' lists it\nremove %[1]s", r.name))
 }
@@ -78,6 +82,10 @@ func (r *removal) giveUpFailedMail(ctx context.Context) error {
 // endSessions stops the virtual servers, and waits until their last connection has ended.
 func (r *removal) endSessions(ctx context.Context) error {
 	if _, err := pastElection(ctx, r.stopVirtualServers); err != nil {
+		return err
+	}
+	// The virtual servers of the routing group go on elsewhere, so only the Server can say that they stop here.
+	if _, err := r.drainHard(ctx, directory.ReasonClosing, false); err != nil {
 		return err
 	}
 	fmt.Fprintf(r.w, "virtual servers of %s stopped\n", r.name)

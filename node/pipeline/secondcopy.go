@@ -22,19 +22,22 @@ func (p *Pipeline) wireCopies() {
 		ClientTLS:     p.member.gossipTLS,
 		Dial:          p.Dial,
 		Connections:   p.Connections,
-		Alive:         p.alive,
+		Alive:         p.Alive,
 		CutOff:        p.cutOff,
 		Pressed:       func() bool { return p.pressed() >= pressure.Medium },
 		Progress:      queue.Progress,
 		Adopt:         p.adopt,
 		Relinquish:    func(ctx context.Context, ids []mail.ID, to string) error { return p.Queues.Relinquish(ctx, ids, to) },
+		Park:          func(ctx context.Context, id mail.ID) bool { return p.Queues.Park(ctx, id) },
+		Unpark:        func(id mail.ID) { p.Queues.Unpark(id) },
 		RestoreOrders: func(record []byte) error { return p.Queues.RestoreOrders(record) },
 		Saved:         p.Rollbacks.TakenOver,
 		Logger:        p.Logger.Named("secondcopy"),
 	})
 }
 
-func (p *Pipeline) alive(server mail.GUID) bool {
+// Alive reports whether link state takes a server to be up.
+func (p *Pipeline) Alive(server mail.GUID) bool {
 	r := p.Links.Table().Get(linkstate.GUID(server))
 	return r != nil && r.Status < linkstate.Down
 }
@@ -44,7 +47,7 @@ func (p *Pipeline) alive(server mail.GUID) bool {
 func (p *Pipeline) cutOff() bool {
 	all := p.Catalog.Config().Servers()
 	return len(all) > 2 && !p.HearsDirectory() && !slices.ContainsFunc(all, func(s directory.Server) bool {
-		return s.GUID != p.Self.GUID && p.alive(s.GUID)
+		return s.GUID != p.Self.GUID && p.Alive(s.GUID)
 	})
 }
 

@@ -41,7 +41,7 @@ func TestATRNWaitsForKeepers(t *testing.T) {
 		callEnds := make(chan struct{})
 		p.Copies = secondcopy.Open(secondcopy.Config{
 			Self: p.member.guid(), Directory: p.Catalog.Config, Spool: p.Spool, Logger: p.Logger,
-			ClientTLS: p.member.gossipTLS, Alive: p.alive, CutOff: p.cutOff,
+			ClientTLS: p.member.gossipTLS, Alive: p.Alive, CutOff: p.cutOff,
 			Dial: func(ctx context.Context, _ string) (net.Conn, error) {
 				select {
 				case <-callEnds:

@@ -60,6 +60,9 @@ type Action struct {
 	// ceded marks a VerbDelete of mail that another node has taken over.
 	ceded bool
 
+	// park takes charge of the entry in a queue, which stays in flight; see park.go.
+	park func(queue string)
+
 	// only chooses targets by their index in the plan; nil: all.
 	only func(int) bool
 
@@ -167,6 +170,10 @@ func (se *settler) perform(e schedule.Effect) {
 	case err != nil:
 		se.quarantine.unreadable([]schedule.Taken{{Queue: e.Queue, Ref: e.Ref}}, nil, err)
 		o.settled(Result{Err: err})
+		return
+	case o.Verb == verbPark:
+		o.park(e.Queue)
+		o.settled(Result{})
 		return
 	case len(w.mine) == 0 || o.idle(w.key) || w.keepsClass(o):
 		se.unchanged(e.Queue, w.ref)
@@ -428,6 +435,8 @@ const (
 	verbClass Verb = 6 // changes the size class; see size_class.go
 
 	VerbResend Verb = 7 // applies to failed mail, which is in no queue
+
+	verbPark Verb = 8 // changes nothing; see park.go
 )
 
 // String returns the name of the command.

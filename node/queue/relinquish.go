@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
@@ -54,16 +55,15 @@ func (r *Runner) await(ctx context.Context, c <-chan struct{}) error {
 }
 
 func (r *Runner) relinquish(ctx context.Context, id mail.ID, to string, queued func() map[mail.ID][]spool.Entry) (err error) {
-	at, stopped := r.intake.heldAt(id)
-	for ok, again := r.intake.claim(id); !ok; ok, again = r.intake.claim(id) {
-		if err := r.await(ctx, again); err != nil {
-			return err
-		}
+	at := r.stageToResume(id)
+	held, err := r.claimOrTakeParked(ctx, id)
+	if err != nil {
+		return err
 	}
-	if !stopped {
-		at = stageRouting // every message has to pass this stage
+	if held != nil {
+		defer r.do(func(now int64) { held.returnEntries(r.sched, now) })
 	}
-	planned := false
+	planned := held != nil && held.planned
 	defer func() { r.intake.unclaim(id, at, err == nil || planned) }()
 	var tell func()
 	for round := 0; ; round++ {
@@ -87,8 +87,28 @@ func (r *Runner) relinquish(ctx context.Context, id mail.ID, to string, queued f
 			}
 			return unlessRemoved(err)
 		}
-		if err := r.relinquishEntries(ctx, id, st.Entries, tell); err != nil {
+		if err := r.relinquishEntries(ctx, id, st.Entries, held, tell); err != nil {
 			return err
+		}
+	}
+}
+
+// claimOrTakeParked gets the intake's claim on a message. held is nil unless the message was parked.
+func (r *Runner) claimOrTakeParked(ctx context.Context, id mail.ID) (held *parked, err error) {
+	for {
+		if held = r.parking.take(id); held != nil {
+			return held, nil
+		}
+		ok, again := r.intake.claim(id)
+		if ok {
+			return nil, nil
+		}
+		// Park keeps its claim, so its success wakes nobody.
+		briefly, cancel := context.WithTimeout(ctx, time.Second)
+		err := r.await(briefly, again)
+		cancel()
+		if errors.Is(err, errStopping) || ctx.Err() != nil {
+			return nil, cmp.Or(ctx.Err(), err)
 		}
 	}
 }
@@ -96,7 +116,7 @@ func (r *Runner) relinquish(ctx context.Context, id mail.ID, to string, queued f
 func unreadable(err error) bool { return damaged(err) || errors.Is(err, spool.ErrUnreadable) }
 
 // relinquishEntries deletes entries through the scheduler, and waits for the results.
-func (r *Runner) relinquishEntries(ctx context.Context, id mail.ID, list []spool.Entry, ceded func()) error {
+func (r *Runner) relinquishEntries(ctx context.Context, id mail.ID, list []spool.Entry, held *parked, ceded func()) error {
 	var given []chan struct{}
 	closing := false
 	r.do(func(now int64) {
@@ -113,6 +133,7 @@ func (r *Runner) relinquishEntries(ctx context.Context, id mail.ID, list []spool
 				given = append(given, done)
 			}
 		}
+		held.returnEntries(r.sched, now) // in the same step, so that no connection can take them first
 	})
 	if closing {
 		return errStopping

@@ -25,6 +25,7 @@ type Runner struct {
 	recovered chan struct{}                   // closed when the scheduler knows the queues of the spool
 	owner     atomic.Pointer[ownerOrders]     // caches the control record that Inherit decoded last
 	noted     map[waitingQueue]spool.Position // how far NoteWaiting has come in each queue
+	parking   parking
 
 	*intake
 	*dispatcher
@@ -74,7 +75,7 @@ func New(c Config) *Runner {
 	}
 	r := &Runner{
 		c: &c, log: c.Logger, cache: newCache(c.Limits.WithDefaults().Cached),
-		intake: newIntake(maxIntake), recovered: make(chan struct{}),
+		intake: newIntake(maxIntake), recovered: make(chan struct{}), parking: parking{messages: map[mail.ID]*parked{}},
 	}
 	r.dispatcher = newDispatcher(&c, r.intake)
 	r.controlRecord = newControlRecord(&c, r.dispatcher, r.intake)
@@ -106,6 +107,7 @@ func (r *Runner) Run(ctx context.Context) error {
 		return err
 	}
 	close(r.recovered)
+	context.AfterFunc(r.draining, r.unparkAll)
 	// The service goroutines run until the last connection has ended. The supply goroutines start new work, and end with ctx.
 	base, stop := context.WithCancel(context.Background())
 	defer stop()

@@ -81,6 +81,8 @@ type host struct {
 	service  secondcopyv1.SecondCopyServiceServer // in place of the runner's
 	cedeFrom time.Time
 
+	parked sync.Map // by mail.ID
+
 	pressed, full, cutOff atomic.Bool
 	delay                 atomic.Int64 // of each answer
 }
@@ -151,6 +153,7 @@ func (c *cluster) configure(mode directoryv1.SecondCopyMode) {
 		if h.spec != nil {
 			objects = append(objects, &directory.Object{Metadata: named(h.name), Spec: &directoryv1.Object_Server{Server: &directoryv1.Server{
 				Fqdn: h.name, RoutingGroup: "group", FailureDomain: h.spec.FailureDomain, HashedRecipients: h.spec.HashedRecipients,
+				Drain: h.spec.Drain, DrainNote: h.spec.DrainNote,
 			}}})
 		}
 	}
@@ -234,6 +237,8 @@ func (h *host) config() Config {
 		},
 		Progress: func(st spool.Stored) ([]byte, error) { return st.Plan, nil },
 		Adopt:    h.adopt, Relinquish: h.relinquish,
+		Park:          func(_ context.Context, id mail.ID) bool { h.parked.Store(id, true); return true },
+		Unpark:        func(id mail.ID) { h.parked.Delete(id) },
 		RestoreOrders: func(record []byte) error { return h.Store().SetControl(record) },
 	}
 }

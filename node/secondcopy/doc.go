@@ -14,7 +14,8 @@
 //
 //	both    runner.go is the entry point, status.go reports the state, wire.go has the gRPC settings and conversions
 //	owner   store.go intercepts writes to the spool, settings.go reads the settings, owner.go tracks the keepers,
-//	        call.go keeps a stream open to each keeper, request.go builds the requests
+//	        call.go keeps a stream open to each keeper, request.go builds the requests,
+//	        handover.go gives the mail of a node that leaves to its keepers
 //	keeper  serve.go answers requests, keeper.go stores the copies in a separate copy spool,
 //	        takeover.go turns copies into messages, orphans.go finds mail of absent owners for administrators
 //

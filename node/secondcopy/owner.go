@@ -23,6 +23,7 @@ type owner struct {
 	orders       atomic.Int64 // counts changes of the orders
 	modesChanged chan struct{}
 	newPeer      chan struct{}
+	leaves       chan struct{}
 
 	acceptedWithout, refused atomic.Int64
 
@@ -67,7 +68,7 @@ func (o *owner) pausesDelivery(p *peer) bool {
 
 func openOwner(c *Config) *owner {
 	o := &owner{
-		c: c, modesChanged: make(chan struct{}, 1), newPeer: make(chan struct{}, 1),
+		c: c, modesChanged: make(chan struct{}, 1), newPeer: make(chan struct{}, 1), leaves: make(chan struct{}, 1),
 		core: custody.NewOwner(), peers: map[mail.GUID]*peer{}, waiting: map[mail.ID]*awaited{},
 	}
 	// An error is harmless: a keeper whose note is unreadable calls Remind.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/postroad/postroad/internal/pace"
@@ -251,9 +252,10 @@ func (r *requester) addNews() {
 	r.change(func() { n = r.core.News(r.keeper, page) })
 	r.req.Drop = idsToWire(n.Drop)
 	r.req.Lost = idsToWire(n.Lost)
-	r.req.Damaged = idsToWire(n.Damaged)
+	r.req.Damaged = idsToWire(slices.Concat(n.Damaged, n.HandedOver))
+	r.req.HandedOver = idsToWire(n.HandedOver)
 	r.req.Ceded = idsToWire(n.Relinquished)
-	named := len(n.Drop) + len(n.Lost) + len(n.Damaged) + len(n.Relinquished)
+	named := len(n.Drop) + len(n.Lost) + len(n.Damaged) + len(n.HandedOver) + len(n.Relinquished)
 	r.octets += named * len(mail.ID{})
 	r.newsDue = named+len(n.Changed) >= page/2
 	for _, id := range n.Changed {

@@ -47,6 +47,10 @@ type Config struct {
 	Adopt func(owner mail.GUID, why string, envelope, progress, orders []byte, content io.Reader) (in spool.Incoming, announce func(), err error)
 	// Relinquish deletes messages that another server has taken over.
 	Relinquish func(ctx context.Context, ids []mail.ID, to string) error
+	// Park keeps the queues from sending or changing a message until Unpark, Relinquish or their shutdown. It reports false
+	// if the message cannot be handed over before ctx ends.
+	Park   func(ctx context.Context, id mail.ID) bool
+	Unpark func(id mail.ID)
 	// RestoreOrders is called with a keeper's copy of the orders (the control record) if it is newer than Spool, which
 	// was therefore replaced or rolled back.
 	RestoreOrders func(record []byte) error
@@ -96,6 +100,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	var all sync.WaitGroup
 	all.Go(func() { r.owner.run(ctx) })
 	all.Go(func() { r.owner.followSettings(ctx) })
+	all.Go(func() { r.owner.handOverWhileLeaving(ctx) })
 	all.Go(func() { r.keeper.run(ctx) })
 	all.Wait()
 	return nil

@@ -285,6 +285,9 @@ func (s *session) performed(req *secondcopyv1.KeepRequest, t *step, whole []*sec
 		core.Lost(id)
 		pace.Wake(s.wake)
 	}
+	for _, id := range idsOf(req.GetHandedOver()) { // They are among the damaged too, and the first reason stays.
+		core.HandedOver(id)
+	}
 	for _, id := range idsOf(req.GetDamaged()) {
 		core.Damaged(id)
 		pace.Wake(s.wake)

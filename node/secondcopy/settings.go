@@ -21,21 +21,28 @@ import (
 type settings struct {
 	modes   map[mail.GUID]mode // by virtual server, with the default under the zero GUID; nil if second copies are off
 	keepers []mail.GUID
+	// leaving says that the keepers are this node's heirs, to which it hands all its mail.
+	leaving bool
 }
 
 type mode struct{ wanted, required bool }
 
 func settingsOf(conf *directory.Configuration, self directory.GUID) *settings {
+	keepers := conf.Heirs(self)
+	leaving := len(keepers) > 0
+	if !leaving {
+		keepers = conf.Keepers(self)
+	}
 	of := func(v directory.GUID) mode {
 		s := conf.SecondCopy(self, v)
-		return mode{s.Wanted(), s.Required()}
+		return mode{s.Wanted() || leaving, s.Required()}
 	}
 	server, exists := conf.ServerByGUID(self)
-	if exists && !conf.MakesCopies(server) { // a deleted server has no keepers, and must not have its copies dropped for that
+	if exists && !leaving && !conf.MakesCopies(server) { // a deleted server has no keepers, and must not have its copies dropped for that
 		return &settings{}
 	}
 	usual := of(directory.GUID{})
-	s := &settings{modes: map[mail.GUID]mode{{}: usual}}
+	s := &settings{modes: map[mail.GUID]mode{{}: usual}, leaving: leaving}
 	used := usual.wanted
 	for _, v := range conf.VirtualServers() { // includes those of other nodes, for mail that was taken over
 		if m := of(v.GUID); m != usual {
@@ -46,7 +53,7 @@ func settingsOf(conf *directory.Configuration, self directory.GUID) *settings {
 	if !used {
 		return &settings{}
 	}
-	for _, k := range conf.Keepers(self) {
+	for _, k := range keepers {
 		s.keepers = append(s.keepers, k.GUID)
 	}
 	return s
@@ -86,6 +93,9 @@ func (o *owner) Configure(conf *directory.Configuration) {
 		if old != nil && !maps.Equal(old.modes, s.modes) {
 			pace.Wake(o.modesChanged)
 			pace.Wake(o.newPeer)
+		}
+		if s.leaving {
+			pace.Wake(o.leaves)
 		}
 		if old == nil || !slices.Equal(old.keepers, s.keepers) {
 			for _, k := range s.keepers {
@@ -129,7 +139,7 @@ func (o *owner) review(id spool.ID, envelope []byte, as custody.Source) {
 		as = custody.FoundChild
 	}
 	o.change(func() {
-		if o.settings.Load().mode(e.VirtualServer).wanted {
+		if o.settings.Load().mode(e.VirtualServer).wanted || o.core.Handing(mail.ID(id)) {
 			o.core.Add(mail.ID(id), as)
 		} else {
 			o.core.Finished(mail.ID(id))

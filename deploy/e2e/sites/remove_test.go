@@ -30,7 +30,7 @@ spec:
 {kind: Recipient, name: alice, spec: {addresses: [alice@example.test], mailbox: {homeServer: paris-1}}}
 `
 
-// A node is removed only when its mail has left it. The mail of a lost node is sent by its keeper.
+// A node is removed only when it has handed its mail over. The mail of a lost node is sent by its keeper.
 func TestRemovalLosesNoMail(t *testing.T) {
 	t.Parallel()
 	organization := threeServers
@@ -61,8 +61,7 @@ func TestRemovalLosesNoMail(t *testing.T) {
 	data, err := slow.Data()
 	harness.Must(t, err)
 	harness.Must(t, c.Ctl("node", "remove", "paris-3", "--dry-run").Says(0, "Server/paris-3 deleted (dry run)"))
-	harness.Must(t, c.Ctl("node", "remove", "paris-3", "--timeout", "1s").Says(6, "not drained → drained hard", "1 message is left"))
-	c.Ctl("node", "outbound", "enable", "paris-3", "--yes").OK(t)
+	harness.Must(t, c.Ctl("node", "remove", "paris-3", "--timeout", "1s").Says(6, "not drained → drained hard"))
 	harness.Eventually(t, time.Minute, func() error {
 		r := c.Ctl("node", "remove", "paris-3", "--timeout", "1s")
 		return errors.Join(r.Says(6), harness.Contains(r.Stderr, "is stopped, and still has 1 connection"))
@@ -70,8 +69,11 @@ func TestRemovalLosesNoMail(t *testing.T) {
 	_, err = io.WriteString(data, harness.Letter("a@outside.test", alice, "slow@sites.test", "late"))
 	harness.Must(t, errors.Join(err, data.Close()))
 	harness.Must(t, c.Ctl("node", "remove", "paris-3").Says(0, "certificates of paris-3 withdrawn", "VirtualServer/paris-3-smtp deleted Server/paris-3 deleted"))
-	c.WaitMail(time.Minute, "paris-1", alice, "paris-3@sites.test")
-	c.WaitMail(time.Minute, "paris-1", alice, "slow@sites.test")
+	for _, id := range []string{"paris-3@sites.test", "slow@sites.test"} { // They could not leave paris-3, and are frozen where they are now.
+		harness.Shows(t, time.Minute, c.Prints("message", "show", id), "frozen")
+		c.Ctl("message", "thaw", id, "--yes").OK(t)
+		c.WaitMail(time.Minute, "paris-1", alice, id)
+	}
 	harness.Must(t, c.Ctl("ca", "list").Says(0, "node remove"))
 	harness.Must(t, c.Ctl("node", "remove", "paris-3").Says(3, "paris-1, paris-2"))
 

@@ -58,6 +58,9 @@ func (tp *topology) Explain(req *topologyv1.ExplainRequest) (*topologyv1.Explain
 			out.Category = append(out.Category, "rules are left out, because the history does not keep them; `track` shows what they did")
 		}
 	}
+	if heirs := tp.catalog.Config().Heirs(tp.stages.Self.GUID); len(heirs) > 0 && !x.past {
+		out.Category = append(out.Category, tp.node+" is being removed, so it hands mail that has to wait to "+heirs[0].Name+" or another node that stays")
+	}
 	_, line, err := tp.sender(cmp.Or(q.Envelope.From.String(), senderOf(req.GetSender(), req.GetSystem())))
 	if err != nil {
 		return nil, err

@@ -56,7 +56,7 @@ func (sc *secondCopies) SecondCopyMode(server string) string {
 	switch all := conf.SecondCopies(s); {
 	case slices.ContainsFunc(all, directory.SecondCopy.Required):
 		return "require"
-	case conf.MakesCopies(s):
+	case conf.MakesCopies(s) || len(conf.Heirs(s.GUID)) > 0:
 		return "prefer"
 	}
 	return "off"

@@ -44,6 +44,7 @@ func (o *Owner) releaseParent(child mail.ID) {
 		p.maybeStale.unpark(parent)
 		p.drop.unpark(parent)
 		p.damaged.unpark(parent)
+		p.handed.unpark(parent)
 	}
 	o.releaseParent(parent)
 }

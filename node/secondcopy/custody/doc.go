@@ -36,6 +36,7 @@
 //	partner.go   the owner's record of each keeper: its stream, its speed, and the choice among the keepers
 //	children.go  the rule that news of a message waits until its children have copies
 //	news.go      the batches of news that the owner sends
+//	handover.go  the takeover that an owner asks for when it leaves
 //	receipts.go  the detection of an owner that was rolled back together with its memory
 //	keeper.go    the keeper's side: its copies, and when it takes them over
 //	fifo.go      a queue of message IDs

@@ -14,6 +14,8 @@ type News struct {
 	Lost []mail.ID
 	// Damaged lists messages that the owner cannot read. The keeper takes them over.
 	Damaged []mail.ID
+	// HandedOver lists messages of an owner that leaves. The keeper takes them over.
+	HandedOver []mail.ID
 	// Relinquished lists takeovers whose originals the owner has deleted. The keeper may forget them.
 	Relinquished []mail.ID
 }
@@ -30,6 +32,7 @@ func (o *Owner) News(keeper mail.GUID, limit int) News {
 		return news
 	}
 	news.Drop = p.drop.popUpTo(limit, o.uncopiedChildren)
+	news.HandedOver = o.popHanded(p, limit) // This comes before popChanged, whose updates the caller may still put off.
 	news.Changed = o.popChanged(p, limit)
 	news.Damaged = o.popDamaged(p, limit)
 	return news

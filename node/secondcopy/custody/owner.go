@@ -38,6 +38,7 @@ type Owner struct {
 type message struct {
 	source  Source
 	damaged bool // This node cannot read the message.
+	handing bool // The keeper is asked to take the message over (see handover.go).
 
 	// needsUpdate says that the keeper's version of the progress may be out of date.
 	needsUpdate bool
@@ -54,7 +55,7 @@ type message struct {
 // still counts. A keeper counts while the settings name it (wanted) and it has not been away for [Grace]. The result is
 // false for a nil message.
 func (m *message) needsCopy() bool {
-	if m == nil || m.damaged {
+	if m == nil || m.damaged || m.handing {
 		return false
 	}
 	return m.keeper == nil || !m.keeper.wanted || m.keeper.graceExpired
@@ -342,6 +343,9 @@ func (o *Owner) recordCopy(p *partner, id mail.ID, digest uint64) {
 	if m.damaged {
 		p.damaged.add(id)
 	}
+	if m.handing {
+		p.handed.add(id)
+	}
 	m.confirmedInStream = p.streamNumber
 	m.keeperDigest = digest
 	o.makeOrdinary(m)
@@ -353,6 +357,9 @@ func (o *Owner) recordCopy(p *partner, id mail.ID, digest uint64) {
 // settings name the candidate, and the keeper is not named or is stalled (silent for [Stall] while a response is due).
 func (m *message) staysWithOtherKeeper(candidate *partner) bool {
 	current := m.keeper
+	if m.handing {
+		return current != candidate
+	}
 	if current == nil || current == candidate || !current.listComplete {
 		return false
 	}

@@ -62,6 +62,7 @@ type streamState struct {
 	maybeStale   gate // The keeper's version of the progress may be out of date. This news follows changed.
 	drop         gate // The copy is no longer needed.
 	damaged      gate // The original is unreadable, so the keeper must take it over.
+	handed       gate // The owner leaves, so the keeper must take the message over.
 }
 
 // takesCopies reports whether new copies may be sent to the keeper now.
@@ -72,7 +73,7 @@ func (p *partner) takesCopies() bool {
 
 // unsentNews returns the number of entries in all the keeper's queues of news.
 func (p *partner) unsentNews() int {
-	return p.lost.len() + p.relinquished.len() + p.changed.len() + p.maybeStale.len() + p.drop.len() + p.damaged.len()
+	return p.lost.len() + p.relinquished.len() + p.changed.len() + p.maybeStale.len() + p.drop.len() + p.damaged.len() + p.handed.len()
 }
 
 // partner returns the record of a keeper, or nil if there is none.
@@ -161,7 +162,7 @@ func (o *Owner) Forget(keeper mail.GUID) {
 func (o *Owner) recopyUnconfirmed(p *partner) {
 	for _, m := range o.messages {
 		if m.keeper == p && m.confirmedInStream != p.streamNumber {
-			m.keeper = nil
+			m.keeper, m.handing = nil, false
 			p.copies--
 		}
 	}
