@@ -319,6 +319,7 @@ func (n *Node) start(ctx context.Context, p *parts) error {
 		return err
 	}
 	pipe.FollowOrigin = a.FollowOrigin
+	pipe.API.Elsewhere = a.Receipts(pipe.Alive)
 	p.add("smtp", func() { n.closeServers(pipe) })
 	p.port(func() { n.closeServers(pipe) })
 	if err := pipe.Servers.Start(); err != nil {
@@ -397,7 +398,7 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 		ClientTLS: n.identity.ClientTLS, Dial: n.hosts.Dial, Node: v, Directory: changes.Client{Directory: v.directory},
 		Catalog: catalogView{v.catalog}, Logger: n.log.Named("admin"), Top: n.topOf(v.stages.Tracking), ACME: v.stages.ACME, Restart: n.deps.Restart,
 		DeviceRecords: n.devices.Records, Configuration: v.catalog.Config, TakenAway: v.takenAway,
-		Memory: n.memory, Channels: v.stages.Channels, TestWebhook: v.stages.Webhooks.Test,
+		Memory: n.memory, Channels: v.stages.Channels, TestWebhook: v.stages.Webhooks.Test, Receipt: v.stages.API.Receipt, Name: n.cfg.Name,
 
 		Log: n.liveLog, Taps: []*dialog.Tap{&v.stages.Inbound, &v.stages.Outbound}, Lookup: net.DefaultResolver.LookupNetIP,
 		Sources: sources, Keys: keys, Issuer: n.issuer, Trust: n.adminTrust(v.directory), Recovery: v.directory, Connections: n.connections,

@@ -91,6 +91,9 @@ type Config struct {
 	// DeviceRecords returns the records of this node, and Configuration has the devices' names.
 	DeviceRecords func(now time.Time) *trackingv1.GetDeviceRecordsResponse
 	Configuration func() *directory.Configuration
+	// Receipt looks up an idempotency key of the submission API on this node, whose Server is called Name.
+	Receipt func(name string) (receipt []byte, underWay bool, err error)
+	Name    string
 	// Log is the node's log, and Taps have its SMTP dialogues.
 	Log  *livelog.Log
 	Taps []*dialog.Tap

@@ -141,6 +141,8 @@ type Pipeline struct {
 
 	// FollowOrigin tells applications of their mail. It must be set before the virtual servers start.
 	FollowOrigin httpd.Follow
+	// API takes mail from applications, on the ports of the virtual servers.
+	API *httpd.Service
 	// Announce gets the readiness of the node every second. It may be nil, and is set before RunMap.
 	Announce func(Readiness)
 
@@ -167,6 +169,7 @@ func New(c Config) (*Pipeline, error) {
 	p.tokens = signin.NewTokens(nil, c.Logger.Named("deliver"))
 	p.Rollbacks = rollback.Open(c.Spool, c.Logger.Named("spool"))
 	p.wireCopies()
+	p.API = p.newAPI()
 	p.wireWebhooks()
 	if err := p.wireLinks(); err != nil {
 		return nil, errors.Join(err, p.Copies.Close())
@@ -251,7 +254,7 @@ func (p *Pipeline) wireIn() (err error) {
 		Self:          p.member.guid(),
 		Directory:     c.Catalog,
 		Submitter:     p.submit,
-		API:           p.newAPI(),
+		API:           p.API,
 		NewBatch:      func() vserver.Batch { return p.submit.NewBatch() },
 		SenderDNS:     func(v mail.GUID) (authenticate.Resolver, error) { return p.DNS.ForSenders(v) },
 		Milters:       p.milters.Set,

@@ -30,6 +30,7 @@ func (s *site) removeEdge() {
 
 	bounced := s.send(`{"from": "shop@example.com", "to": ["nobody@example.net"]}`).ID
 	waiting := edge.send(`{"from": "shop@example.com", "to": ["bob@example.com"]}`).ID
+	s.repeatsAt(&edge)
 	harness.Shows(s.t, within, s.state(bounced), `"state":"failed"`)
 	harness.Shows(s.t, within, s.state(waiting), `"address":"bob@example.com","state":"held"`)
 	s.WaitMail(within, "edge", "ada@example.com", "nobody@example.net")
@@ -48,5 +49,14 @@ func (s *site) removeEdge() {
 	harness.Shows(s.t, within, find(waiting), "held, others unknown", "edge has been removed")
 	if a := s.curl("stranger:"+password, "/v1/messages/"+waiting, ""); a.Code != http.StatusNotFound {
 		s.t.Errorf("another account gets %d %s", a.Code, a.Text)
+	}
+}
+
+// repeatsAt sends a request again to another node of the routing group, as a load balancer may.
+func (s *site) repeatsAt(other *site) {
+	const body = `{"from": "shop@example.com", "to": ["balanced@example.net"]}`
+	first := s.send(body, "Idempotency-Key", "balanced")
+	if again := other.send(body, "Idempotency-Key", "balanced"); again.ID != first.ID || !again.Repeated {
+		s.t.Errorf("the first answer is %s, and that of the other node is %s", first.Text, again.Text)
 	}
 }

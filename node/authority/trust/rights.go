@@ -177,6 +177,8 @@ var rights = map[string]Rights{
 	trackingv1.TrackingService_Follow_FullMethodName:  {Role: RoleViewer},
 	trackingv1.TrackingService_Search_FullMethodName:  {Role: RoleViewer},
 	trackingv1.TrackingService_Waiting_FullMethodName: {Role: RoleViewer},
+	// The call refuses all callers but the nodes of the same routing group.
+	trackingv1.TrackingService_Receipt_FullMethodName: {},
 
 	trackingv1.TopService_Top_FullMethodName: {Role: RoleViewer},
 

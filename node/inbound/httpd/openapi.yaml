@@ -18,7 +18,7 @@ paths:
       parameters:
         - name: Idempotency-Key
           in: header
-          description: For at least 24 hours, a request to the same node with the same account and key sends nothing again. Quotes are optional.
+          description: For at least 24 hours, a request with the same account and key sends nothing again. This holds on all nodes of a routing group while the first node can be reached. Quotes are optional.
           schema: {type: string, minLength: 1}
         - name: from
           in: query

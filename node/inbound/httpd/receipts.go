@@ -37,6 +37,7 @@ type receipts struct {
 
 const (
 	notePrefix = "i"
+	keyNotes   = "k" // the kind of the notes of idempotency keys
 	day        = 24 * time.Hour
 	// sweepEach is how many old notes each message removes. A message adds two at most.
 	sweepEach = 16
@@ -117,13 +118,21 @@ func (c *call) claim(key string, req *submissionv1.SendRequest, now time.Time) (
 	if err != nil {
 		return nil, invalid(err)
 	}
-	k := &claim{name: nameOf("k", c.account, key), digest: sha256.Sum256(wire)}
+	k := &claim{name: nameOf(keyNotes, c.account, key), digest: sha256.Sum256(wire)}
 	if k.release = c.receipts.take(k.name); k.release == nil {
-		return nil, failf(http.StatusConflict, reasonKeyInUse, "A request with this Idempotency-Key is under way; repeat this request later")
+		return nil, keyInUse()
 	}
 	note, err := c.receipts.find(k.name, now)
+	underWay := false
+	if note == nil && err == nil && c.Elsewhere != nil {
+		// Each of two nodes takes the key before it asks the other, so they cannot both find it free.
+		note, underWay = c.Elsewhere(k.name)
+	}
 	id, same := bytes.CutPrefix(note, k.digest[:])
 	switch {
+	case note == nil && underWay:
+		k.release()
+		return nil, keyInUse()
 	case err != nil:
 		k.release()
 		c.log.Warn("api_request_failed", zap.String("account", c.account), zap.Error(err))
@@ -134,6 +143,28 @@ func (c *call) claim(key string, req *submissionv1.SendRequest, now time.Time) (
 	}
 	copy(k.earlier[:], id)
 	return k, nil
+}
+
+func keyInUse() *failure {
+	return failf(http.StatusConflict, reasonKeyInUse, "A request with this Idempotency-Key is under way; repeat this request later")
+}
+
+// Receipts looks up an idempotency key by the name of its note. It returns the note of the request that was accepted
+// under the key, or nil. underWay says that a request has the key now, and may still be accepted or refused.
+type Receipts func(name string) (note []byte, underWay bool)
+
+// Receipt answers another node's question for an idempotency key; see [Receipts].
+func (s *Service) Receipt(name string) (note []byte, underWay bool, err error) {
+	if !strings.HasPrefix(name, keyNotes) {
+		return nil, false, nil
+	}
+	s.receipts.mu.Lock() // no request takes the key meanwhile, and writes a note that it may withdraw
+	defer s.receipts.mu.Unlock()
+	if s.receipts.busy[name] {
+		return nil, true, nil
+	}
+	note, err = s.receipts.find(name, time.Now())
+	return note, false, err
 }
 
 // take returns nil if another request has the key.

@@ -34,6 +34,9 @@ const (
 
 // Service is the API of one node, shared by all its ports. It is safe for many goroutines.
 type Service struct {
+	// Elsewhere asks the other nodes behind the same load balancer. It may be nil, and must be set before the first request.
+	Elsewhere Receipts
+
 	receipts *receipts
 	follow   Follow
 	// organization returns the key for the marks in IDs, which all nodes know and strangers do not.

@@ -257,6 +257,38 @@ func TestIdempotencyKey(t *testing.T) {
 	})
 }
 
+func TestIdempotencyKeyOfAnotherNode(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		name := nameOf(keyNotes, "ada", "k")
+		r.gate = make(chan struct{})
+		answer := make(chan string)
+		go func() { answer <- r.post("ada", "k", "b@x.test") }()
+		synctest.Wait()
+		if note, underWay, _ := r.Receipt(name); note != nil || !underWay {
+			t.Errorf("a request that may still be refused has the receipt %x", note)
+		}
+		close(r.gate)
+		id := idOf(<-answer)
+		note, _, _ := r.Receipt(name)
+
+		clear(r.notes) // the rig now plays the node that gets the repetition
+		asked, underWay := 0, false
+		r.Elsewhere = func(string) ([]byte, bool) { asked++; return note, underWay }
+		r.want(r.post("ada", "k", "b@x.test"), "202 ", id, `"repeated":true`)
+		r.want(r.post("ada", "k", "c@x.test"), "422 ", "key_reused")
+		note, underWay = nil, true
+		r.want(r.post("ada", "k", "b@x.test"), "409 ", "key_in_use")
+		r.wantAccepted(1)
+		underWay = false
+		r.want(r.post("ada", "k", "b@x.test"), `"repeated":false`)
+		r.post("ada", "k", "b@x.test")
+		r.post("ada", "", "b@x.test")
+		if asked != 4 {
+			t.Errorf("asked %d times, but a key that is known here and a request without one need no question", asked)
+		}
+	})
+}
+
 func TestStateIsTheAccountsOwn(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		id := idOf(r.post("ada", "", "B@x.test", "team@x.test"))
