@@ -29,8 +29,9 @@ func statusCommand(c *cli) *cobra.Command {
 		Short: "Say on one screen whether all is well",
 		Long: `Say whether all is well, count the nodes, the connectors and the mail, and show the first findings
 of doctor. To be quick, the command leaves out the checks that ask DNS, smart hosts, filters and
-mailbox stores. Mail that is held because of one of them does show. If the organisation has a
-Channel, their failures show too, for as long as the notices have them as open.
+mailbox stores. Mail that is held because of one of them does show, and so does a smart host that
+failed when init or doctor last tried it. If the organisation has a Channel, the other failures
+show too, for as long as the notices have them as open.
 
 The exit code is 1 if something is broken: a node or a connector is down, a node refuses mail,
 mail has no route, or a check fails. Warnings, drains and mail that waits for another attempt leave

@@ -44,7 +44,12 @@ func (d *doctorService) Examine(ctx context.Context, req *doctorv1.ExamineReques
 	}
 	resp := d.unfolded(ctx, req)
 	if d.s.cfg.Notices != nil && req.GetAllNodes() {
-		resp.Findings = append(resp.Findings, doctor.BeyondQuick(req.GetChecks(), d.s.cfg.Notices.Failures())...)
+		open := slices.DeleteFunc(d.s.cfg.Notices.Failures(), func(told *doctorv1.Finding) bool {
+			return slices.ContainsFunc(resp.Findings, func(f *doctorv1.Finding) bool { // a node remembers this one itself
+				return f.GetCode() == told.GetCode() && f.GetObject() == told.GetObject()
+			})
+		})
+		resp.Findings = append(resp.Findings, doctor.BeyondQuick(req.GetChecks(), open)...)
 	}
 	resp.Findings = doctor.Fold(resp.Findings)
 	if !d.s.fromNode(ctx) { // the asking node does this for all answers
@@ -86,8 +91,12 @@ func (d *doctorService) unfolded(ctx context.Context, req *doctorv1.ExamineReque
 		mine := <-own
 		judged := facts.Judge(time.Now())
 		resp.Findings = slices.Clone(mine)
+		// A node adds the failures that it remembers, and another node need not have any.
+		asked := slices.DeleteFunc(slices.Clone(mine), func(f *doctorv1.Finding) bool {
+			return len(req.GetChecks()) > 0 && !slices.Contains(req.GetChecks(), f.GetCode())
+		})
 		for name, a := range answers {
-			resp.Findings = append(resp.Findings, doctor.NotRun(name, mine, a.GetFindings())...)
+			resp.Findings = append(resp.Findings, doctor.NotRun(name, asked, a.GetFindings())...)
 			resp.Examined = append(resp.Examined, name)
 			resp.Findings = append(resp.Findings, facts.Confine(name, a.GetFindings(), mine, judged)...)
 		}

@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"context"
+	"time"
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/outbound/deliver"
@@ -21,6 +22,9 @@ func (p *Pipeline) linkResult(hop mail.Hop, ok bool, reason string) {
 	}
 	if hop.Kind == mail.HopSmartHost && !hop.ByHand {
 		p.lastFailed.Store(hop.Connector, !ok)
+		if ok {
+			p.lastWorked.Store(hop.Connector, time.Now())
+		}
 	}
 	switch {
 	case hop.Connector.IsZero():
@@ -30,6 +34,12 @@ func (p *Pipeline) linkResult(hop mail.Hop, ok bool, reason string) {
 	default:
 		p.Links.ReportLink(hop.Connector, ok, reason)
 	}
+}
+
+// WorkedSince says whether a mail connection to the smart hosts of a hop has succeeded after a time.
+func (p *Pipeline) WorkedSince(h mail.Hop, since time.Time) bool {
+	at, known := p.lastWorked.Load(h.Connector)
+	return known && at.(time.Time).After(since)
 }
 
 // silent hears of a node that owes an answer.

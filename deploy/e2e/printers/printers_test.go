@@ -127,6 +127,7 @@ func TestGuide(t *testing.T) {
 	s.write(t, "/provider.secret", "mistyped\n")
 	harness.Has(t, s.start(t, quickStart(t)), "Username and Password not accepted", "!mistyped")
 	harness.Has(t, s.run(t, "postroadctl get Organization example -o yaml").OK(t).Stdout, "security: strict")
+	harness.Shows(t, time.Minute, s.prints(t, "postroadctl status"), "FAIL  smart-host-login", "!All is well") // before any mail waits
 	s.run(t, scan(t, early)).OK(t)
 	harness.Shows(t, time.Minute, s.prints(t, "postroadctl status"), "!All is well", "internet")
 	s.write(t, "/provider.secret", google.secret+"\n")

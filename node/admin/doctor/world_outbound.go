@@ -171,3 +171,9 @@ func (h NextHop) finding(code, reasons string, othersWork bool) Finding {
 
 const rememberedRefusal = " This is the answer to an earlier run. To keep the account from being locked, " +
 	"the same password or secret is tried only once in five minutes."
+
+// OfLastTry marks a finding about a smart host as one that was not checked again.
+func OfLastTry(f Finding) Finding {
+	f.Text = strings.TrimSuffix(f.Text, rememberedRefusal) + " This is the result of the last try, and `postroadctl doctor` tries again."
+	return f
+}

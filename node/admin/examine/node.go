@@ -32,6 +32,7 @@ type Node struct {
 
 	smartHostLogins logins[[]doctor.HostAnswer]
 	sourceLogins    logins[doctor.SourceAnswer]
+	lastTry         atomic.Pointer[smartHostTry]
 	// refusedUsers holds the set of addresses that the mailbox store has refused in the last run.
 	refusedUsers atomic.Value
 	// faultyDomains holds the set of objects for which the last check of the domains has found a fault.
@@ -42,7 +43,8 @@ type Node struct {
 
 // Examine runs the node's checks with these codes, or all of them if there is no code.
 func (n *Node) Examine(ctx context.Context, codes []string) []*doctorv1.Finding {
-	return Run(ctx, n.Stages.Self.Name, n.Exams(), Only(codes))
+	found := Run(ctx, n.Stages.Self.Name, n.Exams(), Only(codes))
+	return append(found, doctor.BeyondQuick(codes, n.standingFailures())...)
 }
 
 // Exams is called for each run. It must do no I/O, because only an exam has a time limit.

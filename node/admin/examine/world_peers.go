@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -34,6 +35,9 @@ func (w *world) smartHosts(ctx context.Context) []doctor.Finding {
 		return skipAll(smartHostChecks(), "The node sends to no smart host that should answer at all times.")
 	}
 	found := doctor.JudgeNextHops(hops)
+	if !errors.Is(ctx.Err(), context.Canceled) { // a caller who hangs up says nothing about the smart host
+		w.lastTry.Store(&smartHostTry{time.Now(), slices.Clone(found)})
+	}
 	for _, e := range w.exits() {
 		works := func(h doctor.NextHop) bool { return h.Works() && slices.Contains(h.Objects, e.Object.String()) }
 		if w.Stages.FailedLast(e.Hop) && slices.ContainsFunc(hops, works) {
