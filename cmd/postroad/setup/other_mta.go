@@ -1,18 +1,36 @@
 package setup
 
 import (
-	"bytes"
 	"context"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/postroad/postroad/node/admin/doctor"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 )
 
-// warnOfOtherMTA makes one check of doctor for a setup that does not end with all of them. It is
-// silent unless the check finds something, which is when doctor prints the check's code.
+// warnOfOtherMTA makes one check of doctor for a setup that does not end with all of them.
 func (c *ctlRunner) warnOfOtherMTA(ctx context.Context) {
-	cmd := c.command(ctx, "doctor", "--check", doctor.OtherMTA)
+	cmd := c.command(ctx, "doctor", "--check", doctor.OtherMTA, "--output", "json")
 	cmd.Stdout, cmd.Stderr = nil, nil
-	if said, err := cmd.Output(); err == nil && bytes.Contains(said, []byte(doctor.OtherMTA)) {
-		c.host.say("\n%s", bytes.TrimSpace(said))
+	answer, _ := cmd.Output() // a failure leaves no findings
+	var diagnosis doctorv1.ExamineResponse
+	_ = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(answer, &diagnosis)
+	for _, line := range otherMTALines(diagnosis.GetFindings()) {
+		c.host.say("\n%s", line)
 	}
+}
+
+// otherMTALines leaves out doctor's count of results, which after one check would read like a verdict on the setup.
+func otherMTALines(findings []*doctorv1.Finding) (lines []string) {
+	for _, f := range findings {
+		switch {
+		case isFault(f):
+			lines = append(lines, strings.TrimSpace("WARNING: "+f.GetText()+"\n  "+f.GetCure()+"\n  "+f.GetPaste()))
+		case doctor.Unknown(f):
+			lines = append(lines, "Note: "+f.GetText())
+		}
+	}
+	return lines
 }

@@ -1,7 +1,9 @@
 package examine
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -52,9 +54,20 @@ func otherMTAs(ctx context.Context) []doctor.Finding {
 	}
 	shown, err := exec.CommandContext(ctx, "systemctl", args...).Output()
 	if err != nil {
-		return []doctor.Finding{doctor.Undecided(doctor.OtherMTA, fmt.Sprintf("The node cannot ask systemd: %v.", err))}
+		return []doctor.Finding{cannotAskSystemd(installed[0], err)}
 	}
 	return judgeMTAs(installed, string(shown))
+}
+
+// cannotAskSystemd is the finding on a host without D-Bus, where systemd answers only root.
+func cannotAskSystemd(m mta, err error) doctor.Finding {
+	why := err.Error()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		said, _, _ := strings.Cut(strings.TrimSpace(string(exit.Stderr)), "\n")
+		why = cmp.Or(strings.TrimSuffix(said, "."), why)
+	}
+	return doctor.Undecided(doctor.OtherMTA, fmt.Sprintf("%s is installed, and the node cannot ask systemd whether it starts at boot (%s). "+
+		"Start D-Bus, which the node needs for that, or run `systemctl is-enabled %s` as root.", m.name, why, m.units[0]))
 }
 
 // judgeMTAs reads the output of `systemctl show`. A mail server that runs beside the node evidently uses other ports.

@@ -2,6 +2,7 @@ package examine
 
 import (
 	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
 )
@@ -33,5 +34,13 @@ func TestOtherMTAs(t *testing.T) {
 		if got := strings.Join(cures, "\n"); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
+	}
+}
+
+func TestSystemdThatCannotBeAsked(t *testing.T) {
+	_, err := exec.CommandContext(t.Context(), "sh", "-c", "echo 'Failed to connect to bus: No such file or directory' >&2; exit 1").Output()
+	f := cannotAskSystemd(knownMTAs()[0], err)
+	if !f.Undecided || !strings.Contains(f.Text, "(Failed to connect to bus: No such") || !strings.Contains(f.Text, "is-enabled postfix.service") {
+		t.Errorf("got %+v, want the reason and a command", f)
 	}
 }
