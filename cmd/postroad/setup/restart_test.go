@@ -20,8 +20,14 @@ func TestOnlyAMistypedVariableFailsDoctor(t *testing.T) {
 	h := newContainer(t)
 	h.Foreground = true
 	h.Strays = []StrayVariable{{Name: "POSTROAD_VERSION"}, {Name: "POSTROAD_SENDR", Meant: []string{"POSTROAD_SENDER"}}}
+	log := new(strings.Builder)
+	h.Log = log
+	h.warnOfStrays()
 	h.reportStrays()
 	reports(t, h, "POSTROAD_SENDR")
+	if strings.Count(log.String(), "POSTROAD_SENDR") != 1 || strings.Contains(log.String(), "earlier") {
+		t.Errorf("the log has %q, want the variable once, and no earlier configuration", log)
+	}
 }
 
 func TestAMistypedVariableRemovesNothing(t *testing.T) {

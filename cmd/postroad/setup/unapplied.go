@@ -15,6 +15,13 @@ const maxReason = 1000
 
 // noteUnapplied tells the log and doctor why a file or a flag is not applied. A nil error takes that back.
 func (h *Host) noteUnapplied(source string, why error, cure string) {
+	if h.tellDoctor(source, why, cure) {
+		fmt.Fprintf(h.Log, "ERROR: %s is not applied, and the host runs with its earlier configuration:\n%v\n%s\n", source, why, cure)
+	}
+}
+
+// tellDoctor is noteUnapplied without the log. It reports whether the error is a new one.
+func (h *Host) tellDoctor(source string, why error, cure string) (isNew bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	all := slices.DeleteFunc(slices.Clone(h.unapplied), func(u container.Unapplied) bool { return u.Source == source })
@@ -25,19 +32,19 @@ func (h *Host) noteUnapplied(source string, why error, cure string) {
 		}
 		u := container.Unapplied{Source: source, Reason: reason, Cure: cure}
 		if slices.Contains(h.unapplied, u) {
-			return
+			return false
 		}
 		all = append(all, u)
-		fmt.Fprintf(h.Log, "ERROR: %s is not applied, and the host runs with its earlier configuration:\n%v\n%s\n", source, why, cure)
 	} else if len(all) == len(h.unapplied) {
-		return
+		return false
 	}
 	text, _ := json.Marshal(all) // it has only strings
 	if err := h.write(container.UnappliedFile, text); err != nil {
 		fmt.Fprintln(h.Log, "ERROR: doctor cannot be told what is not applied:", err)
-		return
+	} else {
+		h.unapplied = all
 	}
-	h.unapplied = all
+	return why != nil
 }
 
 // forgetReports deletes what an earlier run has reported, because this run tries all of it again.

@@ -80,7 +80,7 @@ func (h *Host) warnOfStrays() {
 	}
 }
 
-// reportStrays tells doctor and status. Only a command that stays takes its report back at the next start.
+// reportStrays tells doctor and status what the log has already. Only a command that stays takes its report back at the next start.
 // A name that resembles no setting, such as POSTROAD_VERSION, may be the user's own, so only the log has it.
 func (h *Host) reportStrays() {
 	if !h.Foreground {
@@ -88,7 +88,7 @@ func (h *Host) reportStrays() {
 	}
 	for _, v := range h.Strays {
 		if v.isMistyped() {
-			h.noteUnapplied(v.Name, v.problem(), "Correct the name of the variable or remove it, and start the host again.")
+			h.tellDoctor(v.Name, v.problem(), "Correct the name of the variable or remove it, and start the host again.")
 		}
 	}
 }

@@ -23,7 +23,7 @@ var containerChecks = []Check{
 // NotApplied returns the finding for a file or a flag that the configuration does not follow.
 func NotApplied(source, reason, cure string) Finding {
 	return Finding{Code: ConfigNotApplied, Result: Fail, Object: source, Cure: cure,
-		Text: "This is not applied, and the host runs with its earlier configuration: " + reason}
+		Text: "This is not applied: " + reason}
 }
 
 // TransientSpool returns the finding for a data folder that goes with its container. where is like "on no volume".

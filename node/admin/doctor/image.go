@@ -19,6 +19,9 @@ var hostTool = lazyregexp.New("(?m)\\b(systemctl|systemd unit|journalctl|timedat
 // manualPath matches the folders of the manual, and the end of a sentence before them.
 var manualPath = lazyregexp.New(`(\. | )(/usr/share/doc/postroad|docs)/`)
 
+// secretCopy matches the copy of the provider's secret, which each start of the container overwrites.
+var secretCopy = lazyregexp.New(`/var/lib/postroad/etc/[\w.-]+\.secret`)
+
 // needsHost reports whether a text names a program or a path that the image lacks.
 func needsHost(text string) bool { return hostTool().MatchString(text) }
 
@@ -50,6 +53,10 @@ func rewriteForImage(f *doctorv1.Finding) bool {
 		}
 		return " the manual's page "
 	})
+	if secretCopy().MatchString(f.GetCure()) {
+		cure := strings.TrimSuffix(f.GetCure(), " No restart is needed.")
+		f.Cure = asSentence(secretCopy().ReplaceAllString(cure, "the mounted secret file")) + " Then restart the container."
+	}
 	if object, ok := appliedObject(f.GetPaste()); ok {
 		f.Cure = asSentence(f.GetCure()) + " Add the object to the mounted file, or give it to `postroadctl apply -f -` on standard input."
 		f.Paste = object

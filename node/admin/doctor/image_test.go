@@ -69,7 +69,7 @@ func declarations(t *testing.T) map[string]*declaration {
 func TestEveryCureWorksInTheImage(t *testing.T) {
 	checksOf := map[string][]string{
 		// The image skips these two checks.
-		"../examine/other_mta.go:otherMTAs": nil, "../examine/other_mta.go:judgeMTAs": nil,
+		"../examine/other_mta.go:otherMTAs": nil, "../examine/other_mta.go:judgeMTAs": nil, "../examine/other_mta.go:cannotAskSystemd": nil,
 		"../examine/member_key.go:memberKey":  nil,
 		"applyBegins":                         nil, // see TestCuresInTheImage
 		"rescueFolder":                        {CertWithdrawn},
@@ -141,5 +141,16 @@ func TestCuresInTheImage(t *testing.T) {
 	InMountedFile(f, "/org.yaml")
 	if f.GetPaste() != "" || !strings.HasSuffix(f.GetCure(), "mounted file /org.yaml, so make this change in its spec there: relay.only=true") {
 		t.Errorf("got %v", f)
+	}
+}
+
+func TestTheImageAdvisesNoChangeOfTheSecretsCopy(t *testing.T) {
+	hop := NextHop{Objects: []string{"SMTPConnector/internet"}, Account: "ada", PasswordFile: "/var/lib/postroad/etc/gmail.secret",
+		Hosts: []HostAnswer{{Host: "smtp.gmail.com", Code: SmartHostLogin, Reason: "535 no"}}}
+	found := Complete([]string{SmartHostLogin}, JudgeNextHops([]NextHop{hop}))
+	ForImage(found)
+	const want = "Write the right password into the mounted secret file, or correct credentials.user. Then restart the container."
+	if got := found[0].GetCure(); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
