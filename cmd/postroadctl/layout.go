@@ -76,6 +76,12 @@ func (d edited) members() map[string]member {
 	return map[string]member{"apply": {d.apply}, "effects": {d.effects}}
 }
 
+// shows says whether the effects are worth printing. A harmless change that is made at once would only look like a dry run.
+func (e editing) shows(effects *topologyv1.WhatIfResponse) bool {
+	harmless := !e.mayCut && !verify.Reroutes(effects) && len(effects.GetSending()) == 0 && !verify.Reroutes(effects.GetAsConfigured())
+	return effects != nil && (e.dryRun || !harmless)
+}
+
 // editLayout shows on w what an edit does to objects and routes, and then makes it.
 func (c *cli) editLayout(ctx context.Context, w io.Writer, l layout.Layout, e layout.Edit, how editing) (edited, error) {
 	preview, err := client.Edit(ctx, c.timeout, c.conn, e, how.reason, true)
@@ -96,7 +102,7 @@ func (c *cli) editLayout(ctx context.Context, w io.Writer, l layout.Layout, e la
 	if how.dryRun {
 		err = cmp.Or(printDiffs(w, preview.GetChanges()...), printText(w, "\n"))
 	}
-	if done.effects != nil {
+	if how.shows(done.effects) {
 		err = cmp.Or(err, c.printEffects(w, done.effects), printText(w, "\n"))
 	}
 	if err = cmp.Or(err, how.keepsRoutes(done.effects, l.After(e))); err != nil {

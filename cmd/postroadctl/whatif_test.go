@@ -90,3 +90,12 @@ paris-oslo    no mail                +40       +5.0 MiB
 		t.Errorf("nothing changes: %v %q", err, b.String())
 	}
 }
+
+func TestAHarmlessEditDoesNotReadLikeADryRun(t *testing.T) {
+	harmless := &topologyv1.WhatIfResponse{}
+	for how, want := range map[editing]bool{{}: false, {dryRun: true}: true, {mayCut: true}: true} {
+		if got := how.shows(harmless); got != want {
+			t.Errorf("%+v: the effects are shown: %t, want %t", how, got, want)
+		}
+	}
+}

@@ -43,6 +43,8 @@ func TestRelayGrows(t *testing.T) {
 	second.run(t, scan(t, "second@partner.example")).OK(t)
 	_, content := google.takes(t, "second@partner.example")
 	harness.Has(t, content, "by relay2.example.com", "!by relay.example.com")
+	harness.Shows(t, time.Minute, s.prints(t, "postroadctl doctor"), "Checked 2 nodes:", "ca-key-on-host", "!console-sign-in")
+	harness.Shows(t, time.Minute, s.prints(t, "postroadctl status"), "Nothing is broken, but there is standing advice", "etcd-no-spare-vote")
 
 	t.Log("the second site sends through the first")
 	s.join(t, lyon, guide["How do I add a second site?"])

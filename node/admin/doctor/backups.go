@@ -88,9 +88,9 @@ func (c ClusterFacts) backups(now time.Time) (found []Finding) {
 			Cure: whereKeyIs, Paste: "postroadctl recovery create"})
 	case len(making)+silent == 1 && copying == 0:
 		found = append(found, Finding{Code: BackupsOnOneDisk, Result: Warn, Object: memberObject(making[0]),
-			Text: "All backups are on the disk of this member, and would be lost together with the configuration.",
-			Cure: "Add --backup-folder or --backup-command to /etc/postroad/etcd.env on its host, as docs/backup.md describes, or run more members of etcd. " +
-				"A folder counts only if it is on another file system."})
+			Text: "All backups are on the same host as the configuration, and would be lost together with it.",
+			Cure: "Add --backup-folder or --backup-command to /etc/postroad/etcd.env on that host, as /usr/share/doc/postroad/backup.md describes, " +
+				"or keep the configuration on more hosts, as members of etcd. A folder counts only if it is on another file system."})
 	}
 	return found
 }

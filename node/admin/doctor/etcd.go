@@ -126,6 +126,9 @@ func (c ClusterFacts) spareVote(down []string) []Finding {
 	if working == voters {
 		f.Cure = "Run three members on different hosts. `postroadctl node add NAME --etcd` adds a host with a member."
 	}
+	if voters == 1 {
+		f.Text = "Only one host stores the configuration, as the only member of etcd. While that host is down, mail flows, but no setting can be changed."
+	}
 	if working == 2 && voters == 2 {
 		f.Text = "etcd has two voting members, which is no safer than one: if either stops, the configuration cannot be changed."
 	}

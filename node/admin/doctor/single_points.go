@@ -20,8 +20,8 @@ const (
 var singlePointChecks = []Check{
 	{Code: CAKeyOnHost, Area: Host, Limit: localLimit, Passed: "No mail host has the CA's key.",
 		Impact: Advice, Title: "the CA's key is on a mail host",
-		Explanation: "The CA's key, `ca.key`, is on a mail host of an organisation with several hosts. An intruder on that host could make " +
-			"administrators, and a fire would take the key with the host. The node looks beside its CA file, and in the folder `ca` there. " +
+		Explanation: "The CA's key, `ca.key`, is on a mail host of an organisation with several hosts. An intruder on that host could sign in as an " +
+			"administrator, and a fire would take the key with the host. The node looks beside its CA file, and in the folder `ca` there. " +
 			"It may not read the folder that `postroad init` makes, so it warns as long as that folder exists. The check is skipped in a demo."},
 	{Code: SingleExit, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "No server depends on one other host for its Internet mail.",
 		Impact: Advice, Title: "all Internet mail depends on one host",
@@ -51,7 +51,7 @@ type CAKeyPlace struct {
 	// Host is the name of the node's host. Path is the key's own folder, or the key itself if its
 	// folder also holds files of the node. Path is empty if nothing was found.
 	Host, Path string
-	// Closed says that the node may not look into the folder.
+	// Closed says that the node has no permission to read the folder.
 	Closed bool
 }
 
@@ -63,14 +63,14 @@ func CAKey(at CAKeyPlace, m *topologyv1.ShowResponse) []Finding {
 	if at.Path == "" {
 		return nil
 	}
-	text := "The CA's key is on this mail host."
+	text := "The key of Postroad's certificate authority (CA) is on this mail host."
 	if at.Closed {
-		text = "The folder of the CA's key is on this mail host. The node may not look into it."
+		text = "The folder for the key of Postroad's certificate authority (CA) is on this mail host, so the key probably is too."
 	}
 	copied := "postroad-" + at.Path[strings.LastIndex(at.Path, "/")+1:]
 	return []Finding{{Code: CAKeyOnHost, Result: Warn, Object: at.Path,
-		Text: text + " An intruder here could make administrators, and the loss of the host would take the key too.",
-		Cure: "Move it to your workstation by running this line there. Then see \"How do I administer from my workstation?\" in docs/users.md.",
+		Text: text + " With that key, an intruder could sign in as an administrator. If the host is lost, so is the key.",
+		Cure: "Move it to your workstation by running this line there. Then see \"How do I administer from my workstation?\" in /usr/share/doc/postroad/users.md.",
 		Paste: fmt.Sprintf("test ! -e %[1]s && scp -rp %[2]s %[1]s && ssh %[3]s rm -r %[4]s",
 			copied, shellWord("root@"+at.Host+":"+at.Path), shellWord("root@"+at.Host), shellWord(shellWord(at.Path)))}}
 }

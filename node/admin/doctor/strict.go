@@ -48,7 +48,7 @@ func (c ClusterFacts) strict() (found []Finding) {
 	}
 	return append(found, Finding{Code: NotStrict, Result: Warn, Object: org,
 		Text: "The organisation is not strict. An intruder on one host can change the configuration of all, and a user can send under a colleague's name.",
-		Cure: first + "Read \"How do I make an organisation strict?\" in docs/security.md. " +
+		Cure: first + "Read \"How do I make an organisation strict?\" in /usr/share/doc/postroad/security.md. " +
 			"Every change then needs an administrator's context.", Paste: patchCommand(org, "security=strict")})
 }
 

@@ -49,7 +49,7 @@ func (c Certificate) withdrawn() Finding {
 		Text: "The node's certificate is withdrawn, so the node accepts and sends no mail, and keeps its spool: " + sentence(phrase.WithoutCure(c.Err)),
 		Cure: instruction(verify.CertificateAdvice(phrase.FaultOwnWithdrawn)) + " Unless the node returns with a new certificate, export its " +
 			"waiting mail, and give the files to `postroad spool import` on another node. Leave out mail that other nodes have taken over " +
-			"from second copies, as docs/certificates.md describes.",
+			"from second copies, as /usr/share/doc/postroad/certificates.md describes.",
 		Paste: "postroad spool export --data " + shellWord(c.Data) + " --to " + rescueFolder}
 }
 

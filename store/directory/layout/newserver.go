@@ -68,13 +68,24 @@ func (l Layout) AddServer(n NewServer) (Edit, *directory.Object, error) {
 	l.giveVirtualServers(&e, model, server, n.Like != "")
 	l.keepKeysInside(&e, server, group)
 	for _, o := range l.After(e).sentByAll(group) {
-		e.notef("%s will send mail over %s, so its address must be in your SPF record or be allowed by the smart host.", n.Name, directory.KeyOf(o))
+		e.notef("%s will send mail over %s%s.", n.Name, directory.KeyOf(o), addressAdvice(o.GetSmtpConnector()))
 		if files := signInFiles(o.GetSmtpConnector()); len(files) > 0 {
 			e.notef("Copy %s to the same path on %s, so that its node can read it. Until then, %[2]s hands its mail to a host that can sign in.",
 				strings.Join(files, " and "), n.Name)
 		}
 	}
 	return e, server, nil
+}
+
+// addressAdvice ends a sentence with the places that must know the IP address of a server that sends over a connector.
+func addressAdvice(s *directoryv1.SMTPConnector) string {
+	switch {
+	case s.GetCredentials() != nil:
+		return "" // the smart host knows the server by its sign-in
+	case len(s.GetSmartHosts()) > 0 || s.GetPreset() != directoryv1.ConnectorPreset_CONNECTOR_PRESET_UNSPECIFIED:
+		return ". If the smart host or your SPF record lists the IP addresses of your hosts, add the new one there"
+	}
+	return ", so its IP address must be in your SPF record"
 }
 
 // signInFiles returns the files that a server needs to send over a connector.
