@@ -49,6 +49,12 @@ func forwardDelegation(ctx context.Context) context.Context {
 	return ctx
 }
 
+// inOwnName takes the caller's delegation out of outgoing calls. It may be for the node that has passed
+// the question on, and a member of etcd would refuse it from this one.
+func inOwnName(ctx context.Context) context.Context {
+	return metadata.NewOutgoingContext(ctx, metadata.MD{})
+}
+
 // behalf is for whom another node asks.
 type behalf struct {
 	name  string              // of the socket's user

@@ -84,7 +84,7 @@ func (d *doctorService) heedMountedFiles(ctx context.Context, findings []*doctor
 func (d *doctorService) unfolded(ctx context.Context, req *doctorv1.ExamineRequest) *doctorv1.ExamineResponse {
 	resp := &doctorv1.ExamineResponse{BeganUnixMs: time.Now().UnixMilli(), Node: d.s.cfg.Node.Status().GetName()}
 	own := make(chan []*doctorv1.Finding, 1)
-	go func() { own <- d.s.cfg.Examiner.Examine(ctx, req.GetChecks()) }()
+	go func() { own <- d.s.cfg.Examiner.Examine(inOwnName(ctx), req.GetChecks()) }()
 	resp.Examined = []string{resp.GetNode()}
 	if req.GetAllNodes() {
 		facts, answers := d.gather(ctx, resp.GetNode(), req.GetChecks())

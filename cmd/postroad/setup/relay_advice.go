@@ -120,9 +120,9 @@ func (f *founder) judgeSignIn(a Answers, findings []*doctorv1.Finding) (text str
 		ofSecret := a.SecretKind != "" && slices.ContainsFunc(findings, func(found *doctorv1.Finding) bool {
 			return found.GetCode() == doctor.SmartHostLogin && isFault(found)
 		})
-		if ofSecret && f.inImage && !strings.Contains(text, "restart the container") {
+		if ofSecret && f.inImage {
 			text += "  To replace the secret, correct the mounted file, and restart the container.\n"
-		} else if ofSecret && !f.inImage {
+		} else if ofSecret {
 			text += "  The relay reads its secret from " + f.etc(a.secretFile()) + ".\n"
 		}
 		return fmt.Sprintf("WARNING: The relay cannot send through %s yet, so mail waits in its queue.\n%s  'postroadctl doctor' tries again.", name, text), false

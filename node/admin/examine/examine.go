@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc/metadata"
-
 	"github.com/postroad/postroad/node/admin/doctor"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 )
@@ -29,9 +27,6 @@ const grace = 500 * time.Millisecond
 
 // Run runs all exams at once, and returns the findings of the checks that wanted selects.
 func Run(ctx context.Context, node string, exams []Exam, wanted func(doctor.Check) bool) []*doctorv1.Finding {
-	// The checks ask in the node's own name. The caller's delegation may be for the node that has passed
-	// the question on, and a member of etcd would refuse it from this one.
-	ctx = metadata.NewOutgoingContext(ctx, metadata.MD{})
 	results := make([][]*doctorv1.Finding, len(exams))
 	var running sync.WaitGroup
 	for i, e := range exams {

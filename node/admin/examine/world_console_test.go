@@ -7,11 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc/metadata"
-
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/authority/grants"
-	"github.com/postroad/postroad/node/authority/trust"
 )
 
 func TestConsoleSignIn(t *testing.T) {
@@ -59,20 +56,5 @@ func TestConsoleSignIn(t *testing.T) {
 	found := doctor.Secrets(Host{Name: "paris-1"}.secrets(conf), time.Date(2030, time.June, 2, 0, 0, 0, 0, time.UTC))
 	if len(found) != 2 || found[0].Code != doctor.SecretExpired || found[1].Code != doctor.SecretExpiring || !strings.Contains(found[1].Cure, "oidc.expires") {
 		t.Errorf("got %+v, want the source's secret expired and the provider's expiring", found)
-	}
-}
-
-func TestChecksDoNotShowTheCallersDelegation(t *testing.T) {
-	r := newWorldRig(t, strings.Replace(internetHost, "fqdn: mail.example.com", "fqdn: mail.example.com, signIn: true", 1), "", "")
-	r.node.CheckSignIn = func(ctx context.Context, _ string) error {
-		if md, _ := metadata.FromOutgoingContext(ctx); len(md.Get(trust.DelegationKey)) > 0 {
-			return errors.New("delegation: is for another node")
-		}
-		return nil
-	}
-	passedOn := metadata.AppendToOutgoingContext(t.Context(), trust.DelegationKey, "for the node that was asked")
-	found := Run(passedOn, "paris-1", r.node.worldExams(), Only([]string{doctor.ConsoleSignIn}))
-	if len(found) != 1 || found[0].GetResult() != doctor.Pass {
-		t.Errorf("got %v, want a pass", found)
 	}
 }
