@@ -34,28 +34,31 @@ Exit codes:
   75  "postroadctl node restart" has stopped the node. Start it again.
   78  The configuration file is missing or invalid. Correct it before you restart.`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			outliveLog()
-			useProcessors(os.Getenv)
-			collectInTime(os.Getenv)
-			c, err := node.LoadConfig(path)
-			if err != nil {
-				return configError{explainBareStart(err, path)}
-			}
-			if check {
-				return nil
-			}
-			manager, err := systemd.Open(os.Getenv, os.Getpid())
-			if err != nil {
-				return err
-			}
-			defer manager.Close()
-			return restartable(cmd.Context(), func(ctx context.Context, restart func()) error { return runNode(ctx, c, path, manager, restart) })
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return serveNode(cmd.Context(), path, check) },
 	}
 	cmd.Flags().StringVar(&path, "config", "/etc/postroad/node.yaml", "the node's configuration file")
 	cmd.Flags().BoolVar(&check, "check", false, "only check the configuration file, without the certificates that it names; start nothing")
 	return cmd
+}
+
+// serveNode runs the node of a configuration file until ctx ends, or with check only reads that file.
+func serveNode(ctx context.Context, path string, check bool) error {
+	outliveLog()
+	useProcessors(os.Getenv)
+	collectInTime(os.Getenv)
+	c, err := node.LoadConfig(path)
+	if err != nil {
+		return configError{explainBareStart(err, path)}
+	}
+	if check {
+		return nil
+	}
+	manager, err := systemd.Open(os.Getenv, os.Getpid())
+	if err != nil {
+		return err
+	}
+	defer manager.Close()
+	return restartable(ctx, func(ctx context.Context, restart func()) error { return runNode(ctx, c, path, manager, restart) })
 }
 
 func runNode(ctx context.Context, c node.Config, path string, manager *systemd.Manager, restart func()) (err error) {

@@ -128,7 +128,7 @@ type examined struct {
 // gather asks etcd and the other nodes. A node that gives no status is not asked for its checks,
 // which would cost their whole time limit.
 func (d *doctorService) gather(ctx context.Context, self string, checks []string) (doctor.ClusterFacts, map[string]examined) {
-	c := doctor.ClusterFacts{Asked: self, InImage: container.Inside(),
+	c := doctor.ClusterFacts{Asked: self, InImage: container.Inside(), InPod: container.Stewarded(),
 		Clocks: map[string]doctor.Offset{self: {}}, VirtualServers: make(map[string][]string)}
 	if objs, _, _, err := d.s.cfg.Catalog.Objects(directory.KindOrganization, ""); err == nil && len(objs) > 0 {
 		c.Organization = objs[0]

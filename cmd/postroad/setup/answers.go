@@ -67,6 +67,8 @@ type Answers struct {
 	ProviderSecretFile string `json:"-"`
 	SecretKind         string `json:"secretKind,omitempty"`
 	providerSecret     string
+	// secretsInPlace says that the objects name ChannelURLFile and ProviderSecretFile, and not their copies.
+	secretsInPlace bool
 }
 
 // AwaitsProvider says whether the host is a relay without a provider or a smart host. Its organisation file has no

@@ -81,11 +81,7 @@ func (f *founder) firstObjects(a Answers) ([]*directoryv1.Object, error) {
 	if err := directory.CheckRequest(own); err != nil {
 		return nil, fmt.Errorf("%s: %w", f.File, err)
 	}
-	a.keepOffDNS(own)
-	for _, o := range objs {
-		keepProtections(counterpart(own, o), o)
-	}
-	objs = overlay(objs, own)
+	objs = a.Overlay(objs, own)
 	if err := directory.Invalid(directory.Validate(objs)); err != nil {
 		return nil, fmt.Errorf("%s: %w\nThis host is the server %s in the routing group %s", f.File, err, a.Server, a.Group)
 	}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"text/template"
 
@@ -32,6 +33,12 @@ func (a Answers) organization(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	channel := filepath.Join(filepath.Dir(path), channelFile)
+	secret := filepath.Join(filepath.Dir(path), a.secretFile())
+	if a.secretsInPlace {
+		channel = strconv.Quote(a.ChannelURLFile)
+		secret = strconv.Quote(a.ProviderSecretFile)
+	}
 	var text bytes.Buffer
 	err = t.Execute(&text, struct {
 		Answers
@@ -39,8 +46,7 @@ func (a Answers) organization(path string) ([]byte, error) {
 		SecretFile  string
 		Relay       bool
 		Roles       []string // the addresses that RFC 2142 expects of a domain
-	}{a, filepath.Join(filepath.Dir(path), channelFile), filepath.Join(filepath.Dir(path), a.secretFile()),
-		a.Type == TypeRelay, slices.DeleteFunc([]string{"postmaster", "abuse"}, func(r string) bool { return r == a.Admin })})
+	}{a, channel, secret, a.Type == TypeRelay, slices.DeleteFunc([]string{"postmaster", "abuse"}, func(r string) bool { return r == a.Admin })})
 	return text.Bytes(), err
 }
 

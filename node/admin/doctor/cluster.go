@@ -21,7 +21,9 @@ type ClusterFacts struct {
 	Asked string
 	// InImage says that the asked node runs in Postroad's image.
 	InImage bool
-	Nodes   []*nodev1.StatusResponse
+	// InPod says that the asked node runs in a pod of the Helm chart, whose stewards renew the certificates.
+	InPod bool
+	Nodes []*nodev1.StatusResponse
 	// Silent has the reason for each node that gave no status, and Unchecked for each other node
 	// that did not run its checks.
 	Silent, Unchecked map[string]string
@@ -65,6 +67,9 @@ func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 	}
 	if c.InImage {
 		c.forImage(all)
+	}
+	if c.InPod {
+		ForPod(all)
 	}
 	return all
 }

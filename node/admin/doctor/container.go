@@ -6,6 +6,7 @@ import "fmt"
 const (
 	ConfigNotApplied   = "config-not-applied"
 	SpoolNotPersistent = "spool-not-persistent"
+	Steward            = "steward"
 )
 
 var containerChecks = []Check{
@@ -18,6 +19,10 @@ var containerChecks = []Check{
 		Impact: Endangers, Title: "the spool would be lost with its container",
 		Explanation: "The node runs in Postroad's image, and its spool is on no volume, on an anonymous volume, on an `emptyDir` or in memory. " +
 			"Mail that the node has accepted is lost when the container is replaced."},
+	{Code: Steward, Area: Host, Limit: localLimit, Cheap: true, Passed: "No steward of a pod is in trouble.",
+		Impact: Endangers, Title: "the steward of a pod is in trouble",
+		Explanation: "In Kubernetes, the steward of a pod does not run, or keeps failing at a task: it cannot join, apply the chart's values, " +
+			"remove a surplus pod or copy a backup into its Secret. The check also warns for a day after mail may have been lost with a volume."},
 }
 
 // NotApplied returns the finding for a file or a flag that the configuration does not follow.

@@ -58,7 +58,7 @@ func rewriteForImage(f *doctorv1.Finding) bool {
 		f.Cure = asSentence(secretCopy().ReplaceAllString(cure, "the mounted secret file")) + " Then restart the container."
 	}
 	if object, ok := appliedObject(f.GetPaste()); ok {
-		f.Cure = asSentence(f.GetCure()) + " Add the object to the mounted file, or give it to `postroadctl apply -f -` on standard input."
+		f.Cure = asSentence(f.GetCure()) + addToMountedFile
 		f.Paste = object
 		return true
 	}
@@ -92,6 +92,8 @@ func keeping(more string) imageCure {
 }
 
 const (
+	addToMountedFile = " Add the object to the mounted file, or give it to `postroadctl apply -f -` on standard input."
+
 	mountReadable = "The container runs as user 6910. Outside it, give the mounted file the group 6910 and the mode 0640, or set fsGroup: 6910 in Kubernetes."
 	mountWritable = "Mount a volume at that path, not read-only, and give it to user 6910 from outside the container, or set fsGroup: 6910 in Kubernetes."
 	inItsLog      = "The container's log says why (`docker logs` or `kubectl logs`)."

@@ -52,6 +52,8 @@ func (c ClusterFacts) issuer(now time.Time) (found []Finding) {
 		Code: NoIssuer, Result: Warn, Object: ClusterCA, Cure: "Make a node inside your network the issuer. " + whereKeyIs, Paste: issuerCommand(c.Asked),
 	}
 	switch ends := time.UnixMilli(known.GetIssuerExpiresUnixMs()); {
+	case known.GetIssuer() == "" && c.InPod:
+		f = Skipped(NoIssuer, "The steward of each pod renews its certificates.")
 	case known.GetIssuer() == "" && known.GetSignedBy() == "" && c.demo():
 		f = Skipped(NoIssuer, "All nodes listen on loopback addresses, as in a demo.")
 	case known.GetIssuer() == "" && known.GetSignedBy() == "":

@@ -2,6 +2,8 @@ package examine
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"path/filepath"
 
 	"github.com/postroad/postroad/internal/container"
@@ -13,6 +15,9 @@ import (
 func ForThisHost(findings []*doctorv1.Finding) []*doctorv1.Finding {
 	if container.Inside() {
 		doctor.ForImage(findings)
+	}
+	if container.Stewarded() {
+		doctor.ForPod(findings)
 	}
 	return findings
 }
@@ -37,4 +42,26 @@ func (h Host) spoolVolume(context.Context) []doctor.Finding {
 		return []doctor.Finding{doctor.TransientSpool(h.Data, where)}
 	}
 	return nil
+}
+
+// steward looks where a steward leaves its report, which is beside the CA file.
+func (h Host) steward(context.Context) (found []doctor.Finding) {
+	folder := filepath.Dir(h.TLS.CA)
+	troubles, err := container.ReadTroubles(folder)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case !container.StewardRuns(folder):
+		return []doctor.Finding{doctor.StewardDown()}
+	case err != nil:
+		return []doctor.Finding{doctor.Undecided(doctor.Steward, "The steward's report cannot be read: "+err.Error())}
+	}
+	for _, t := range troubles {
+		if t.Past {
+			found = append(found, doctor.StewardWarns(t.Text, t.Cure))
+		} else {
+			found = append(found, doctor.StewardFails(t.Text, t.Cure))
+		}
+	}
+	return found
 }

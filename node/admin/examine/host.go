@@ -48,6 +48,7 @@ func (h Host) Exams(conf *directory.Configuration) []Exam {
 	exams := []Exam{
 		{[]string{doctor.DataFolder}, h.folders},
 		{[]string{doctor.ConfigNotApplied}, h.unapplied},
+		{[]string{doctor.Steward}, h.steward},
 		{[]string{doctor.SpoolNotPersistent}, h.spoolVolume},
 		{[]string{doctor.RecoveryKeyOnHost}, h.recoveryKey},
 		{[]string{doctor.EtcdKeyShared}, h.memberKey},

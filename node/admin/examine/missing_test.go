@@ -67,7 +67,7 @@ func TestNoFaultEndsBecauseDNSFails(t *testing.T) {
 }
 
 func TestHostChecksWithoutTheConfiguration(t *testing.T) {
-	needNone := []string{doctor.DataFolder, doctor.ConfigNotApplied, doctor.SpoolNotPersistent, doctor.RecoveryKeyOnHost, doctor.EtcdKeyShared,
+	needNone := []string{doctor.DataFolder, doctor.ConfigNotApplied, doctor.SpoolNotPersistent, doctor.Steward, doctor.RecoveryKeyOnHost, doctor.EtcdKeyShared,
 		doctor.OtherMTA, doctor.CertWithdrawn}
 	h := Host{Name: "a", Data: t.TempDir()}
 	found := Run(t.Context(), "a", append(h.Exams(nil), With(nil, h.FreePorts(nil))...), func(c doctor.Check) bool { return !slices.Contains(needNone, c.Code) })

@@ -1,0 +1,9 @@
+apiVersion: v2
+name: postroad
+description: A mail relay that loses no mail when pods come and go
+type: application
+# `make release` sets both versions to that of the programs.
+version: 0.6.0-dev
+appVersion: 0.6.0-dev
+kubeVersion: ">=1.25.0-0"
+keywords: [smtp, mail, relay]
