@@ -31,7 +31,7 @@ JOBS ?= $(shell echo $$(($$(nproc) + 4)))
 # `make lint` vets everything. The vet of `go test` would analyze all dependencies a second time.
 TEST = $(GO) test -vet=off
 
-.PHONY: all build run peers programs compiled-tests test unit race lint vuln proto proto-check packages-check module-check release-base reference bench cover fuzz year nightly clean man deb release release-check image screenshot
+.PHONY: all build run peers programs compiled-tests test test-kubernetes unit race lint vuln proto proto-check packages-check module-check release-base reference bench cover fuzz year nightly clean man deb release release-check image screenshot
 
 all: build
 
@@ -47,7 +47,7 @@ peers: ## the Debian packages that the end-to-end folders talk to
 # The compiler works while packages and modules are fetched. It gives way to dpkg, which can use only one core and
 # would otherwise end last. grpcurl comes late, because it reuses much of the build.
 programs: ## all programs that the end-to-end folders start
-	$(MAKE) -j3 GO='nice $(GO)' peers $(TOOLS)/pebble build $(TOOLS)/nfpm $(TOOLS)/grpcurl compiled-tests
+	$(MAKE) -j3 GO='nice $(GO)' peers $(TOOLS)/pebble build $(TOOLS)/nfpm $(TOOLS)/grpcurl $(TOOLS)/helm compiled-tests
 
 # `go test` finds these in the build cache.
 compiled-tests: build
@@ -57,6 +57,12 @@ compiled-tests: build
 test: programs ## every test; installs the Debian peers that the end-to-end folders need
 	$(TEST) -p $(JOBS) -timeout 20m ./deploy/e2e/setup ./store/... ./...
 
+# RUNS divides the random steps among namespaces. docs/contributing/kubernetes.md says what the cluster needs.
+RUNS ?= 2
+test-kubernetes: $(TOOLS)/helm ## the chart in the cluster that KUBECONFIG names, which has IMAGE and reaches this machine at ADDRESS
+	$(LONG) -tags cluster ./deploy/e2e/kubernetes -v -parallel $(RUNS) -image '$(IMAGE)' -address '$(ADDRESS)' \
+		-seeds $(RUNS) -steps $$(((200 + $(RUNS) - 1) / $(RUNS))) $(KUBERNETES)
+
 unit: ## tests that need no other program
 	$(TEST) -timeout 10m $(UNIT)
 
@@ -65,8 +71,8 @@ race: ## the unit tests under the race detector
 
 lint: $(TOOLS)/staticcheck proto-check packages-check module-check ## gofmt, vet, staticcheck, schemas, Go packages for others, docs/reference
 	@out=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$out" ]; then echo "not gofmt-clean:"; echo "$$out"; exit 1; fi
-	$(GO) vet ./...
-	$(TOOLS)/staticcheck ./...
+	$(GO) vet -tags cluster ./...
+	$(TOOLS)/staticcheck -tags cluster ./...
 	$(REFERENCE)
 
 REFERENCE = $(TEST) ./docs/reference ./cmd/postroad ./cmd/postroadctl -run '^TestReference'
@@ -114,6 +120,9 @@ $(TOOLS)/pebble: deploy/e2e/tools/go.mod deploy/e2e/tools/go.sum
 $(TOOLS)/nfpm: deploy/package/tools/go.mod deploy/package/tools/go.sum
 	cd deploy/package/tools && $(GO) build -o $(CURDIR)/$(TOOLS)/ tool
 
+$(TOOLS)/helm: deploy/helm/tools/go.mod deploy/helm/tools/go.sum
+	cd deploy/helm/tools && $(GO) build -o $(CURDIR)/$(TOOLS)/ tool
+
 $(TOOLS)/%: proto/tools/go.mod proto/tools/go.sum
 	cd proto/tools && $(GO) build -o $(CURDIR)/$(TOOLS)/ $$($(GO) list tool | grep '/$*$$')
 
@@ -124,21 +133,22 @@ man: ## the manual pages, in bin/man
 deb: build man $(TOOLS)/nfpm ## bin/postroad_VERSION_ARCH.deb, with units for systemd and manual pages
 	deploy/package/build.sh $(VERSION) $(BIN) deb
 
-release: build man $(TOOLS)/nfpm ## bin/release: Debian and RPM packages and archives for amd64 and arm64, with checksums
+release: build man $(TOOLS)/nfpm ## bin/release: Debian and RPM packages, archives and images for amd64 and arm64, the chart, and checksums
 	rm -rf $(BIN)/release
 	for arch in amd64 arm64; do \
 		GOOS=linux GOARCH=$$arch $(GO) build -trimpath -buildvcs=false -ldflags "$(LDFLAGS)" -o $(BIN)/linux-$$arch/ ./cmd/postroad ./cmd/postroadctl && \
-		ARCH=$$arch PROGRAMS=$(BIN)/linux-$$arch deploy/package/build.sh $(VERSION) $(BIN)/release deb rpm tar || exit 1; \
+		ARCH=$$arch PROGRAMS=$(BIN)/linux-$$arch deploy/package/build.sh $(VERSION) $(BIN)/release deb rpm tar image || exit 1; \
 	done
+	deploy/package/build.sh $(VERSION) $(BIN)/release chart
 	cd $(BIN)/release && LC_ALL=C sha256sum $$(LC_ALL=C ls) >../SHA256SUMS && mv ../SHA256SUMS .
 
-release-check: release peers ## that release runs on both architectures, and another checkout builds the same bytes
+release-check: release peers $(TOOLS)/helm ## that release runs on both architectures, and another checkout builds the same bytes
 	deploy/e2e/peers.sh qemu-user
 	deploy/package/check.sh $(VERSION) $(BIN)/release
 
 # The tag of an image cannot have a plus sign.
 IMAGE ?= postroad:$(subst +,-,$(VERSION))
-ROOTS ?= /etc/ssl/certs/ca-certificates.crt
+export ROOTS ?= /etc/ssl/certs/ca-certificates.crt
 image: build ## a container image of the static binary; needs a container engine
 	install -D -t $(BIN)/image $(BIN)/postroad $(BIN)/postroadctl
 	install -d $(BIN)/image/empty

@@ -1,6 +1,7 @@
 # The static binary and nothing else; `make image` builds it
 # from the folder bin/image. docs/containers.md says how to
-# run it, and what has to be mounted.
+# run it, and what has to be mounted. For `make release`,
+# deploy/package/image follows this file without Docker.
 FROM scratch
 COPY postroad postroadctl /usr/bin/
 # For hosts that are checked against the system's roots (TLS_POLICY_VERIFIED).

@@ -3,9 +3,10 @@
 #
 #   build.sh VERSION FOLDER FORMAT...
 #
-# The formats are deb, rpm and tar. PROGRAMS is the folder with the programs and ARCH their
-# architecture, if they are not those in bin. COMPRESSION=none saves time in tests. The same commit
-# gives the same bytes, because every date is that of the commit.
+# The formats are deb, rpm, tar, image and chart. PROGRAMS is the folder with the programs and ARCH their
+# architecture, if they are not those in bin. ROOTS is the file with the image's CA certificates.
+# COMPRESSION=none saves time in tests. The same commit gives the same bytes, because every date is
+# that of the commit.
 set -eu
 umask 022
 mkdir -p "$2"
@@ -13,6 +14,7 @@ VERSION=$1 out=$(cd "$2" && pwd)
 shift 2
 cd "$(dirname "$0")/../.."
 root=$PWD
+semver=${VERSION#v} # for the chart and the image
 VERSION=$(deploy/package/version.sh "$VERSION")
 : "${PROGRAMS:=bin}" "${ARCH:=$(go env GOARCH)}" "${SOURCE_DATE_EPOCH:=$(git show -s --format=%ct HEAD 2>/dev/null || echo 0)}"
 export VERSION ARCH SOURCE_DATE_EPOCH
@@ -46,6 +48,11 @@ compression="s/compression: xz/compression: ${COMPRESSION:-xz}/"
 pack() { # CONFIGURATION FORMAT FILE
 	sed "$compression" "deploy/package/$1" | "$root/bin/tools/nfpm" package -f - -p "$2" -t "$out/$3"
 }
+archive() { # FILE ARGUMENT...
+	file=$1
+	shift
+	tar --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner -cf - "$@" | gzip -9n >"$out/$file"
+}
 for format; do
 	case $format in
 	deb)
@@ -56,9 +63,22 @@ for format; do
 	tar)
 		name=postroad_${VERSION}_linux_$ARCH
 		install -m 644 -t . "$root/LICENSE" deploy/systemd/*.service deploy/debian/node.yaml
-		tar --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --transform "flags=r;s,^,$name/," \
-			-cf - postroad postroadctl LICENSE postroad.service postroad-etcd.service postroad-local.service node.yaml doc | gzip -9n >"$out/$name.tar.gz"
+		archive "$name.tar.gz" --transform "flags=r;s,^,$name/," \
+			postroad postroadctl LICENSE postroad.service postroad-etcd.service postroad-local.service node.yaml doc
 		;;
-	*) echo "build.sh: the format $format is none of deb, rpm and tar" >&2 && exit 2 ;;
+	image)
+		install -d empty
+		install -m 644 "${ROOTS:-/etc/ssl/certs/ca-certificates.crt}" ca-certificates.crt
+		go -C "$root" run ./deploy/package/image deploy/docker/Dockerfile "$stage" "$ARCH" "postroad:$(echo "$semver" | tr + -)" \
+			>"$out/postroad-image_${semver}_$ARCH.tar"
+		;;
+	chart)
+		mkdir chart
+		cp -RL deploy/helm/postroad chart
+		cp "$root/LICENSE" chart/postroad
+		sed -i -E "s/^(version|appVersion): .*/\1: \"$semver\"/" chart/postroad/Chart.yaml
+		archive "postroad-$semver.tgz" --mode=u=rwX,go=rX -C chart postroad
+		;;
+	*) echo "build.sh: the format $format is none of deb, rpm, tar, image and chart" >&2 && exit 2 ;;
 	esac
 done

@@ -16,13 +16,17 @@ for pair in amd64:x86_64 arm64:aarch64; do
 	arch=${pair%:*} machine=${pair#*:}
 	mkdir "$work/$arch"
 	tar -xzf "$release"/postroad_*_linux_"$arch".tar.gz -C "$work/$arch" --strip-components 1
+	image=$(echo "$release"/postroad-image_*_"$arch".tar)
+	layer=$(tar -xOf "$image" manifest.json | sed 's/.*"Layers":\["\([^"]*\)".*/\1/')
 	for program in postroad postroadctl; do
+		tar -xOf "$image" "$layer" | tar -xzO usr/bin/$program | cmp - "$work/$arch/$program"
 		"qemu-$machine" "$work/$arch/$program" --version | grep -F "$version"
 		sum=$(sha256sum <"$work/$arch/$program" | cut -d' ' -f1)
 		dpkg-deb --fsys-tarfile "$release"/postroad_*_"$arch".deb | tar -xO ./usr/bin/$program | cmp - "$work/$arch/$program"
 		rpm --query --package --dump "$release"/postroad-*."$machine".rpm | grep -q "^/usr/bin/$program .* $sum "
 	done
 done
+bin/tools/helm show chart "$release"/postroad-*.tgz | grep -Fx "appVersion: ${version#v}"
 
 git clone --quiet . "$work/clone"
 cp -RL bin/tools "$work/tools" && mkdir "$work/clone/bin" && mv "$work/tools" "$work/clone/bin"
