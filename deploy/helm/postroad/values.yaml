@@ -67,3 +67,28 @@ resources:
     memory: 256Mi
   limits:
     memory: 1Gi
+
+nodeSelector: {}
+tolerations: []
+# The default prefers another Kubernetes node and another zone for each pod. A value here replaces it.
+affinity: {}
+
+# An Ingress for the web console.
+ingress:
+  # The console's host name. Without it there is no Ingress. A change restarts the pods.
+  host: ""
+  className: ""
+  # The Secret with the certificate for that name. Without it, the controller shows its default certificate.
+  tlsSecret: ""
+  # The controller must speak HTTPS to the pods, and keep each browser on one pod. The chart tells ingress-nginx so.
+  # These annotations go to the Ingress and to the console's Service.
+  annotations: {}
+
+# A ServiceMonitor, and a PrometheusRule with Postroad's alerts. Both need the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  # The labels by which your Prometheus selects both, such as release: kube-prometheus-stack.
+  labels: {}
+
+# The image for `helm test`.
+testImage: busybox:1.37

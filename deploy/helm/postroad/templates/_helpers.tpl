@@ -32,6 +32,20 @@ capabilities:
   drop: [ALL]
 {{- end }}
 
+{{/* A message and its second copy should not share a machine. This is only a preference, so that small clusters work too. */}}
+{{- define "postroad.spreading" -}}
+podAntiAffinity:
+  preferredDuringSchedulingIgnoredDuringExecution:
+    {{- range $key, $weight := dict "kubernetes.io/hostname" 100 "topology.kubernetes.io/zone" 50 }}
+    - weight: {{ $weight }}
+      podAffinityTerm:
+        topologyKey: {{ $key }}
+        labelSelector:
+          matchLabels:
+            {{- include "postroad.selectorLabels" $ | nindent 12 }}
+    {{- end }}
+{{- end }}
+
 {{/* The names of all Secrets that the pods mount, as a JSON list. */}}
 {{- define "postroad.secrets" -}}
 {{ append .Values.secrets .Values.tlsSecret | compact | uniq | sortAlpha | toJson }}

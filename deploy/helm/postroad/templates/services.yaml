@@ -31,6 +31,11 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "postroad.labels" . | nindent 4 }}
+  {{- with .Values.ingress.annotations }}
+  # Some ingress controllers read here how to reach the pods.
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   # A session lives on one pod.
   sessionAffinity: ClientIP

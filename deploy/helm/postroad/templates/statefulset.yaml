@@ -1,4 +1,7 @@
 {{- $name := include "postroad.fullname" . -}}
+{{- if has (printf "%s-organization" $name) (include "postroad.secrets" . | fromJsonArray) }}
+{{- fail (printf "the Secret %s-organization has the CA's key, which the mail container must not read; take it out of the values" $name) }}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -22,6 +25,10 @@ spec:
         {{- include "postroad.selectorLabels" . | nindent 8 }}
       annotations:
         kubectl.kubernetes.io/default-container: postroad
+        {{- with .Values.ingress.host }}
+        # The console reads its names only at its start.
+        postroad/console-name: {{ . | quote }}
+        {{- end }}
     spec:
       serviceAccountName: {{ $name }}
       automountServiceAccountToken: false
@@ -32,6 +39,16 @@ spec:
       imagePullSecrets:
         {{- toYaml . | nindent 8 }}
       {{- end }}
+      {{- with .Values.nodeSelector }}
+      nodeSelector:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.tolerations }}
+      tolerations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      affinity:
+        {{- .Values.affinity | default (include "postroad.spreading" . | fromYaml) | toYaml | nindent 8 }}
       securityContext:
         runAsNonRoot: true
         runAsUser: 6910
