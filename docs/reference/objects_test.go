@@ -125,6 +125,7 @@ func TestFieldsAreExplained(t *testing.T) {
 		case e.Example == "":
 			t.Errorf("directory.proto: %s has no example", e.Path)
 		case e.Path == "SMTPConnector.clientCertificate.acmeName": // It needs a second object, which TestSignInIsChecked has.
+		case e.Path == "VirtualServer.routingGroup": // It takes the place of server, which the tried object has.
 		case e.Path == "VirtualServer.secondCopy.keptIn": // its text says that it is refused there
 		default:
 			if err := try(t, organization, e.Path, e.Example); err != nil {

@@ -99,7 +99,7 @@ func TestRulesForVirtualServersOfAGroup(t *testing.T) {
 		"cannot be combined with server":   {listener("x", `routingGroup: paris, server: a, bindings: [":26"]`)},
 		"RoutingGroup/rome does not exist": {listener("x", "routingGroup: rome")},
 		"is taken by VirtualServer/mx":     {listener("x", "routingGroup: paris")},
-		"is taken by VirtualServer/x":      {listener("x", "routingGroup: empty"), listener("y", "routingGroup: empty")},
+		"is taken by VirtualServer/x":      {listener("x", "routingGroup: empty"), listener("z", "routingGroup: empty")},
 		"hopCount":                         {listener("x", "routingGroup: empty, hopCount: 1")},
 		"the API cannot share a port":      {listener("x", `server: b, bindings: [":26"], api: {bindings: [":25"]}`)},
 		"which is this server itself":      {listener("x", `routingGroup: paris, bindings: [":26"], smartHost: b.example.test`)},

@@ -37,7 +37,7 @@ spec:
 			"line 11: VirtualServer/b: expiration: there is no such field here; did you mean spec.retry.expiration",
 			"line 14: VirtualServer/b: bindings[1]: must be text",
 			"line 15: VirtualServer/b: limits.maxRecipients: there is no such field here; did you mean spec.limits.maxRecipients?",
-			"line 16: VirtualServer/b: teapot: there is no such field; there are server, bindings",
+			"line 16: VirtualServer/b: teapot: there is no such field; there are server, routingGroup, bindings",
 		},
 		"kind: Sever\nname: a\nspec: {fqdm: x}":                                  {"line 1: Sever/a: kind: there is no such kind; did you mean Server?", "line 3: Server/a: fqdm:"},
 		"kind: Server\nname: a\nfqdn: x":                                         {"did you mean spec.fqdn?"},

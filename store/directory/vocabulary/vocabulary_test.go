@@ -195,3 +195,18 @@ func TestOnlyWhatAChangeGainsIsNew(t *testing.T) {
 		}
 	}
 }
+
+// Nothing stops an older node from joining such a routing group, so doctor must name it.
+func TestAVirtualServerOfAGroupConcernsOnlyItsNodes(t *testing.T) {
+	mx := &directoryv1.Object{Metadata: &directoryv1.Metadata{Name: "mx"},
+		Spec: &directoryv1.Object_VirtualServer{VirtualServer: &directoryv1.VirtualServer{RoutingGroup: "paris"}}}
+	old := &nodev1.StatusResponse{Name: "old", Group: "paris"}
+	current := &nodev1.StatusResponse{Name: "current", Group: "paris", Vocabulary: Report("current", nil, nil)}
+	gaps := Gaps([]*directoryv1.Object{mx}, []*nodev1.StatusResponse{old, current, {Name: "elsewhere", Group: "oslo"}})
+	if len(gaps) != 1 || gaps[0].Field != "routingGroup" || !slices.Equal(gaps[0].Nodes, []string{"old"}) {
+		t.Errorf("gaps %+v", gaps)
+	}
+	if KnowsGroupListeners(old) || !KnowsGroupListeners(current) {
+		t.Error("only the present version knows the field")
+	}
+}
