@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,6 +21,16 @@ const receiptWithin = time.Second
 // shares nothing with the inside, or it could make mail there pass for a repetition.
 func sharesKeys(a, b directory.Server) bool {
 	return a.Spec.GetRoutingGroup() == b.Spec.GetRoutingGroup() && directory.Exposed(a.Spec) == directory.Exposed(b.Spec)
+}
+
+// keyHolders returns the other servers that may have accepted a request under an idempotency key. Only those
+// with the API count, so an application never waits for a node that it cannot have reached.
+func keyHolders(conf *directory.Configuration, name string) []directory.Server {
+	self, _ := conf.Server(name)
+	hasAPI := func(v directory.VirtualServer) bool { return len(v.Spec.GetApi().GetBindings()) > 0 }
+	return slices.DeleteFunc(slices.Clone(conf.Servers()), func(other directory.Server) bool {
+		return other.Name == name || !sharesKeys(self, other) || !slices.ContainsFunc(conf.VirtualServersOf(other.Name), hasAPI)
+	})
 }
 
 // Receipt tells another node what this one knows of an idempotency key.
@@ -43,12 +54,10 @@ func (t *trackingService) Receipt(ctx context.Context, req *trackingv1.ReceiptRe
 func (s *Server) Receipts(alive func(directory.GUID) bool) func(name string) (receipt []byte, underWay bool) {
 	return func(name string) (receipt []byte, underWay bool) {
 		ask := asking(trackingv1.NewTrackingServiceClient, trackingv1.TrackingServiceClient.Receipt, &trackingv1.ReceiptRequest{Name: name})
-		conf := s.cfg.Configuration()
-		self, _ := conf.Server(s.cfg.Name)
 		var mu sync.Mutex
 		var all sync.WaitGroup
-		for _, other := range conf.Servers() {
-			if other.Name == self.Name || !sharesKeys(self, other) || !alive(other.GUID) {
+		for _, other := range keyHolders(s.cfg.Configuration(), s.cfg.Name) {
+			if !alive(other.GUID) {
 				continue
 			}
 			all.Go(func() {
