@@ -13,6 +13,7 @@ func (a *Answers) RelayObjects(ctx context.Context) ([]*directoryv1.Object, erro
 	a.Type = TypeRelay
 	a.RepairsLineEnds = true
 	a.EveryHostSends = true
+	a.GroupListens = true
 	a.secretsInPlace = true
 	if err := (prompter{out: io.Discard}).complete(ctx, a); err != nil {
 		return nil, err

@@ -114,7 +114,7 @@ func (v values) answers(r release, organization string) *setup.Answers {
 		RelayNetworks: strings.Join(v.RelayNetworks, ","), Channel: v.Channel, ChannelTo: v.ChannelTo, ChannelURLFile: v.ChannelURLFile}
 }
 
-// basicObjects are those of `postroad init` for a relay, made to cover the whole routing group.
+// basicObjects are those of `postroad init` for a relay, without its Server.
 func (v values) basicObjects(ctx context.Context, a *setup.Answers) ([]*directoryv1.Object, error) {
 	objs, err := a.RelayObjects(ctx)
 	if err != nil {
@@ -122,7 +122,7 @@ func (v values) basicObjects(ctx context.Context, a *setup.Answers) ([]*director
 	}
 	for _, o := range objs {
 		if listener := o.GetVirtualServer(); listener != nil {
-			v.share(listener, a.Hostname)
+			v.expose(listener, a.Hostname)
 		} else if channel := o.GetChannel(); channel != nil {
 			channel.Servers = nil // a heartbeat says that any pod is alive
 		}
@@ -130,10 +130,8 @@ func (v values) basicObjects(ctx context.Context, a *setup.Answers) ([]*director
 	return slices.DeleteFunc(objs, func(o *directoryv1.Object) bool { return o.GetServer() != nil }), nil
 }
 
-// share makes a virtual server of one host that of all pods.
-func (v values) share(listener *directoryv1.VirtualServer, hostname string) {
-	listener.Server = ""
-	listener.RoutingGroup = routingGroup
+// expose gives a virtual server the public name, the certificate and the API that the chart's Service has.
+func (v values) expose(listener *directoryv1.VirtualServer, hostname string) {
 	listener.Fqdn = hostname
 	if v.TLSSecret != "" {
 		folder := filepath.Join(secretsFolder, v.TLSSecret)
