@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/postroad/postroad/cmd/postroad/steward/kube"
 	"github.com/postroad/postroad/store/etcd"
@@ -129,6 +130,11 @@ func (s *steward) removeLost(ctx context.Context, d *etcd.Directory) error {
 	return s.update(ctx, func(r *roster) {
 		if r.Seats[n].Volume == "" {
 			delete(r.Seats, n)
+			r.noteLoss(s.deletedTooEarly(n), time.Now())
 		}
 	})
+}
+
+func (r release) deletedTooEarly(ordinal int) string {
+	return "The volume of " + r.pod(ordinal) + " was gone before the pod had left. Any mail there that had no second copy is lost."
 }

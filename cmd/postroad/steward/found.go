@@ -28,10 +28,15 @@ func (s *steward) begin(ctx context.Context, given *kube.Secret) (*kube.Secret, 
 	if err != nil {
 		return nil, err
 	}
+	older, err := s.hasOlderClaims(ctx)
+	if err != nil {
+		return nil, err
+	}
+	existed := backup != nil || s.volume.Root != "" || older
 	hasKey := len(secret.Data[recovery.KeyFile]) > 0
 	var first roster
 	switch {
-	case !hasKey && (backup != nil || s.volume.Root != ""):
+	case !hasKey && existed:
 		return nil, fmt.Errorf("an organisation exists, but its Secret %s is missing; create it with the key %s, as the manual's page kubernetes.md "+
 			"describes. To start anew, delete the Secret %s and the claims of all pods", s.organizationSecret(), recovery.KeyFile, s.backupSecret())
 	case s.self != 0 || s.replicas == 0:
@@ -47,6 +52,27 @@ func (s *steward) begin(ctx context.Context, given *kube.Secret) (*kube.Secret, 
 	}
 	secret.Data[rosterKey] = first.encode()
 	return s.kube.PutSecret(ctx, secret)
+}
+
+// claimedWithin is more than a StatefulSet needs to create the claims of all its pods.
+const claimedWithin = time.Minute
+
+// hasOlderClaims reports whether other pods had their volumes long before the first pod got its own.
+func (s *steward) hasOlderClaims(ctx context.Context) (older bool, err error) {
+	var first time.Time
+	for n := range maxMembers {
+		claim, err := s.kube.Claim(ctx, s.claim(n))
+		switch {
+		case err != nil:
+			return false, err
+		case claim == nil:
+		case n == 0:
+			first = claim.Metadata.CreationTimestamp
+		case first.Sub(claim.Metadata.CreationTimestamp) > claimedWithin:
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 // newAuthority first checks the values, because the name of the organisation comes from them and stays for good.
@@ -163,7 +189,7 @@ func (s *steward) loadBackup(ctx context.Context, d *etcd.Directory) error {
 				r.change(n, func(*seat) {}) // with a seat, a surplus Server is removed
 			}
 		}
-		r.noteLoss(s.self, "The volumes of most members of etcd were gone, so the configuration was restored from the backup of "+made+
+		r.noteLoss("The volumes of most members of etcd were gone, so the configuration was restored from the backup of "+made+
 			". Mail that waited only on those volumes is lost.", time.Now())
 	})
 }

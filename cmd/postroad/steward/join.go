@@ -64,7 +64,8 @@ func (s *steward) join(ctx context.Context, d *etcd.Directory, stored *directory
 		}
 	}
 	s.hasServer = true
-	return errors.Join(s.replaceWithdrawn(ctx, d), s.noteVote(ctx, d))
+	s.emptied = false
+	return s.replaceWithdrawn(ctx, d)
 }
 
 // replaceWithdrawn makes new keys if the removal of this pod has overlapped with its return. Keys that an
@@ -152,12 +153,13 @@ func (s *steward) acceptLoss(ctx context.Context) error {
 	return err
 }
 
-func (s *steward) reportLoss(ctx context.Context, loss verify.Loss) error {
-	s.say("The pod has a new volume. Other pods have taken over %s of the old one.", syntax.Count(loss.TakenOver, "message"))
-	if loss.Unaccounted == 0 {
+func (s *steward) reportLoss(ctx context.Context, l verify.Loss) error {
+	s.say("The pod has a new volume. Other pods have taken over %s of the old one.", syntax.Count(l.TakenOver, "message"))
+	if l.Unaccounted == 0 {
 		return nil
 	}
-	text := fmt.Sprintf("The pod has lost its volume, on which %s waited at %s. Other pods have taken over %d. The rest was either delivered "+
-		"in the volume's last seconds, or had no second copy and is lost.", syntax.Count(loss.Waited, "message"), loss.Heard.Format(time.RFC3339), loss.TakenOver)
-	return s.update(ctx, func(r *roster) { r.noteLoss(s.self, text, time.Now()) })
+	text := fmt.Sprintf("The pod %s has lost its volume, on which %s waited at %s. Other pods have taken over %d. The rest was either delivered "+
+		"in the volume's last seconds, or had no second copy and is lost.",
+		s.pod(s.self), syntax.Count(l.Waited, "message"), l.Heard.Format(time.RFC3339), l.TakenOver)
+	return s.update(ctx, func(r *roster) { r.noteLoss(text, time.Now()) })
 }

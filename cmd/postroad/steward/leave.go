@@ -76,13 +76,25 @@ func (s *steward) endRemoval() {
 	s.removal = removal{}
 }
 
-// leave takes this surplus pod out of the organisation. server is nil once the removal is complete.
+// leave takes this surplus pod out of the organisation. server is nil if etcd has none.
 func (s *steward) leave(ctx context.Context, d *etcd.Directory, server *directoryv1.Object) error {
 	if server != nil {
+		s.emptied = server.GetServer().GetDrainNote().GetReason() == directory.ReasonEmptied
 		return s.remove(s.self)
 	}
+	if !s.emptied && s.removal.process.runs() {
+		return errors.New("the removal has yet to say that it has succeeded")
+	}
+	s.emptied = s.emptied || s.removal.process != nil && s.removal.process.err == nil
 	s.endRemoval()
+	if !s.emptied {
+		// A missing Server proves nothing about the spool. A backup may lack it, or somebody has removed it as lost.
+		return errors.Join(errors.New("the pod joins once more, to hand over any mail"), s.join(ctx, d, nil))
+	}
 	if err := s.dropMember(ctx, d, s.self); err != nil {
+		return err
+	}
+	if err := s.update(ctx, func(r *roster) { r.setVote(s.self, "") }); err != nil {
 		return err
 	}
 	v := s.volume

@@ -114,6 +114,9 @@ func (m *etcdMember) erase() error {
 
 // runMember keeps a member running for as long as etcd may count on it.
 func (s *steward) runMember(ctx context.Context) error {
+	if s.member.process.runs() {
+		return nil
+	}
 	if s.member.removed() {
 		// The roster comes first, because it must never count a vote that has no data.
 		if err := s.update(ctx, func(r *roster) { r.setVote(s.self, "") }); err != nil {
@@ -123,10 +126,8 @@ func (s *steward) runMember(ctx context.Context) error {
 	}
 	hasData := member.HasData(memberFolder)
 	founds := s.founds() && !hasData
-	joins := s.wanted() && s.stopping.IsZero() && s.hasServer && s.charter.Seats[s.self].Vote != ""
+	joins := s.stays() && s.charter.Founded && s.hasServer && s.charter.Seats[s.self].Vote != ""
 	switch {
-	case s.member.process.runs():
-		return nil
 	case s.member.process != nil:
 		failure := s.member.process.err
 		s.member.end()

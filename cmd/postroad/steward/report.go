@@ -35,7 +35,7 @@ func taskValues() task {
 }
 func taskLeave() task {
 	return task{"removing surplus pods", 3 * time.Minute, "Run `kubectl describe pod` for the surplus pod, and read the log of its container steward. " +
-		"Do not delete its claim, because mail may wait there."}
+		"Mail may wait on its volume, so delete its claim only if that volume is gone for good."}
 }
 
 const (
@@ -70,7 +70,7 @@ func (all failures) of(t task) (failure, bool) {
 }
 
 // troubles returns what doctor is to show.
-func (all failures) troubles(own seat, now time.Time) (found []container.Trouble) {
+func (all failures) troubles(losses []loss, now time.Time) (found []container.Trouble) {
 	for _, f := range all {
 		if now.Sub(f.since) < f.patience {
 			continue
@@ -81,9 +81,11 @@ func (all failures) troubles(own seat, now time.Time) (found []container.Trouble
 		}
 		found = append(found, container.Trouble{Text: "The steward fails at " + f.name + ": " + reason, Cure: f.cure})
 	}
-	if own.Loss != "" && now.Sub(own.LossAt) < lossShownFor {
-		found = append(found, container.Trouble{Text: own.Loss, Past: true,
-			Cure: "Ask the senders of that time to check their mail. The warning ends a day after " + own.LossAt.Format(time.RFC3339) + "."})
+	for _, l := range losses {
+		if now.Sub(l.At) < lossShownFor {
+			found = append(found, container.Trouble{Text: l.Text, Past: true,
+				Cure: "Ask the senders of that time to check their mail. The warning ends a day after " + l.At.Format(time.RFC3339) + "."})
+		}
 	}
 	return found
 }
@@ -108,11 +110,11 @@ func (s *steward) note(t task, err error) bool {
 
 // report tells the node's doctor of the failures of this round.
 func (s *steward) report() {
-	var own seat
+	var losses []loss
 	if s.charter != nil {
-		own = s.charter.Seats[s.self]
+		losses = s.charter.Losses
 	}
-	text, _ := json.Marshal(s.failures.troubles(own, time.Now())) // it has only strings
+	text, _ := json.Marshal(s.failures.troubles(losses, time.Now())) // it has only strings
 	if err := writeChanged(filepath.Join(nodeFolder, container.TroublesFile), text); err != nil {
 		s.say("Doctor cannot be told of the steward's state: %v", err)
 	}

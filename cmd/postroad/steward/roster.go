@@ -18,6 +18,8 @@ type roster struct {
 	// Applied is the digest of the ConfigMap that etcd has.
 	Applied string `json:"applied,omitempty"`
 	Turn    turn   `json:"turn,omitzero"`
+	// Losses are the latest ones, the oldest first.
+	Losses []loss `json:"losses,omitempty"`
 }
 
 // seat is the place of one pod in the organisation.
@@ -25,9 +27,12 @@ type seat struct {
 	// Volume tells the pod's volume from its successors. It is empty once the claim is known to be deleted.
 	Volume string `json:"volume,omitempty"`
 	Vote   vote   `json:"vote,omitempty"`
-	// Loss tells of mail that may have been lost with a volume, and LossAt is when that was found.
-	Loss   string    `json:"loss,omitempty"`
-	LossAt time.Time `json:"lossAt,omitzero"`
+}
+
+// loss tells of mail that may have been lost with a volume.
+type loss struct {
+	Text string    `json:"text"`
+	At   time.Time `json:"at"`
 }
 
 // vote is the state of a pod's member of etcd. It is empty if the pod has none.
@@ -64,14 +69,17 @@ func (r *roster) change(ordinal int, edit func(*seat)) {
 	r.Seats[ordinal] = s
 }
 
-// enrol notes that a pod runs on a volume. A surplus pod that has no seat gets none.
-func (r *roster) enrol(ordinal int, volume string, replicas int) {
+// enrol notes that a pod runs on a volume, which may have the data of a member. A surplus pod that has no seat gets none.
+func (r *roster) enrol(ordinal int, volume string, hasData bool, replicas int) {
 	wanted := ordinal < replicas
 	if _, seated := r.Seats[ordinal]; !seated && !wanted {
 		return
 	}
 	r.change(ordinal, func(s *seat) {
 		s.moveTo(volume)
+		if s.Vote == voting && !hasData {
+			s.Vote = lost
+		}
 		if s.Vote == "" && wanted && ordinal < maxMembers {
 			s.Vote = joining
 		}
@@ -134,7 +142,9 @@ func (r roster) beyondRepair(silent time.Duration) bool {
 	if !r.Founded || gone == 0 || left > gone {
 		return false
 	}
-	return left == 0 || silent >= electedWithin
+	// Any other member may have got its vote a moment ago.
+	alone := left+gone+r.count(joining) == 1
+	return alone || silent >= electedWithin
 }
 
 // giveUpEtcd has the first pod restore the backup into a new etcd, which the others then join.
@@ -170,9 +180,9 @@ func (r *roster) endTurn(ordinal int, applied string) {
 	r.Turn = turn{}
 }
 
-func (r *roster) noteLoss(ordinal int, text string, now time.Time) {
-	r.change(ordinal, func(s *seat) {
-		s.Loss = text
-		s.LossAt = now.UTC()
-	})
+// noteLoss adds a loss, and drops an earlier one with the same text.
+func (r *roster) noteLoss(text string, now time.Time) {
+	const most = 5
+	others := slices.DeleteFunc(slices.Clone(r.Losses), func(l loss) bool { return l.Text == text })
+	r.Losses = append(others[max(0, len(others)-most+1):], loss{text, now.UTC()})
 }

@@ -34,10 +34,18 @@ func TestEnrol(t *testing.T) {
 		{"a surplus pod whose member is removed", rosterOf(voting, ""), 1, 1, "first", seat{Volume: "first"}, true},
 		{"that pod, wanted again", rosterOf(voting, ""), 1, 2, "first", seat{Volume: "first", Vote: joining}, true},
 	} {
-		c.before.enrol(c.ordinal, c.volume, c.replicas)
+		c.before.enrol(c.ordinal, c.volume, c.volume == "first", c.replicas)
 		if got, seated := c.before.Seats[c.ordinal]; got != c.want || seated != c.seated {
 			t.Errorf("%s: got %+v (seated: %v), want %+v (%v)", c.name, got, seated, c.want, c.seated)
 		}
+	}
+}
+
+func TestVoteWithoutDataIsLost(t *testing.T) {
+	r := rosterOf(voting)
+	r.enrol(0, "first", false, 1)
+	if !r.beyondRepair(0) {
+		t.Errorf("got %+v", r.Seats)
 	}
 }
 
@@ -52,8 +60,9 @@ func TestEtcdIsGivenUpOnlyForLostVolumes(t *testing.T) {
 		{[]vote{voting, joining, joining}, long, false},
 		{[]vote{lost, voting, voting}, long, false},
 		{[]vote{lost}, 0, true},
-		{[]vote{lost, joining, joining}, 0, true},
-		{[]vote{lost, lost, lost}, 0, true},
+		{[]vote{lost, joining, joining}, 0, false},
+		{[]vote{lost, joining, joining}, electedWithin, true},
+		{[]vote{lost, lost, lost}, electedWithin, true},
 		{[]vote{voting, lost}, electedWithin - time.Second, false},
 		{[]vote{voting, lost}, electedWithin, true},
 		{[]vote{lost, lost, voting}, electedWithin, true},
@@ -72,7 +81,8 @@ func TestEachRestoreVoidsTheOneBefore(t *testing.T) {
 	if r.Founded || r.count(voting)+r.count(lost) > 0 || r.beyondRepair(time.Hour) || r.mayRemove() {
 		t.Errorf("got %+v", r)
 	}
-	if r.giveUpEtcd(now.Add(-time.Hour)); !r.Restored.After(first) {
+	r.giveUpEtcd(now.Add(-time.Hour))
+	if !r.Restored.After(first) {
 		t.Errorf("after the clock went back, the restore of %v follows that of %v", r.Restored, first)
 	}
 }
@@ -96,7 +106,8 @@ func TestStaleNewsOfADeletedClaim(t *testing.T) {
 	if len(r.Seats) != 2 || r.Seats[1] != (seat{Volume: "first", Vote: voting}) {
 		t.Errorf("got %+v", r.Seats)
 	}
-	if r.loseVolume(1, "first"); r.Seats[1] != (seat{Vote: lost}) {
+	r.loseVolume(1, "first")
+	if r.Seats[1] != (seat{Vote: lost}) {
 		t.Errorf("got %+v", r.Seats[1])
 	}
 }
@@ -128,7 +139,8 @@ func TestOlderValuesNeverFollowNewer(t *testing.T) {
 			step[pod] = (step[pod] + 1) % 4
 		}
 		for range 300 {
-			switch pod := random.IntN(3); random.IntN(12) {
+			pod := random.IntN(3)
+			switch random.IntN(12) {
 			case 0:
 				configMap++
 			case 1:

@@ -52,7 +52,7 @@ func parseCharter(s *kube.Secret) (*charter, error) {
 
 func (c *charter) roots() []byte { return c.secret.Data[trust.AuthorityCert] }
 
-// hasRoot reports whether ca.crt has a root. A replaced root stays in that file.
+// hasRoot reports whether ca.crt has a root.
 func (c *charter) hasRoot(key trust.KeyID) bool {
 	var keys []trust.KeyID
 	for _, root := range trust.ParseCertificates(c.roots()) {

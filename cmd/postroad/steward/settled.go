@@ -90,9 +90,10 @@ func (s *steward) checkRelease(ctx context.Context) error {
 
 func (r release) unfinished(all roster, replicas int, values string) error {
 	for _, n := range slices.Sorted(maps.Keys(all.Seats)) {
-		if v := all.Seats[n].Vote; n >= replicas {
+		if n >= replicas {
 			return fmt.Errorf("the pod %s has not left yet", r.pod(n))
-		} else if n < maxMembers && v != voting {
+		}
+		if n < maxMembers && all.Seats[n].Vote != voting {
 			return fmt.Errorf("the member of %s has not joined etcd yet", r.pod(n))
 		}
 	}

@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	// busyPause lies between rounds while something is left to do, and idlePause otherwise.
+	// busyPause lies between rounds for the first minutes in which something is left to do, and idlePause otherwise.
 	busyPause = time.Second
+	busyFor   = 3 * time.Minute
 	idlePause = 5 * time.Second
 	// lingerFor is how long a stopping pod serves on, until Services and load balancers send it no more clients.
 	lingerFor = 10 * time.Second
@@ -48,6 +49,9 @@ type steward struct {
 	removal  removal
 	removals int
 	attempt  attempt
+	shipped  shipment
+	// emptied says that the removal of this pod has seen its node without mail.
+	emptied bool
 
 	admin     *trust.Identity
 	directory *etcd.Directory
@@ -88,9 +92,6 @@ func Run(ctx context.Context, log io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if s.volume, err = readVolume(); err != nil {
-		return err
-	}
 	releaseNode, err := container.MarkSteward(nodeFolder)
 	if err != nil {
 		return err
@@ -112,13 +113,18 @@ func Run(ctx context.Context, log io.Writer) error {
 }
 
 func (s *steward) pause() time.Duration {
-	if len(s.failures) > 0 || s.alarm != "" || !s.hasServer || s.charter.Applied != s.values.digest {
+	recent := slices.ContainsFunc(s.failures, func(f failure) bool { return time.Since(f.since) < busyFor })
+	awaitsTurn := s.charter != nil && s.charter.Applied != s.values.digest && s.attempt.err == nil
+	if recent || awaitsTurn || s.alarm != "" {
 		return busyPause
 	}
 	return pace.Aligned(idlePause)
 }
 
 func (s *steward) wanted() bool { return s.self < s.replicas }
+
+// stays reports whether this pod is wanted and is not about to give way to its successor.
+func (s *steward) stays() bool { return s.wanted() && s.stopping.IsZero() && !s.recalled }
 
 // founds reports whether this pod is to begin a new etcd.
 func (s *steward) founds() bool { return s.self == 0 && s.wanted() && !s.charter.Founded }
@@ -144,6 +150,9 @@ func (s *steward) mayStop(now time.Time) bool {
 func (s *steward) round(ctx context.Context) {
 	s.before = s.failures
 	s.failures = nil
+	if _, asked := s.before.of(taskJoin()); !asked {
+		s.silentSince = time.Time{}
+	}
 	defer s.report()
 	if !s.note(taskKubernetes(), s.look(ctx)) {
 		if s.charter != nil && s.admin != nil { // certificates and etcd must outlast an API server that is down
@@ -164,6 +173,7 @@ func (s *steward) round(ctx context.Context) {
 		return
 	}
 	s.note(taskMember(), s.runMember(ctx))
+	s.note(taskBackups(), s.shipBackup(ctx))
 	if s.wanted() {
 		departures = errors.Join(departures, s.recallAbsent(ctx))
 	}
@@ -171,7 +181,12 @@ func (s *steward) round(ctx context.Context) {
 }
 
 // look reads the release from Kubernetes.
-func (s *steward) look(ctx context.Context) error {
+func (s *steward) look(ctx context.Context) (err error) {
+	if s.volume.ID == "" {
+		if s.volume, err = readVolume(); err != nil {
+			return err
+		}
+	}
 	set, err := s.kube.StatefulSet(ctx, s.name)
 	if err != nil {
 		return err
@@ -227,12 +242,11 @@ func (s *steward) withEtcd(ctx context.Context) (departures error) {
 	}
 	s.silentSince = time.Time{}
 	switch {
-	case s.wanted():
-		s.note(taskJoin(), errors.Join(s.join(ctx, d, server), s.acceptLoss(ctx)))
+	case s.stays():
+		s.note(taskJoin(), errors.Join(s.join(ctx, d, server), s.noteVote(ctx, d), s.acceptLoss(ctx)))
 		s.note(taskValues(), s.followValues(ctx, d))
-		s.note(taskBackups(), s.shipBackup(ctx))
 		return s.removeLost(ctx, d)
-	case s.unvisited(time.Now()):
+	case s.leaving() && s.unvisited(time.Now()):
 		return s.leave(ctx, d, server)
 	}
 	return nil

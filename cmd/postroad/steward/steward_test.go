@@ -31,11 +31,11 @@ func TestWhenAPodMayStop(t *testing.T) {
 func TestDoctorHearsOnlyOfLastingTrouble(t *testing.T) {
 	began := time.Unix(1e9, 0)
 	all := failures{{taskJoin(), began, errors.New("etcd does not answer")}}
-	own := seat{Loss: "Mail may be lost.", LossAt: began}
-	if got := all.troubles(own, began.Add(time.Minute)); len(got) != 1 || !got[0].Past {
+	losses := []loss{{"Mail may be lost.", began}}
+	if got := all.troubles(losses, began.Add(time.Minute)); len(got) != 1 || !got[0].Past {
 		t.Errorf("after a minute: %+v", got)
 	}
-	if got := all.troubles(own, began.Add(lossShownFor)); len(got) != 1 || got[0].Past {
+	if got := all.troubles(losses, began.Add(lossShownFor)); len(got) != 1 || got[0].Past {
 		t.Errorf("after a day: %+v", got)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"google.golang.org/protobuf/encoding/protojson"
 	"sigs.k8s.io/yaml"
 
 	"github.com/postroad/postroad/cmd/postroad/setup"
@@ -165,10 +166,24 @@ func (v values) ownObjects(r release) ([]*directoryv1.Object, error) {
 		if _, isPod := r.ordinal(o.GetMetadata().GetName()); isPod && o.GetServer() != nil {
 			return nil, fmt.Errorf("objects: %s comes and goes with its pod; leave it out, and change it with 'postroadctl patch'", directory.KeyOf(o))
 		}
+		if pod := r.laterPodIn(o); pod != "" {
+			return nil, fmt.Errorf("objects: %s names the pod %s, which then could not leave; name no server, or only %s", directory.KeyOf(o), pod, r.pod(0))
+		}
 		o.Metadata.Revision = 0 // the values are the only truth
 		err = errors.Join(err, document.ReadSecret(o))
 	}
 	return objs, err
+}
+
+// laterPodIn returns a pod other than the first that the spec of an object names, or "".
+func (r release) laterPodIn(o *directoryv1.Object) string {
+	spec, _ := protojson.Marshal(&directoryv1.Object{Spec: o.GetSpec()}) // it has come from JSON
+	for text := range strings.SplitSeq(string(spec), `"`) {
+		if n, isPod := r.ordinal(text); isPod && n > 0 {
+			return text
+		}
+	}
+	return ""
 }
 
 func organizationOf(objs []*directoryv1.Object) *directoryv1.Object {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/postroad/postroad/node/authority/member"
 	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/store/safefile"
 )
@@ -36,7 +37,7 @@ func readVolume() (v volume, err error) {
 		err = json.Unmarshal(text, &v)
 	}
 	if err != nil {
-		return v, fmt.Errorf("%s: %w", volumeFile, err)
+		return volume{}, fmt.Errorf("%s: %w", volumeFile, err)
 	}
 	return v, nil
 }
@@ -73,5 +74,12 @@ func (s *steward) enrol(ctx context.Context) error {
 	if err := s.saveVolume(v); err != nil {
 		return err
 	}
-	return s.update(ctx, func(r *roster) { r.enrol(s.self, v.ID, s.replicas) })
+	// The log of a member is read only before its start, which keeps the rounds cheap.
+	hasData := s.member.process.runs() && known.Vote == voting || member.HasData(memberFolder)
+	return s.update(ctx, func(r *roster) {
+		if earlier := r.Seats[s.self].Volume; s.leaving() && earlier != "" && earlier != v.ID {
+			r.noteLoss(s.deletedTooEarly(s.self), time.Now())
+		}
+		r.enrol(s.self, v.ID, hasData, s.replicas)
+	})
 }

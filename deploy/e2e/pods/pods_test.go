@@ -57,6 +57,8 @@ func TestPodsFormOneOrganisationAndFollowTheValues(t *testing.T) {
 	c.deliverAll()
 	harness.Must(t, c.exec(1, "postroadctl", "delete", "Account", "shop").Says(4, "ConfigMap/relay"))
 
+	harness.Must(t, c.exec(1, "postroadctl", "ca", "retire").Says(4, "root cannot be replaced"))
+
 	c.setValues(nil) // a rollback
 	c.settle()
 	harness.Must(t, c.exec(2, "postroadctl", "get", "Account", "shop").Says(3))
@@ -196,4 +198,33 @@ func TestTwoLostVolumesOfThree(t *testing.T) {
 	c.settle()
 	c.deliverAll()
 	c.awaitCtl(doctor(), 0, "restored from the backup")
+}
+
+// Nobody has seen this pod empty, although its Server is gone.
+func TestPodThatWasGivenUpStillHandsItsMailOver(t *testing.T) {
+	c := newCluster(t)
+	c.setValues(nil, `{kind: Organization, name: example, spec: {secondCopy: {mode: "off"}}}`)
+	c.scale(4)
+	c.settle()
+	c.smartHostDown.Store(true)
+	harness.Must(t, c.offer(3))
+
+	c.kill(3)
+	c.exec(0, "postroadctl", "node", "remove", podName(3), "--lost", "--yes", "--force").OK(t)
+	c.scale(3)
+	c.settle()
+	c.deliverAll()
+}
+
+func TestFirstPodFoundsNothingBesideOlderVolumes(t *testing.T) {
+	c := newCluster(t)
+	c.api.put("persistentvolumeclaims/data-"+podName(0), object{"metadata": object{"creationTimestamp": "2030-02-01T00:00:00Z"}})
+	c.api.put("persistentvolumeclaims/data-"+podName(1), object{"metadata": object{"creationTimestamp": "2030-01-01T00:00:00Z"}})
+	c.scale(1)
+	c.await(func() error {
+		return harness.Contains(c.pods[0].steward.Output(), "an organisation exists, but its Secret")
+	})
+	if c.authority() != "" {
+		t.Error("the first pod has made a CA")
+	}
 }

@@ -48,6 +48,12 @@ podAntiAffinity:
 
 {{/* The names of all Secrets that the pods mount, as a JSON list. */}}
 {{- define "postroad.secrets" -}}
+{{- $name := include "postroad.fullname" . }}
+{{- range append .Values.secrets .Values.tlsSecret }}
+{{- if has . (list (printf "%s-organization" $name) (printf "%s-backup" $name)) }}
+{{- fail (printf "the Secret %s controls the organisation, so the container that speaks SMTP must not mount it; take it out of secrets and tlsSecret" .) }}
+{{- end }}
+{{- end -}}
 {{ append .Values.secrets .Values.tlsSecret | compact | uniq | sortAlpha | toJson }}
 {{- end }}
 
