@@ -66,7 +66,7 @@ func TestMailContainerHasNeitherTokenNorCAKey(t *testing.T) {
 	node.at("volumeMounts").named("data").has(t, "subPath", "node")
 	node.at("volumeMounts").named("node-files").has(t, "readOnly", "true")
 	pod.at("containers").named("steward").at("volumeMounts").named("data").has(t, "subPath", "steward")
-	harness.Must(t, template(t, source, least, "secrets: [mail-postroad-organization]").Says(1, "has the CA's key"))
+	harness.Must(t, template(t, source, least, "secrets: [mail-postroad-organization]").Says(1, "the Secret mail-postroad-organization"))
 }
 
 func TestDefaultsMakeNoOpenRelay(t *testing.T) {

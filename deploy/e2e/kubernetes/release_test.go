@@ -83,10 +83,10 @@ func (r *release) scale(replicas int) {
 	r.upgrade()
 }
 
-// changePodTemplate makes the next upgrade a rolling update. The small request lets several releases share a small cluster.
+// changePodTemplate makes the next upgrade a rolling update. The small requests let several releases share a small cluster.
 func (r *release) changePodTemplate() {
 	r.updates++
-	r.values["resources"] = map[string]any{"requests": map[string]string{"cpu": "10m", "memory": fmt.Sprint(64+r.updates, "Mi")}}
+	r.values["resources"] = map[string]any{"requests": map[string]string{"cpu": "50m", "memory": fmt.Sprint(64+r.updates, "Mi")}}
 }
 
 func (r *release) ctl(pod string, args ...string) harness.Result {
