@@ -19,6 +19,7 @@ func TestChangesOfTheGuides(t *testing.T) {
 	h := newHosts(t, "mail")["mail"]
 	h.start("sudo postroad init --foreground --domain example.com --hostname mail.example.test --admin ada").says(setUp)
 	h.env = []string{harness.Editor}
+	h.write("/run/secrets/scanner", "q7Zr+Lw0/xUe5tKp2Nbd\n")
 	for _, page := range []string{"internet-mail", "concepts", "recipients", "acme", "virtual-servers", "scanners", "programs", "dane-and-mta-sts",
 		"sending-limits", "srs", "journal", "queues", "tracking", "logs-and-traces", "probes", "second-copy"} {
 		if h.follow(page) == 0 {
