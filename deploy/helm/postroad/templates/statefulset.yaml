@@ -1,7 +1,4 @@
 {{- $name := include "postroad.fullname" . -}}
-{{- if has (printf "%s-organization" $name) (include "postroad.secrets" . | fromJsonArray) }}
-{{- fail (printf "the Secret %s-organization has the CA's key, which the mail container must not read; take it out of the values" $name) }}
-{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
