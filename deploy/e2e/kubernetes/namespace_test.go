@@ -80,6 +80,18 @@ func (n *namespace) startProxy() {
 	harness.Eventually(n, time.Minute, func() error { return n.get("pods", new(struct{})) })
 }
 
+// await waits until check returns nil. It pauses after each failure, because `kubectl exec` takes processor time from the pods.
+func (n *namespace) await(check func() error) {
+	n.Helper()
+	harness.Eventually(n, patience, func() error {
+		err := check()
+		if err != nil {
+			time.Sleep(time.Second)
+		}
+		return err
+	})
+}
+
 func (n *namespace) kubectl(args ...string) harness.Result {
 	n.Helper()
 	return harness.Command(n, "", "kubectl", append([]string{"--namespace", n.name}, args...)...)

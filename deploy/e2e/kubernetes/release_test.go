@@ -97,7 +97,7 @@ func (r *release) ctl(pod string, args ...string) harness.Result {
 // settle waits until Kubernetes and the stewards have nothing left to do.
 func (r *release) settle() {
 	r.Helper()
-	harness.Eventually(r, patience, func() error {
+	r.await(func() error {
 		if err := r.rolledOut(); err != nil || r.replicas == 0 {
 			return err
 		}
@@ -151,11 +151,11 @@ func (r *release) replace(pod, cause string, flags ...string) {
 func (r *release) loseVolume(pod string, flags ...string) {
 	r.Helper()
 	r.settle()
-	harness.Eventually(r, patience, r.hasCopies)
+	r.await(r.hasCopies)
 	old := r.pods()[pod].Metadata.UID
 	r.kubectl("delete", "persistentvolumeclaim", "data-"+pod, "--wait=false").OK(r)
 	r.replace(pod, "with an empty volume", flags...)
-	harness.Eventually(r, patience, func() error {
+	r.await(func() error {
 		if r.pods()[pod].Metadata.UID == old {
 			return fmt.Errorf("the pod %s has not ended", pod)
 		}
@@ -227,12 +227,12 @@ func (r *release) checkOrganization() {
 		if got := r.identityAt(podName(i)); got != r.identity {
 			r.Fatalf("%s belongs to the organisation %s, not to %s", podName(i), got, r.identity)
 		}
-		harness.Eventually(r, time.Minute, func() error {
+		r.await(func() error {
 			_, err := r.nodesAt(podName(i))
 			return err
 		})
 	}
-	harness.Eventually(r, patience, func() error { return r.ctl(podName(0), "doctor").Err() })
+	r.await(func() error { return r.ctl(podName(0), "doctor").Err() })
 	r.ctl(podName(0), "node", "ledger").OK(r)
 }
 
@@ -245,7 +245,7 @@ func (r *release) checkMail(tr *traffic) {
 	}
 	r.smartHost.down.Store(false)
 	arrived := func(l letter) bool { return r.smartHost.count(l.subject) > 0 }
-	harness.Eventually(r, patience, func() error {
+	r.await(func() error {
 		// This only shortens the wait for the next attempt. It releases nothing that is frozen or stranded.
 		r.ctl(podName(0), "queue", "retry")
 		if missing := slices.DeleteFunc(slices.Clone(tr.accepted), arrived); len(missing) > 0 {
@@ -271,7 +271,7 @@ func (r *release) isEmpty() error {
 // receives waits for one message at the smart host.
 func (r *release) receives(subject string) {
 	r.Helper()
-	harness.Eventually(r, patience, func() error {
+	r.await(func() error {
 		if r.smartHost.count(subject) == 0 {
 			return fmt.Errorf("the smart host has no message with the subject %q", subject)
 		}

@@ -16,11 +16,11 @@ func TestRestoreInAnEmptyNamespace(t *testing.T) {
 	t.Parallel()
 	old := newRelease(t)
 	old.install(1)
-	harness.Eventually(t, patience, func() error { return old.get("secrets/"+name+"-backup", new(struct{})) })
+	old.await(func() error { return old.get("secrets/"+name+"-backup", new(struct{})) })
 	backup := func() []byte { return old.secret(name+"-backup", "backup.zip.age") }
 	before := backup()
 	old.ctl(podName(0), "user", "password", "desk", "--role", "operator", "--generate").OK(t)
-	harness.Eventually(t, patience, func() error {
+	old.await(func() error {
 		if bytes.Equal(backup(), before) {
 			return errors.New("the Secret has no newer backup")
 		}
