@@ -116,7 +116,7 @@ func TestRandomRefusalsLoseNoMail(t *testing.T) {
 		var kept struct{ Messages []json.RawMessage }
 		harness.Must(t, json.Unmarshal([]byte(failed), &kept))
 		if n := len(kept.Messages); n > 0 {
-			shows(t, r.Prints("doctor", "--check", "mail-failed"), syntax.CountOf(n, "message has failed", "messages have failed"), "postroadctl message resend")
+			r.doctorCountsFailed(t, n)
 			r.Ctl("message", "resend", "--all", "--yes").OK(t)
 			harness.Eventually(t, patience, r.settled)
 		}
@@ -132,4 +132,18 @@ func TestRandomRefusalsLoseNoMail(t *testing.T) {
 			t.Fatalf("a scan has more copies than %d: %v", most, copies)
 		}
 	}
+}
+
+// doctorCountsFailed waits until doctor names n failed messages. A few of them are no warning if the
+// random replies have blamed only their recipients.
+func (r *relay) doctorCountsFailed(t *testing.T, n int) {
+	t.Helper()
+	const mostMistyped = 20
+	verdict := "and can be sent again.*postroadctl message resend"
+	if n <= mostMistyped {
+		verdict += "|only because of a wrong address or a full or closed mailbox"
+	}
+	doctor := r.Prints("doctor", "--all", "--check", "mail-failed")
+	harness.ShowsMatch(t, patience, func() string { return harness.OneLine(doctor()) },
+		fmt.Sprintf(`\b%s (%s)`, syntax.CountOf(n, "message has failed", "messages have failed"), verdict))
 }

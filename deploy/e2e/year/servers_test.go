@@ -51,7 +51,7 @@ var hostActions = []action{
 				w.join(args[0], "--group "+siteOf(args[0]))
 			}
 		}},
-	{name: "remove", weight: 6, alone: true, // A removal waits for frozen mail.
+	{name: "remove", weight: 6, alone: true, // The model does not follow frozen mail to another node.
 		choices: func(m *model) []string { return when(m.calm() && !m.frozen, without(m.servers, founders...)...) },
 		begin: func(m *model, args ...string) work {
 			m.servers = without(m.servers, args[0])
