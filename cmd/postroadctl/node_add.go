@@ -33,10 +33,11 @@ goes to standard error.
 NAME is a short name such as oslo-1, or the host's full name in DNS. A short name gets the domain
 of the other servers' host names.
 
-The new server gets copies of another server's virtual servers for port 25 and for submission,
-with the same restrictions. That server is one of the same routing group, if there is one. Public
-certificates and open relays are not copied. No mail is routed through the new server until it
-has joined. If that server has signIn, the new one gets it too, except in the perimeter.
+The new server runs the virtual servers of its routing group. If the group has none for port 25,
+it gets copies of another server's virtual servers for port 25 and for submission, with the same
+restrictions. That server is one of the same routing group, if there is one. Public certificates
+and open relays are not copied. If that server has signIn, the new one gets it too, except in the
+perimeter. No mail is routed through the new server until it has joined.
 
 If the routing group does not exist, it is created and connected with the routing group that has
 the most connectors, or with the one that --connect names.
