@@ -51,8 +51,8 @@ func (u *users) editKeepsSecrets() {
 		}
 	}
 	for _, object := range []string{"Account alice", "SRS"} {
-		harness.Has(u.T, u.as(trust.RoleAdmin, "patch "+object+" disabled=").OK(u.T).Stdout, "-  disabled: true")
-		harness.Has(u.T, u.as(trust.RoleAdmin, "patch "+object+" disabled=true").OK(u.T).Stdout, "+  disabled: true")
+		harness.Has(u.T, u.as(trust.RoleAdmin, "patch "+object+" disabled=").OK(u.T).Stdout, "-   disabled: true")
+		harness.Has(u.T, u.as(trust.RoleAdmin, "patch "+object+" disabled=true").OK(u.T).Stdout, "+   disabled: true")
 	}
 	if after := u.secrets(); !slices.Equal(before, after) {
 		u.Errorf("edit or patch has changed secrets from %q to %q", before, after)
