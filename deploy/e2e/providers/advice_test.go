@@ -36,10 +36,11 @@ func TestDoctorBelievesACorrectedSecret(t *testing.T) {
 	harness.WriteFile(t, passwordFile, "stale")
 	c := harness.Up(t, oneRelay+connector(settings))
 	harness.Must(t, c.Send("relay", mailbox, "secret@example.test", "", pat))
-	shows(t, c, "doctor", "smart-host-login", "provider-hold", "link-down", "535")
+	const refusal = "535 5.7.3" // the standing advice about passwords names another reply with 535
+	shows(t, c, "doctor", "smart-host-login", "provider-hold", "link-down", refusal)
 
 	harness.WriteFile(t, passwordFile, "secret")
-	if said := shows(t, c, "doctor", "works again", "postroadctl queue retry"); strings.Contains(said, "535") || strings.Contains(said, "cannot sign in") {
+	if said := shows(t, c, "doctor", "works again", "postroadctl queue retry"); strings.Contains(said, refusal) || strings.Contains(said, "cannot sign in") {
 		t.Errorf("doctor still blames the secret: %s", said)
 	}
 	c.Ctl("queue", "retry").OK(t)
