@@ -53,9 +53,12 @@ func TestAllKeysAreLost(t *testing.T) {
 		b.run("sudo postroadctl ca retire --force --yes")
 		return harness.Contains(b.run("sudo postroadctl ca list").Stdout, "withdrawn")
 	})
-	if list := b.run("sudo postroadctl ca list").Stdout; strings.Count(list, "in use") != 6 {
-		t.Errorf("want the root, the issuer, two nodes and two members in use:\n%s", list)
-	}
+	harness.Eventually(t, time.Minute, func() error { // a member that restarts with the new trust shows no certificate
+		if list := b.run("sudo postroadctl ca list").Stdout; strings.Count(list, "in use") != 6 {
+			return fmt.Errorf("want the root, the issuer, two nodes and two members in use:\n%s", list)
+		}
+		return nil
+	})
 	for _, h := range []*host{b, c} {
 		o.running[h].stop().OK(t)
 		o.start(h)
