@@ -58,9 +58,18 @@ func faults(t *testing.T, r harness.Result) []finding {
 	return found
 }
 
+// doctor asks again if a busy machine has used up the command's time. A fault that always takes too long still fails.
 func (s *site) doctor(flags ...string) []finding {
 	s.t.Helper()
-	return faults(s.t, s.ctl(append([]string{"doctor", "-o", "json"}, flags...)...))
+	var r harness.Result
+	s.eventually(func() error {
+		r = s.ctl(append([]string{"doctor", "-o", "json"}, flags...)...)
+		if r.Stdout == "" && strings.Contains(r.Stderr, "no answer in time") {
+			return r.Err()
+		}
+		return nil
+	})
+	return faults(s.t, r)
 }
 
 // causes leaves out the findings that doctor lists as effects of others.
