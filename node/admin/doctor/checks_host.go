@@ -84,7 +84,7 @@ var hostChecks = []Check{
 		Impact: Endangers, Title: "a certificate is not meant for client authentication",
 		Explanation: "The [client certificate](../providers.md#how-do-i-present-a-client-certificate) of a connector lacks the extended key usage " +
 			"for client authentication, as those of Let's Encrypt do. The node presents it anyway. " +
-			"The check warns only while mail is held because the smart host does not recognise this server."},
+			"The check warns only while the smart host refuses the certificate or does not recognise this server."},
 	{Code: ACMEFailing, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{ClockWrong, DiskFull},
 		Passed: "All certificates by ACME have arrived, and nothing hinders their renewal.",
 		Impact: Endangers, Title: "a certificate cannot be obtained by ACME",

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/outbound/signin"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -93,7 +94,7 @@ func (n *Node) clientUsage() []doctor.Finding {
 		}
 		if pair != nil {
 			all = append(all, doctor.ClientCertificate{Object: "SMTPConnector/" + c.Name, File: file, ForClients: forClients(pair.Leaf),
-				Refused: n.isUnrecognised(c.Name)})
+				Refused: n.isUnrecognised(c.Name) || n.isDistrusted(c.GUID)})
 		}
 	}
 	return doctor.ClientUsage(all)
@@ -107,6 +108,12 @@ func (n *Node) isUnrecognised(connector string) bool {
 		}
 	}
 	return false
+}
+
+// isDistrusted says whether the smart host of a connector turned down the client certificate at the last attempt.
+// That refusal is temporary, so it holds no mail and raises no alarm.
+func (n *Node) isDistrusted(connector mail.GUID) bool {
+	return n.Stages.FailedLast(mail.Hop{Connector: connector}) && n.Stages.Agent.RefusedCertificate(connector)
 }
 
 // forClients follows RFC 5280 section 4.2.1.12: a certificate that names no purpose is good for all.

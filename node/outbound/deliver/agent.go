@@ -149,6 +149,8 @@ type Agent struct {
 	flowOf     func(net.Conn) (flow, bool)
 
 	sessions tls.ClientSessionCache
+	// refusedCertificates holds the answers of RefusedCertificate, by connector.
+	refusedCertificates sync.Map
 	// checking says that the agent only tests hosts.
 	checking bool
 }

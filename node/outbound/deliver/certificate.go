@@ -30,12 +30,19 @@ func (a *Agent) present(c *mail.ClientCertificate, conf *tls.Config) error {
 	return nil
 }
 
+// RefusedCertificate says whether the last failed dialog with a connector's smart host failed for the client certificate.
+// A later success does not change the answer.
+func (a *Agent) RefusedCertificate(connector mail.GUID) bool {
+	refused, _ := a.refusedCertificates.Load(connector)
+	return refused == true
+}
+
 // explainCertificate adds the cure if a smart host objects to our certificate, or to its absence.
 // With TLS 1.3 the alert comes after the handshake, where it looks like a lost connection. Postfix
 // gives a reply instead.
-func (p *peer) explainCertificate(c *ConnectError) {
+func (p *peer) explainCertificate(c *ConnectError) (objects bool) {
 	if !p.at.smart || p.node {
-		return
+		return false
 	}
 	text := "the host refuses the client certificate: "
 	cure := "give the connector a certificate for client authentication, with its chain, from an authority that the host trusts"
@@ -48,7 +55,8 @@ func (p *peer) explainCertificate(c *ConnectError) {
 		c.Outcome.Text = text + alert.Err.Error()
 		p.phase = PhaseTLS
 	} else if r := c.Outcome.Reply; r == nil || p.phase != PhaseTLS || !codes.Read(*r, 0).Is(codes.ClientCertificate) {
-		return
+		return false
 	}
 	_ = c.withCure(cure)
+	return true
 }

@@ -178,7 +178,7 @@ func (a *Agent) asConnectError(p *peer, err error) error {
 	if !errors.As(err, &c) {
 		c = &ConnectError{Outcome: lost(err, "the greeting"), Temporary: true, Err: err}
 	}
-	p.explainCertificate(c)
+	a.refusedCertificates.Store(p.hop.Connector, p.explainCertificate(c))
 	c.Outcome.Remote = p.remote
 	c.Outcome.At = a.opts.Clock()
 	c.phase = p.phase
