@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/client"
@@ -296,7 +297,7 @@ func (r *removal) deleteServer(ctx context.Context) (*directoryv1.ApplyResponse,
 	if r.lost && r.copies > 0 {
 		e.Notes = append(e.Notes, fmt.Sprintf("Other servers take over %s from their second copies.", syntax.Count(r.copies, "message")))
 	}
-	if !r.lost {
+	if !r.lost && !container.Stewarded() {
 		e.Notes = append(e.Notes,
 			fmt.Sprintf("On the host, run 'systemctl disable --now postroad postroad-etcd', or remove its container. "+
 				"Remove %s from your MX and SPF records.", r.name))

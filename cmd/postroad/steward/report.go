@@ -26,6 +26,9 @@ func taskKubernetes() task {
 }
 func taskPod() task    { return task{"setting the pod up", 30 * time.Second, inTheLog} }
 func taskMember() task { return task{"running the member of etcd", time.Minute, inTheLog} }
+func taskEtcd() task {
+	return task{"reaching etcd", 3 * time.Minute, "Check with `kubectl get pods` that the first three pods run. Mail flows meanwhile."}
+}
 func taskJoin() task {
 	return task{"joining the organisation", 3 * time.Minute, "Check with `kubectl get pods` that the first three pods run. " + inTheLog}
 }

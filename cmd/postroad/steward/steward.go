@@ -56,8 +56,6 @@ type steward struct {
 	admin     *trust.Identity
 	directory *etcd.Directory
 	endpoints []string
-	// silentSince is zero while etcd answers.
-	silentSince time.Time
 	// hasServer says that etcd has had the pod's Server in this run, so it admits the pod's member.
 	hasServer bool
 	// alarm is the node's last word on a lost volume, and lossKnown says that no more is to come.
@@ -150,9 +148,6 @@ func (s *steward) mayStop(now time.Time) bool {
 func (s *steward) round(ctx context.Context) {
 	s.before = s.failures
 	s.failures = nil
-	if _, asked := s.before.of(taskJoin()); !asked {
-		s.silentSince = time.Time{}
-	}
 	defer s.report()
 	if !s.note(taskKubernetes(), s.look(ctx)) {
 		if s.charter != nil && s.admin != nil { // certificates and etcd must outlast an API server that is down
@@ -237,10 +232,9 @@ func (s *steward) withEtcd(ctx context.Context) (departures error) {
 	}
 	server, err := s.findServer(ctx, d, s.self)
 	if err != nil {
-		s.note(taskJoin(), errors.Join(err, s.giveUpEtcd(ctx, s.silence(time.Now()))))
+		s.note(taskEtcd(), errors.Join(err, s.giveUpEtcd(ctx, s.silence(time.Now()))))
 		return nil
 	}
-	s.silentSince = time.Time{}
 	switch {
 	case s.stays():
 		s.note(taskJoin(), errors.Join(s.join(ctx, d, server), s.noteVote(ctx, d), s.acceptLoss(ctx)))
@@ -254,10 +248,10 @@ func (s *steward) withEtcd(ctx context.Context) (departures error) {
 
 // silence returns for how long etcd has not answered.
 func (s *steward) silence(now time.Time) time.Duration {
-	if s.silentSince.IsZero() {
-		s.silentSince = now
+	if f, silent := s.before.of(taskEtcd()); silent {
+		return now.Sub(f.since)
 	}
-	return now.Sub(s.silentSince)
+	return 0
 }
 
 // connect returns a client for the members that the roster has. It does not wait for them.
