@@ -64,20 +64,19 @@ func TestOurDockerfile(t *testing.T) {
 		t.Error("the second archive differs")
 	}
 	files, _ := unpack(t, bytes.NewReader(archive))
-	blob := func(d descriptor) []byte {
-		content := files[d.path()]
-		if len(content) != d.Size || fmt.Sprintf("sha256:%x", sha256.Sum256(content)) != d.Digest {
-			t.Fatalf("the blob is not as described: %+v", d)
+	blob := func(path string) []byte {
+		content := files[path]
+		if path != fmt.Sprintf("blobs/sha256/%x", sha256.Sum256(content)) {
+			t.Fatalf("%s has another digest", path)
 		}
 		return content
 	}
-	var index struct{ Manifests []descriptor }
-	must(t, json.Unmarshal(files["index.json"], &index))
-	var manifest struct {
-		Config descriptor
-		Layers []descriptor
+	var images []struct {
+		Config string
+		Layers []string
 	}
-	must(t, json.Unmarshal(blob(index.Manifests[0]), &manifest))
+	must(t, json.Unmarshal(files["manifest.json"], &images))
+	manifest := images[0]
 	layer, err := gzip.NewReader(bytes.NewReader(blob(manifest.Layers[0])))
 	must(t, err)
 	sum := sha256.New()

@@ -2,7 +2,7 @@
 //
 //	image DOCKERFILE FOLDER ARCH NAME:TAG
 //
-// The archive suits `docker load`, `ctr images import` and tools that read an OCI layout.
+// The archive suits `docker load` and `ctr images import`.
 // Every date in it is SOURCE_DATE_EPOCH, so the same files give the same bytes.
 package main
 
