@@ -21,7 +21,8 @@ func TestLint(t *testing.T) {
 
 // Argo CD and Flux render the chart again and again, and without a cluster.
 func TestRendersTheSameEachTime(t *testing.T) {
-	if template(t, source, guide(t), extras).OK(t).Stdout != template(t, source, guide(t), extras).OK(t).Stdout {
+	first := template(t, source, guide(t), extras).OK(t).Stdout
+	if template(t, source, guide(t), extras).OK(t).Stdout != first {
 		t.Error("the second output differs")
 	}
 	for name, r := range render(t, guide(t), extras) {
