@@ -5,5 +5,5 @@ type: application
 # `make release` sets both versions to that of the programs.
 version: 0.6.0-dev
 appVersion: 0.6.0-dev
-kubeVersion: ">=1.25.0-0"
+kubeVersion: ">=1.30.0-0"
 keywords: [smtp, mail, relay]

@@ -30,7 +30,7 @@ spec:
       serviceAccountName: {{ $name }}
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # A surplus pod has 100 seconds to leave, and its node then has 75 to stop. Other pods stop after 10.
+      # A surplus pod has 100 seconds to leave, and its node then has 75 to stop. Other pods stop after 12.
       terminationGracePeriodSeconds: 180
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets:
@@ -62,6 +62,10 @@ spec:
           image: {{ include "postroad.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [steward, node]
+          # A container's first process ignores SIGTERM until it has installed its handlers. Without this pause, a pod that
+          # is deleted during its start could run on for the whole grace period.
+          lifecycle:
+            preStop: {sleep: {seconds: 2}}
           ports:
             - {name: smtp, containerPort: 25}
             - {name: submission, containerPort: 587}
@@ -100,6 +104,8 @@ spec:
           image: {{ include "postroad.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [steward]
+          lifecycle:
+            preStop: {sleep: {seconds: 2}}
           env:
             - {name: POSTROAD_CONFIG, value: /run/postroad/contexts.yaml}
           resources:
