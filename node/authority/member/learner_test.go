@@ -10,6 +10,9 @@ import (
 	"sync"
 	"testing"
 
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
 	"github.com/postroad/postroad/deploy/e2e/harness"
 	"github.com/postroad/postroad/store/etcd"
 )
@@ -89,5 +92,32 @@ func TestJoinWaitsForAnEtcdThatIsAway(t *testing.T) {
 		if _, err := Start(t.Context(), c); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
+	}
+}
+
+// A member that must wait for another learner leaves no refused change in the log of etcd.
+func TestJoinWaitsForAnotherLearner(t *testing.T) {
+	t.Parallel()
+	base := harness.Ports(t, 4)
+	at := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", base+i) }
+	core, logs := observer.New(zap.ErrorLevel)
+	a, err := Start(t.Context(), Config{Dir: t.TempDir(), Name: "a", ClientAddress: at(0), PeerAddress: at(1), Logger: zap.New(core)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer a.Stop()
+	raw := openRaw(t, []string{"http://" + at(0)}, nil)
+	if _, err := raw.MemberAddAsLearner(t.Context(), []string{"http://" + at(2)}); err != nil {
+		t.Fatal(err)
+	}
+	list, err := raw.MemberList(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := replaceByLearner(t.Context(), raw, list.Members, nil, "http://"+at(3)); err == nil || !strings.Contains(err.Error(), "another member is joining") {
+		t.Errorf("got %v", err)
+	}
+	if refused := logs.FilterMessageSnippet("configuration change").All(); len(refused) > 0 {
+		t.Errorf("etcd has refused a change: %v", refused)
 	}
 }
