@@ -23,6 +23,8 @@ func exportSteps(t *testing.T) []string {
 		"{kind: ConsoleUser, name: desk, spec: {role: operator, password: plum-Tree-4711-fog}}",
 		"{kind: SRS, name: example, spec: {domain: example.test, secrets: [a-secret-of-enough-letters], rotated: '2026-12-24T12:00:00Z'}}",
 		"{kind: VirtualServer, name: added, spec: {server: paris-1, bindings: [':2599'], preset: relay}}",
+		// The kind's own example names no routing group, and keeps this one.
+		"{kind: ForeignConnector, name: example, spec: {routingGroup: paris, addressSpaces: ['FAX:*'], dropDirectory: /var/spool/fax}}",
 		"{kind: RecipientPolicy, name: names, spec: {primaryAddress: '%m@first.test', secondaryAddresses: ['%m@second.test']}}",
 		"{kind: RecipientPolicy, name: names, spec: {secondaryAddresses: ['%m@second.test', '%m@first.test']}}",
 		"{kind: RecipientPolicy, name: names, spec: {domains: [{domain: first.test}, {domain: second.test}]}}",
