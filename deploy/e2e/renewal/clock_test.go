@@ -15,6 +15,11 @@ func TestIssuersClockJumps(t *testing.T) {
 	const day = 24 * time.Hour
 	s := install(t, "paris", "berlin")
 	s.ctl("ca issuer paris --ca-dir ca").OK(t)
+	// The members restart in turn for the new authority. One that did so under the wrong clock would find its peer's
+	// certificate expired, and would not serve until the clock is right.
+	for _, name := range s.names {
+		s.eventually(func() error { return harness.Contains(s.log("etcd-"+name), "etcd_ca_changed") })
+	}
 	s.fresh("paris", time.Time{}, services(s.names...)...)
 	setClock := func(ahead time.Duration) {
 		for _, service := range services("paris") {
