@@ -171,7 +171,9 @@ func (p *ports) serveClients(s *etcdserver.EtcdServer, options []grpc.ServerOpti
 func (p *port) serve(a *admission, protocols []string, greet func(*tls.ClientHelloInfo, *presented) error,
 	answer func(w http.ResponseWriter, r *http.Request, refusal error),
 ) {
+	p.mu.Lock() // closeRefused already runs
 	p.open = map[net.Conn]*connection{}
+	p.mu.Unlock()
 	p.server.ConnContext, p.server.ConnState = p.opened, p.changed
 	p.server.ReadHeaderTimeout = greetWithin
 	p.server.HTTP2 = &http.HTTP2Config{MaxConcurrentStreams: maxStreams}
