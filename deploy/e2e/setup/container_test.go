@@ -255,5 +255,5 @@ func TestContainerWithoutFolderAndVolume(t *testing.T) {
 	harness.Shows(t, patience, e.log, "WARNING: THE SPOOL IS ON AN ANONYMOUS VOLUME", "Applied /etc/postroad/organization.yaml")
 	harness.Shows(t, patience, e.prints("doctor --one --check spool-not-persistent"), "WARN", "anonymous volume")
 	e.write("organization.yaml", file+"\n")
-	harness.Shows(t, patience, e.prints(applied), "FAIL", "was replaced outside the container")
+	harness.Shows(t, patience, e.prints(applied), "FAIL", "which still sees the old file")
 }
