@@ -16,7 +16,7 @@ import (
 // would disturb the next one; Postroad's stays. Postfix's brake for arrivals that outrun deliveries is off.
 func BenchmarkAccept(b *testing.B) {
 	relays := idle(b)
-	hold := harness.StartPostfix(b, "held.test", map[string]string{"sink.test": "127.0.0.1:9"}, flood,
+	hold := startPostfix(b, "held.test", map[string]string{"sink.test": "127.0.0.1:9"}, flood,
 		"smtpd_recipient_restrictions = check_recipient_access static:HOLD, permit_mynetworks, reject")
 	rate := acceptRates(b, append(relays, relay{"held", hold.Address(), hold.Processes, hold.Empty, ""}))
 	compare(b, "accepts", "messages", rate)

@@ -101,7 +101,7 @@ func idlePostfix(b *testing.B, next string) idler {
 	disk := harness.NewDisk(b, 1<<30)
 	harness.Must(b, os.Chmod(filepath.Dir(disk.Dir), 0o755)) // for Postfix's own user
 	b.Setenv("TMPDIR", disk.Dir)
-	p := harness.StartPostfix(b, "unused.test", map[string]string{"sink.test": next}, harness.UsualQueueScans)
+	p := startPostfix(b, "unused.test", map[string]string{"sink.test": next})
 	return idler{"postfix", p.Address(), p.Processes, disk}
 }
 

@@ -90,7 +90,7 @@ func BenchmarkFar(b *testing.B) {
 	defer far.Close()
 	_, port, _ := strings.Cut(far.Address(), ":")
 	cluster := harness.UpNotStrict(b, oneClient, fmt.Sprintf(strings.Replace(single, "  relay: {", "  outbound: {maxConnectionsPerLink: 1}\n  relay: {", 1), port), upFlags()...)
-	relays := both(cluster, harness.StartPostfix(b, "unused.test", map[string]string{"sink.test": far.Address()},
+	relays := both(cluster, startPostfix(b, "unused.test", map[string]string{"sink.test": far.Address()},
 		"initial_destination_concurrency = 1", "default_destination_concurrency_limit = 1"))
 	count := map[string]int{"postroad": 1000, "postfix": 30}
 	rate := make(map[string][]float64)
@@ -117,7 +117,7 @@ func BenchmarkFanOut(b *testing.B) {
 		routes[fmt.Sprintf("d%d.sink.test", i)] = sink.Address()
 	}
 	cluster := harness.UpNotStrict(b, oneClient, strings.Replace(fmt.Sprintf(single, port), "name: bench\n", "name: bench\nspec: {maxRecipients: 20000}\n", 1), upFlags()...)
-	relays := both(cluster, harness.StartPostfix(b, "unused.test", routes, fmt.Sprintf("smtpd_recipient_limit = %d", recipients)))
+	relays := both(cluster, startPostfix(b, "unused.test", routes, fmt.Sprintf("smtpd_recipient_limit = %d", recipients)))
 	to := addresses(recipients, domains)
 	rate := make(map[string][]float64)
 	for b.Loop() {
@@ -147,6 +147,13 @@ func BenchmarkFanOut(b *testing.B) {
 	compare(b, "serves", "recipients", rate)
 }
 
+// startPostfix starts Postfix with its default timers. The harness shortens them, so that Postfix would scan its
+// queues and retry deferred mail each second, which is work that no real Postfix does.
+func startPostfix(t testing.TB, domain string, routes map[string]string, settings ...string) *harness.Postfix {
+	timers := []string{harness.UsualQueueScans, "minimal_backoff_time = 300s", "maximal_backoff_time = 4000s"}
+	return harness.StartPostfix(t, domain, routes, append(timers, settings...)...)
+}
+
 // manyClients lets Postfix talk to all clients at once.
 var manyClients = []string{"default_process_limit = 400"}
 
@@ -163,7 +170,7 @@ func newSink(b *testing.B) *Sink {
 func relaying(b *testing.B, next string, settings ...string) []relay {
 	_, port, _ := strings.Cut(next, ":")
 	cluster := harness.UpNotStrict(b, oneClient, fmt.Sprintf(single, port), upFlags()...)
-	return both(cluster, harness.StartPostfix(b, "unused.test", map[string]string{"sink.test": next}, settings...))
+	return both(cluster, startPostfix(b, "unused.test", map[string]string{"sink.test": next}, settings...))
 }
 
 // figures of a round; rates are messages per second, cpu is microseconds a message.

@@ -115,7 +115,7 @@ func (s *signed) postroad(t testing.TB) relay {
 // postfix has its passwords checked by Dovecot, whose CPU is not counted.
 func (s *signed) postfix(t testing.TB, name string, settings ...string) relay {
 	signer := harness.StartOpenDKIM(t, "bench.test", "s1", s.keyFile, "OversignHeaders From")
-	p := harness.StartPostfix(t, "unused.test", map[string]string{"sink.test": s.sink.Address()}, append(settings,
+	p := startPostfix(t, "unused.test", map[string]string{"sink.test": s.sink.Address()}, append(settings,
 		"smtpd_milters = "+signer.Address, "smtpd_tls_security_level = encrypt", "smtp_tls_security_level = encrypt",
 		"smtpd_sasl_auth_enable = yes", "smtpd_sasl_type = dovecot", "smtpd_relay_restrictions = permit_sasl_authenticated, reject",
 		"smtpd_sasl_path = "+harness.StartDovecotAuth(t, map[string]string{"sender": "secret"}).AuthSocket())...)

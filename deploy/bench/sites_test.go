@@ -48,7 +48,7 @@ func throughSites(b *testing.B, c *harness.Cluster, sink *Sink) relay {
 func postfixRow(b *testing.B, next string) relay {
 	var hosts []*harness.Postfix
 	for i := range 3 {
-		p := harness.StartPostfix(b, fmt.Sprintf("hop%d.test", i), map[string]string{"sink.test": next})
+		p := startPostfix(b, fmt.Sprintf("hop%d.test", i), map[string]string{"sink.test": next})
 		hosts = append(hosts, p)
 		next = p.Address()
 	}
