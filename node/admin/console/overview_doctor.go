@@ -152,7 +152,7 @@ func newDoctorFinding(f *doctorv1.Finding) doctorFinding {
 	if f.GetResult() == doctor.Fail {
 		out.Level = bad
 	}
-	if nodes := view.Some(f.GetNodes(), ", "); nodes != "" && f.GetObject() != "Server/"+nodes {
+	if nodes := view.FoundOn(f); nodes != "" {
 		out.Where += " on " + nodes
 	}
 	return out

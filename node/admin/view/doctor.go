@@ -121,11 +121,16 @@ func resultWord(f *doctorv1.Finding) string {
 }
 
 func findingTitle(f *doctorv1.Finding) string {
-	title := f.GetCode() + clause("  ", f.GetObject())
-	if nodes := Some(f.GetNodes(), ", "); f.GetObject() != "Server/"+nodes {
-		title += clause("  on ", nodes)
+	return OneLine(f.GetCode() + clause("  ", f.GetObject()) + clause("  on ", FoundOn(f)))
+}
+
+// FoundOn names the nodes that have a finding. It is empty if the finding's object names that node already.
+func FoundOn(f *doctorv1.Finding) string {
+	nodes := Some(f.GetNodes(), ", ")
+	if f.GetObject() == "Server/"+nodes || strings.HasSuffix(f.GetObject(), " of "+nodes) {
+		return ""
 	}
-	return OneLine(title)
+	return nodes
 }
 
 // findingBody does not wrap the lines to paste.
