@@ -14,8 +14,8 @@ func directoryRemoveMember(c *cli) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove-member NAME",
 		Short: "Remove a member from etcd permanently",
-		Long: `Remove a member from etcd permanently. NAME is the name or ID that 'node list' shows. First stop
-the member on its host, so that it is not started again.
+		Long: `Remove a member from etcd permanently. NAME is the name or ID that 'node list' shows. etcd refuses
+the removal if too few other members run. Afterwards stop and disable the member on its host.
 
 A member that has only lost its disk does not need to be removed. Start it with an empty data
 folder.`,
