@@ -31,7 +31,7 @@ JOBS ?= $(shell echo $$(($$(nproc) + 4)))
 # `make lint` vets everything. The vet of `go test` would analyze all dependencies a second time.
 TEST = $(GO) test -vet=off
 
-.PHONY: all build run peers programs compiled-tests test test-kubernetes unit race lint vuln proto proto-check packages-check module-check release-base reference bench cover fuzz year nightly clean man deb release release-check image screenshot site
+.PHONY: all build run peers programs compiled-tests test test-kubernetes unit race lint vuln proto proto-check packages-check module-check release-base reference bench cover fuzz year nightly clean man deb release qemu release-check image screenshot site
 
 all: build
 
@@ -146,8 +146,10 @@ release: build man $(TOOLS)/nfpm ## bin/release: Debian and RPM packages, archiv
 	deploy/package/build.sh $(VERSION) $(BIN)/release chart
 	cd $(BIN)/release && LC_ALL=C sha256sum $$(LC_ALL=C ls) >../SHA256SUMS && mv ../SHA256SUMS .
 
-release-check: release peers $(TOOLS)/helm ## that release runs on both architectures, and another checkout builds the same bytes
+qemu: peers
 	deploy/e2e/peers.sh qemu-user
+
+release-check: release qemu $(TOOLS)/helm ## that release runs on both architectures, and another checkout builds the same bytes
 	deploy/package/check.sh $(VERSION) $(BIN)/release
 
 # The tag of an image cannot have a plus sign.
@@ -191,8 +193,9 @@ LONG = $(TEST) -count 1 -timeout 0
 
 nightly: $(NIGHTLY) release-check ## random worlds, killed processes and cut lines, more than in test; a failing seed is in the text
 # The year packs the manual pages, so `make -j` must not write them for the release at that moment.
-# All parts wait for what the year needs, because make would otherwise start this longest part last.
-$(NIGHTLY): build peers $(if $(filter nightly,$(MAKECMDGOALS)),$(YEAR_NEEDS))
+# All parts wait for what the year needs, because make would otherwise start this longest part last. They also wait
+# for qemu, because the hosts of the tests lie over this machine's files, and their dpkg fails while those change.
+$(NIGHTLY): build peers $(if $(filter nightly,$(MAKECMDGOALS)),$(YEAR_NEEDS) qemu)
 
 $(BIN)/$(PREVIOUS).deb:
 	rm -rf $(BIN)/_previous && git clone -q . $(BIN)/_previous && git -C $(BIN)/_previous checkout -q $(PREVIOUS)
