@@ -88,7 +88,9 @@ func (e evidence) continues(last directory.Mark) bool {
 	if last.Sum == 0 {
 		return e.last.Revision == 0
 	}
-	if last.Key.Kind == directory.KindDKIMKey { // its sum depends on whether the node signed at that time
+	// The sum of a DKIM key depends on whether the node signed at that time. That of an account depends on which
+	// secrets the node's version knew: 0.5.0 does not leave the hashes of API keys out.
+	if last.Key.Kind == directory.KindDKIMKey || last.Key.Kind == directory.KindAccount {
 		return e.last.Revision == last.Revision
 	}
 	return e.last == last

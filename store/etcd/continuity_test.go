@@ -18,6 +18,8 @@ func TestJudge(t *testing.T) {
 	same := evidence{revision: 12, identity: "A", organization: true, last: mark, touched: 8}
 	now := func(change func(*evidence)) evidence { e := same; change(&e); return e }
 	gone := with(func(p *directory.Position) { p.Last.Sum = 0 })
+	account := directory.Key{Kind: directory.KindAccount, Name: "shop"}
+	atAccount := with(func(p *directory.Position) { p.Last.Key = account })
 	unmarked := with(func(p *directory.Position) { p.Last = directory.Mark{} })
 	for name, c := range map[string]struct {
 		at      directory.Position
@@ -63,6 +65,12 @@ func TestJudge(t *testing.T) {
 		"compacted, older": {at, now(func(e *evidence) {
 			e.compacted = true
 			e.last.Revision = 5
+		}), 0, true},
+		"an account with API keys, as version 0.5.0 has summed it": {atAccount, now(func(e *evidence) {
+			e.last = directory.Mark{Key: account, Revision: 8, Sum: 79}
+		}), 10, false},
+		"an account of another history": {atAccount, now(func(e *evidence) {
+			e.last = directory.Mark{Key: account, Revision: 5, Sum: 77}
 		}), 0, true},
 		"an unfinished snapshot":   {with(func(p *directory.Position) { p.Revision = 0 }), same, 0, false},
 		"unfinished, then emptied": {with(func(p *directory.Position) { p.Revision = 0 }), evidence{revision: 1}, 0, true},
