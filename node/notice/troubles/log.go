@@ -101,11 +101,14 @@ func (l *Log) Well(node string, now time.Time) bool {
 	return true
 }
 
-// Failures returns the findings of the failures that are open.
+// Failures returns the findings of the failures that are open. Each says that it is remembered, because
+// doctor may already find the fault mended.
 func (l *Log) Failures() (all []*doctorv1.Finding) {
 	for _, t := range l.troubles {
 		if isOpen(t) && t.GetFinding().GetResult() == doctor.Fail {
-			all = append(all, proto.CloneOf(t.GetFinding()))
+			f := proto.CloneOf(t.GetFinding())
+			f.Text += " The notices have found this earlier, and end it some minutes after its cure. `postroadctl doctor` checks it now."
+			all = append(all, f)
 		}
 	}
 	return all
