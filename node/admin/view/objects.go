@@ -31,15 +31,15 @@ func ObjectSummary(o *directoryv1.Object) string {
 		return "group " + s.Server.GetRoutingGroup() + ", " + s.Server.GetSmtpAddress()
 	case *directoryv1.Object_VirtualServer:
 		v := s.VirtualServer
-		text := "on " + cmp.Or(v.GetServer(), "the servers of "+v.GetRoutingGroup()) + ", " + strings.Join(v.GetBindings(), " ")
+		text := "on " + cmp.Or(v.GetServer(), "the servers of "+v.GetRoutingGroup()) + clause(", ", strings.Join(v.GetBindings(), " "))
 		if len(v.GetClients()) > 0 {
-			text = strings.TrimSuffix(text, ", ") + ", for " + clientWords(v.GetClients())
+			text += ", for " + clientWords(v.GetClients())
 		}
 		if api := v.GetApi().GetBindings(); len(api) > 0 {
-			text = strings.TrimSuffix(text, ", ") + ", API on " + strings.Join(api, " ")
+			text += ", API on " + strings.Join(api, " ")
 		}
 		if n := len(v.GetChecks()); n > 0 {
-			text = strings.TrimSuffix(text, ", ") + ", " + syntax.Count(n, "check")
+			text += ", " + syntax.Count(n, "check")
 		}
 		return text
 	case *directoryv1.Object_RoutingGroupConnector:
