@@ -2,11 +2,13 @@ package harness
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"net"
 	"os"
 	"strconv"
+	"syscall"
 	"testing"
 )
 
@@ -45,21 +47,38 @@ func Ports(t testing.TB, n int) int {
 	return 0
 }
 
-// free also looks at UDP, which the name servers of the tests use. It reads the kernel's table for that, because a
-// trial socket would stay open in any child process that is being started at the same moment.
+// free reports whether nobody uses the ports. A trial socket stays open in any child process that is being started at
+// the same moment, so it must not keep the test from the port. For UDP, which the name servers of the tests use,
+// free therefore reads the kernel's table.
 func free(base, n int) bool {
 	udp, _ := os.ReadFile("/proc/net/udp") // Without the table, only TCP is tried.
 	for p := base; p < base+n; p++ {
 		if bytes.Contains(udp, fmt.Appendf(nil, ":%04X ", p)) {
 			return false
 		}
-		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(p)))
+		trial, err := bindTCP(p)
 		if err != nil {
 			return false
 		}
-		l.Close()
+		syscall.Close(trial)
 	}
 	return true
+}
+
+// bindTCP binds a socket to a loopback port, and does not listen. That fails if a server has the port,
+// but leaves the port free for the next server.
+func bindTCP(port int) (socket int, err error) {
+	socket, err = syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return -1, err
+	}
+	err = errors.Join(syscall.SetsockoptInt(socket, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1),
+		syscall.Bind(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: port}))
+	if err != nil {
+		syscall.Close(socket)
+		return -1, err
+	}
+	return socket, nil
 }
 
 // Listen opens a TCP port until the test ends.
