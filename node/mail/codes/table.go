@@ -252,7 +252,7 @@ var rules = []Code{
 		"The next host lacks SMTPUTF8, and the address needs it."},
 	{code(5, 6, 9), false,
 		"The header has characters beyond ASCII, which a server on the way does not take.",
-		"Use plain letters in the subject and in the names, and send the message again.",
+		"Use only plain letters in the addresses of the sender and of all recipients, and send the message again.",
 		"The next host lacks SMTPUTF8.",
 		"The next host lacks SMTPUTF8, and the header needs it."},
 	{code(5, 7, 0), false,
