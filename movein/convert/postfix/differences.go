@@ -52,7 +52,7 @@ func (c *converter) traits() map[string]bool {
 	value := func(name string) string { return strings.ToLower(c.main.peekValue(name)) }
 	maps.Copy(has, map[string]bool{
 		"any":                   true,
-		"local":                 has["local"] || has["own-mailboxes"],
+		"local":                 has["local"] || has["own-mailboxes"] || c.hasLocalDomains,
 		"tags":                  value("recipient_delimiter") != "",
 		"tags-outside-policy":   c.tags.outsidePolicy,
 		"tags-at-host-name":     c.tags.atHostName,

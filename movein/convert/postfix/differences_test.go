@@ -109,3 +109,13 @@ func TestSeparatorInTheDomainOfInit(t *testing.T) {
 		t.Errorf("a domain with mailboxes gets %q", r.Differences)
 	}
 }
+
+// The aliases are converted even if no mail is stored and master.cf lacks the local program, so their differences apply too.
+func TestAliasesDifferWhateverMasterLists(t *testing.T) {
+	const source = "mydestination = $myhostname, localhost\nalias_maps = inline:{job=ada@a.test}\n" +
+		"transport_maps = inline:{.example.test=smtp:[mbx.test]}\n-- master.cf --\nsmtp inet n - y - - smtpd\nsmtp unix - - y - - smtp\n"
+	report := converted(t, folderOf(t, usual+source)).Report()
+	if !strings.Contains(strings.Join(strings.Fields(report), " "), "gets no Delivered-To field") {
+		t.Errorf("the report lacks the difference of aliases:\n%s", report)
+	}
+}

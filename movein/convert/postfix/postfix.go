@@ -35,7 +35,8 @@ type converter struct {
 	transports map[string]hostusers.Transport // of postroad-local
 	virtuals   map[*service]string            // the LMTP address of each service that runs virtual(8)
 
-	fillsMailboxes bool // Postfix's local program stores some mail itself
+	fillsMailboxes  bool // Postfix's local program stores some mail itself
+	hasLocalDomains bool // Postfix's local program gets the mail of a domain, even if it passes all of it on
 }
 
 // Convert reads an archive of [Collect], Postfix's configuration folder, or a file with the output of postconf. It returns

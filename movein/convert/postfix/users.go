@@ -38,7 +38,8 @@ func localPart(address string) string {
 func (r *recipients) readAliases() {
 	r.hostNames = hostNames{map[string][]string{}, map[string][]string{}, map[string]string{}, map[string]string{}, map[string]string{}}
 	domains := r.localDomains()
-	if len(domains) == 0 {
+	r.hasLocalDomains = len(domains) > 0
+	if !r.hasLocalDomains {
 		if r.main.changed("alias_maps") {
 			r.NotNeeded(r.main.label("alias_maps"), "Postfix delivers no domain locally, so it never looks at the aliases.")
 		}
