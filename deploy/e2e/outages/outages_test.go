@@ -140,7 +140,9 @@ func TestANodeThatIsKilledAgainAndAgainIsTold(t *testing.T) {
 			return s.AtNode(victim, "", "node", "list").Err()
 		})
 	}
-	harness.Has(t, s.AtNode(other, "", "status").Stdout, "FAIL  node-killed  Server/"+victim, "has crashed 3 times")
+	harness.Eventually(t, patience, func() error { // The other node may still be waiting to connect again.
+		return harness.Contains(s.AtNode(other, "", "status").Stdout, "FAIL  node-killed  Server/"+victim, "has crashed 3 times")
+	})
 	harness.Eventually(t, patience, func() error {
 		return harness.Contains(fmt.Sprint(s.channel.All()), victim+": the node is killed again and again")
 	})
