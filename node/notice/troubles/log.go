@@ -107,7 +107,7 @@ func (l *Log) Failures() (all []*doctorv1.Finding) {
 	for _, t := range l.troubles {
 		if isOpen(t) && t.GetFinding().GetResult() == doctor.Fail {
 			f := proto.CloneOf(t.GetFinding())
-			f.Text += " The notices have found this earlier, and end it some minutes after its cure. `postroadctl doctor` checks it now."
+			f.Text += " The notices have found this earlier, so it may be mended by now. `postroadctl doctor` checks it again."
 			all = append(all, f)
 		}
 	}
