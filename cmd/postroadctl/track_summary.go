@@ -48,6 +48,8 @@ func (c *connection) explainWaiting(ctx context.Context, m *trackingv1.SearchRes
 
 func reasonForWaiting(o *queuev1.Outlook) string {
 	switch {
+	case o.GetProgress() != "":
+		return "an attempt is under way, and waits for " + o.GetProgress()
 	case o.GetInFlight():
 		return "an attempt is under way"
 	case len(o.GetBlocks()) > 0:

@@ -88,6 +88,8 @@ type Event struct {
 	Setting string
 	// NextNode is the node of the organisation to which a SEND has handed the message.
 	NextNode string
+	// Delays is set for an attempt by SMTP or LMTP.
+	Delays Delays
 	// Sent is set on one event of each message that left this server over a
 	// connector, or outside without one; it is counted, not recorded.
 	Sent *Sent

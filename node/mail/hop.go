@@ -90,7 +90,9 @@ type HopOptions struct {
 	// before the link counts as failed.
 	Glitch     int
 	GlitchWait time.Duration
-	Directory  string // HopDrop
+	// GlitchChosen says that an administrator has set GlitchWait or ruled such retries out, so no earlier ones are added.
+	GlitchChosen bool
+	Directory    string // HopDrop
 	// RequireTLS: the host must prove who it is and offer REQUIRETLS (RFC 8689
 	// section 4.2.1); one that does not never gets the mail.
 	RequireTLS bool

@@ -9,7 +9,7 @@ import (
 // A connection keeps the options that it was opened with, so each of them must be in the key.
 func TestKeyHasEveryOptionOfAConnection(t *testing.T) {
 	// The scheduler reads these from the newest hop of a link, and they do not shape a connection.
-	current := []string{"MaxConnections", "Glitch", "GlitchWait", "Timetable", "Remote", "Shares", "TLSOptional"}
+	current := []string{"MaxConnections", "Glitch", "GlitchWait", "GlitchChosen", "Timetable", "Remote", "Shares", "TLSOptional"}
 	plain := Hop{Kind: HopSmartHost, Hosts: []string{"relay.example"}}
 	for field := range reflect.TypeFor[HopOptions]().Fields() {
 		if slices.Contains(current, field.Name) {

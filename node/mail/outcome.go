@@ -64,6 +64,8 @@ type Outcome struct {
 	// Stalled: the host answers, but this message's content does not get through. The message
 	// waits by itself, and the link goes on.
 	Stalled bool
+	// Unanswered says that the connection ended while the reply to the end of the message was due, so the host may have it.
+	Unanswered bool
 	// Follows qualifies Deferred: the host had no room for the recipient, who follows at once in another
 	// transaction. The queue sets it, and tells nobody of such a deferral.
 	Follows bool
@@ -143,8 +145,12 @@ type Transaction struct {
 	Attempt int
 	// Pacer keeps the connection to a bandwidth; nil: there is none.
 	Pacer Pacer
-	// Watcher is told while the transfer makes no progress; nil: nobody is.
+	// Watcher is told how the transfer goes. It may be nil.
 	Watcher Watcher
+	// Transfer is filled in before the transaction is reported. It may be nil.
+	Transfer *Transfer
+	// Limited says that the limits of a provider or a site apply, so that a 421 asks us to slow down.
+	Limited bool
 	// Released: an administrator has let it out of the quarantine of an earlier attempt, so
 	// it does not go there again.
 	Released bool
@@ -157,12 +163,6 @@ type Transaction struct {
 type Pacer interface {
 	// Pace blocks until some of n octets may be written, and says how many.
 	Pace(n int) int
-}
-
-// Watcher shows administrators why a transfer does not move.
-type Watcher interface {
-	// Stalled gives the reason in words, or "" when the transfer moves again.
-	Stalled(reason string)
 }
 
 // Feed hands transactions to one connection. The connection pulls, so that a

@@ -49,6 +49,8 @@ func (p *Pipeline) whyWaiting(id mail.ID) (nextHop, reason string) {
 	switch {
 	case f.InFlight && f.LastError != "":
 		return f.NextHop, "it is being sent again after this error: " + f.LastError
+	case f.Progress != "":
+		return f.NextHop, "it is being sent, and the next hop has not confirmed it; it waits for " + f.Progress
 	case f.InFlight:
 		return f.NextHop, "it is being sent, and the next hop has not confirmed it"
 	case len(f.Blocks) > 0 && f.Blocks[0].Kind != schedule.BlockExpiration && f.Blocks[0].Kind != schedule.BlockRetry:

@@ -81,6 +81,9 @@ func retryPolicyOf(v directory.VirtualServer) schedule.RetryPolicy {
 	// Where no connector says how a glitch is retried (inside a group, the local
 	// store), waiting longer for that than for the first real retry is no sense.
 	c.GlitchWait = min(c.GlitchWait, c.First)
+	if r := v.Spec.GetRetry(); cmp.Or(r.GetFirst(), r.GetSecond(), r.GetThird(), r.GetSubsequent()) != nil {
+		c.Early = false
+	}
 	return c
 }
 

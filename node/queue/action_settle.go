@@ -243,7 +243,7 @@ func (se *settler) open(e schedule.Effect, o *Action) (*opened, error) {
 	if !found {
 		return nil, fmt.Errorf("message %s in queue %s: %w", e.Ref.ID, schedule.QueueID(e.Queue), spool.ErrNotFound)
 	}
-	w.ref.Client = storedClient(w.stored) // without it, a limited queue would be read again from this entry on
+	w.ref.Client, w.ref.Size = storedClientAndSize(w.stored) // without it, a limited queue would be read again from this entry on
 	se.dispatcher.do(func(int64) { se.dispatcher.sched.Learn(e.Queue, w.ref) })
 	if w.msg, err = decodeMessage(w.stored); err != nil {
 		return nil, err

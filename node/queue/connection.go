@@ -59,6 +59,9 @@ type delivery struct {
 	parts    []part
 	admitted bool   // it counts against the limits of an account
 	serial   uint64 // numbers the transactions in the order in which they began
+	transfer mail.Transfer
+	// connecting is how long it has waited for its connection to open.
+	connecting time.Duration
 }
 
 // part is one entry of a transaction. Its targets are Targets[from:to], and plan has their indexes in the message's plan.
@@ -70,6 +73,7 @@ type part struct {
 	// earlier and later are the entry's other targets, if its attempt takes several transactions.
 	earlier, later []int
 	held           schedule.Held // is set if the smart host has refused the entry, and it waits
+	troubled       bool          // see schedule.Ref
 }
 
 // serve runs the connection until it ends.
@@ -194,13 +198,14 @@ func (f *connection) abandon(t *mail.Transaction, err error) {
 func (f *connection) Next() *mail.Transaction {
 	for {
 		var taken []schedule.Taken
-		var paced, limited bool
+		var paced, limited, throttled bool
 		var serial uint64
 		f.dispatcher.do(func(now int64) {
 			s := f.dispatcher.sched
 			taken = s.Take(f.id, now)
 			paced = s.Paced(f.id)
 			limited = s.Limited(f.id)
+			throttled = s.Throttled(f.id)
 			serial = s.Serial()
 		})
 		if taken == nil {
@@ -211,10 +216,14 @@ func (f *connection) Next() *mail.Transaction {
 			f.quarantine.unreadable(taken, nil, err)
 			continue
 		}
+		if taken[0].Ref.Size == 0 && !f.sized(d) {
+			continue
+		}
 		if limited && !f.admit(d) {
 			return nil
 		}
-		d.Watcher, d.serial = f, serial
+		d.Watcher, d.Transfer, d.Limited, d.serial = f, &d.transfer, throttled, serial
+		d.connecting = time.Duration(taken[0].Connecting) * time.Millisecond
 		if paced {
 			d.Pacer = f
 		}
@@ -223,6 +232,20 @@ func (f *connection) Next() *mail.Transaction {
 		}
 		return &d.Transaction
 	}
+}
+
+// sized tells the scheduler the size of a message that it knew only from its queue on disk. It returns false, and gives the
+// entries back, if the message has to wait for the end of another large one.
+func (f *connection) sized(d *delivery) (goes bool) {
+	f.dispatcher.do(func(now int64) {
+		s := f.dispatcher.sched
+		if goes = s.Sized(d.parts[0].queue, d.parts[0].ref.ID, d.Envelope.Size, now); !goes {
+			for _, p := range d.parts {
+				s.Return(p.queue, p.ref.ID, false, now)
+			}
+		}
+	})
+	return goes
 }
 
 // begin registers a transaction with the connection. If the connection was concluded
@@ -267,6 +290,10 @@ func (f *connection) Wait(d time.Duration) bool {
 		return <-f.wake
 	}
 	return false
+}
+
+func (f *connection) Progressed(p mail.TransferProgress) {
+	f.dispatcher.do(func(now int64) { f.dispatcher.sched.Progressed(f.id, p, now) })
 }
 
 func (f *connection) Stalled(reason string) {

@@ -189,7 +189,7 @@ func (d *dispatcher) fill(e schedule.Effect) {
 			ref = schedule.RefOf(ref.ID, ref.Due, t, ref.Tag)
 		}
 		if e.Clients {
-			ref.Client = d.c.clientOf(q.ID)
+			ref.Client, ref.Size = d.c.clientAndSize(q.ID)
 		}
 		refs = append(refs, ref)
 	}
@@ -200,21 +200,21 @@ func (d *dispatcher) fill(e schedule.Effect) {
 	})
 }
 
-// clientOf reads the client of a stored message. An unreadable message takes its turn and is quarantined then.
-func (c *Config) clientOf(id spool.ID) schedule.Client {
+// clientAndSize reads the envelope of a stored message. An unreadable message takes its turn and is quarantined then.
+func (c *Config) clientAndSize(id spool.ID) (schedule.Client, int64) {
 	st, err := c.Store.Load(id)
 	if err != nil {
-		return schedule.NoClient
+		return schedule.NoClient, 0
 	}
-	return storedClient(st)
+	return storedClientAndSize(st)
 }
 
-func storedClient(st spool.Stored) schedule.Client {
+func storedClientAndSize(st spool.Stored) (schedule.Client, int64) {
 	env, err := codec.DecodeEnvelope(st.Envelope)
 	if err != nil {
-		return schedule.NoClient
+		return schedule.NoClient, 0
 	}
-	return schedule.ClientOf(env)
+	return schedule.ClientOf(env), env.Size
 }
 
 const fillRetry = 10 * time.Second

@@ -48,6 +48,7 @@ func events(d *delivery, p part, outcomes []mail.Outcome, hop mail.Hop) []mail.E
 		e.Status = status
 		e.Detail = o.Text
 		e.Table = hop.TableVersion
+		e.Delays = d.delays()
 		if step == journey.HandedOver {
 			e.NextNode = journey.NextNode(o, hop)
 		}
@@ -59,6 +60,21 @@ func events(d *delivery, p part, outcomes []mail.Outcome, hop mail.Hop) []mail.E
 		list = append(list, e)
 	}
 	return list
+}
+
+// delays splits the time from the message's arrival to the end of the attempt. It is empty if nothing was sent by SMTP or LMTP.
+func (d *delivery) delays() mail.Delays {
+	t := &d.transfer
+	if t.Began.IsZero() {
+		return ""
+	}
+	// A further connection may have been opened before the first command, or between two hosts.
+	connecting := d.connecting + t.Reconnecting
+	sending := max(t.Sent.Sub(t.Began)-t.Reconnecting, 0)
+	if !t.Split {
+		sending = t.Sent.Sub(t.Began)
+	}
+	return mail.NewDelays(t.Sent.Sub(d.Envelope.Received)-connecting-sending, connecting, sending, t.Answered.Sub(t.Sent))
 }
 
 // resolved returns the recipients for the RESOLVE event of a plan, or nil if it needs none. A crash can lose the later events of a

@@ -16,6 +16,7 @@ type Forecast struct {
 	Message
 	Leaves   time.Time // the next attempt if nothing changes; zero if unknown
 	InFlight bool
+	Progress string           // what its attempt waits for; see schedule.Forecast
 	Blocks   []schedule.Block // the reasons for waiting, the strongest first; empty if it only awaits its turn
 	// Ahead counts the messages before it in its queue. If AheadOpen is set, there are more.
 	Ahead     int
@@ -107,7 +108,7 @@ func (rd *reader) forecastEntry(rec *record, queue string, o *Forecast) error {
 		return nil // the queue was emptied meanwhile
 	}
 	o.Leaves = mail.TimeOf(p.Leaves)
-	o.InFlight = p.InFlight
+	o.InFlight, o.Progress = p.InFlight, p.Progress
 	o.Blocks = p.Blocks
 	o.Beside = p.Beside
 	o.Connections = p.Connections
@@ -172,7 +173,9 @@ func (rd *reader) countAhead(queue string, ref schedule.Ref, o *Forecast) error 
 			return nil
 		}
 		read++
-		if o.Clients == 0 || rd.c.clientOf(e.ID) == ref.Client {
+		if o.Clients == 0 {
+			o.Ahead++
+		} else if client, _ := rd.c.clientAndSize(e.ID); client == ref.Client {
 			o.Ahead++
 		}
 	}

@@ -51,11 +51,6 @@ func allDeferred(outcomes []mail.Outcome) bool {
 	return true
 }
 
-// peerTrouble reports whether the peer deferred a recipient because of its own system (RFC 3463 section 3.4) or its directory.
-func peerTrouble(o mail.Outcome) bool {
-	return o.Result == mail.Deferred && o.Reply != nil && (o.Status.Subject == 3 || o.Status == mail.StatusDirectory)
-}
-
 // finish turns the outcomes of a transaction into results to be written.
 func (se *settler) finish(d *delivery, outcomes []mail.Outcome, f *connection) {
 	if se.quarantine.contentDamaged(d, outcomes) {
@@ -71,22 +66,27 @@ func (se *settler) finish(d *delivery, outcomes []mail.Outcome, f *connection) {
 		lost = lost && broken(outcomes[i])
 	}
 	se.dispatcher.do(func(now int64) {
+		s := se.dispatcher.sched
 		f.holdRefused(d, outcomes, now)
+		for i := range d.parts {
+			p := &d.parts[i]
+			p.troubled = p.held.Why == "" && s.Troubled(f.id, outcomes[p.from:p.to])
+		}
 		if lost {
 			return
 		}
 		if allDeferred(outcomes) {
-			se.dispatcher.sched.Slowed(f.id, now)
+			s.Slowed(f.id, &outcomes[0], now)
 		} else {
-			se.dispatcher.sched.Worked(f.id, now)
+			s.Worked(f.id, now)
 		}
-		se.dispatcher.sched.Spoke(f.id, outcomes[0].Remote)
-		se.dispatcher.sched.Replied(f.id, d.Targets, outcomes, now)
-		for _, p := range d.parts {
-			if f.hop.Kind == mail.HopNode && slices.ContainsFunc(outcomes[p.from:p.to], peerTrouble) {
-				se.dispatcher.sched.Recheck(p.queue, now)
-			}
+		s.Spoke(f.id, outcomes[0].Remote)
+		s.Replied(f.id, d.Targets, outcomes, now)
+		var measured *mail.Transfer
+		if reached(outcomes) { // a refusal is quicker than the work on a message
+			measured = &d.transfer
 		}
+		s.Ended(d.parts[0].queue, d.parts[0].ref.ID, measured, now)
 	})
 	if lost && se.giveBack(d, outcomes) {
 		return
@@ -329,6 +329,7 @@ func (se *settler) settlement(d *delivery, p part, outcomes []mail.Outcome, hop 
 	} else if len(left.Targets) > 0 {
 		left.Failed = cmp.Or(p.held.Failed, now.UnixMilli())
 		s.requeue(left, cmp.Or(p.held.Due, now.Add(se.dispatcher.retryPolicy(hop).Interval(attempts)).UnixMilli()))
+		s.next.Troubled = p.troubled
 	}
 	s.commit.Ends = ends(outcomes[p.from:p.to], hop)
 	s.events = events(d, p, outcomes, hop)

@@ -271,7 +271,7 @@ func (pl *planner) enqueue(it item, p Plan, targets []mail.Target, groups []grou
 			t.Note = &schedule.Note{By: g.rule.Action.Note.By, Reason: g.rule.Action.Note.Reason, At: due}
 		}
 		refs[i] = schedule.RefOf(it.id, due, t, t.Encode())
-		refs[i].Client = schedule.ClientOf(it.env)
+		refs[i].Client, refs[i].Size = schedule.ClientOf(it.env), it.env.Size
 		entries[i] = spool.Entry{Queue: g.name, Due: due, Tag: refs[i].Tag}
 	}
 	hops, reserved, hot := pl.reserve(it, groups)

@@ -215,7 +215,7 @@ func (q *quarantine) putBack(id mail.ID) (submitted bool, err error) {
 		if t, err := schedule.DecodeTag(e.Tag, false); err == nil {
 			ref = schedule.RefOf(id, e.Due, t, e.Tag)
 		}
-		ref.Client = q.c.clientOf(spool.ID(id))
+		ref.Client, ref.Size = q.c.clientAndSize(spool.ID(id))
 		q.dispatcher.do(func(now int64) {
 			q.dispatcher.sched.Resume(ref.Created, now)
 			if !q.dispatcher.sched.Has(e.Queue) {

@@ -37,7 +37,7 @@ func startIll(hop mail.Hop, s mail.Status, change ...func(*Config)) *illRig {
 	return g
 }
 
-// Trouble of a node that is over before link state tells of it costs seconds. Hosts outside,
+// Trouble of a node that is over before link state tells of it costs seconds. MX hosts,
 // and deferrals that concern the message, keep the retry intervals.
 func TestMailThatANodeDeferredIsTriedSoon(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -45,9 +45,9 @@ func TestMailThatANodeDeferredIsTriedSoon(t *testing.T) {
 		status mail.Status
 		waits  time.Duration
 	}{
-		"no room":             {illNode, mail.StatusSystemFull, 2 * time.Second},
-		"no second copy":      {illNode, mail.StatusNotAccepting, 2 * time.Second},
-		"its catalog is late": {illNode, mail.StatusDirectory, 2 * time.Second},
+		"no room":             {illNode, mail.StatusSystemFull, time.Second},
+		"no second copy":      {illNode, mail.StatusNotAccepting, time.Second},
+		"its catalog is late": {illNode, mail.StatusDirectory, time.Second},
 		"a mailbox":           {illNode, mail.StatusNotTaken, testPolicy.First},
 		"a host outside":      {mail.Hop{Kind: mail.HopMX, Name: "ill", Domain: "x"}, mail.StatusSystemFull, testPolicy.First},
 	} {
@@ -78,7 +78,7 @@ func TestANodeThatStaysUnwellIsTriedEverMoreRarely(t *testing.T) {
 		g.send(1, "b@x")
 		pass(62 * time.Second)
 		if n := g.attempts.Load(); n != 6 {
-			t.Errorf("%d attempts, want those after 0, 2, 6, 14, 30 and 62 seconds", n)
+			t.Errorf("%d attempts, want those after 0, 1, 3, 7, 15 and 31 seconds", n)
 		}
 		pass(time.Hour)
 		if n := g.attempts.Load(); n > 24 {

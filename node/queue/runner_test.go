@@ -276,7 +276,7 @@ func TestConcurrencyFollowsAnswers(t *testing.T) {
 		g := newRig()
 		g.agent.answer = func(_ mail.Hop, _ *mail.Transaction, target mail.Target) mail.Outcome {
 			if target.Address.Local == "late" {
-				return mail.FromReply(mail.Reply{Code: 451, Status: mail.Status{Class: 4, Subject: 3}, Lines: []string{"later"}}, "x")
+				return mail.FromReply(mail.Reply{Code: 451, Status: mail.Status{Class: 4, Subject: 7}, Lines: []string{"later"}}, "x")
 			}
 			return delivered
 		}

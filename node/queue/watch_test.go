@@ -42,7 +42,7 @@ func (a *wedged) Serve(ctx context.Context, hop mail.Hop, feed mail.Feed) error 
 	return nil
 }
 
-// A delivery that never returns costs its link an hour, not its mail. What it had
+// A delivery that never returns costs a link with one connection an hour, not its mail. What it had
 // goes out once, and what the delivery says long after changes nothing.
 func TestWatchdogFreesWedgedDelivery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -59,6 +59,7 @@ func TestWatchdogFreesWedgedDelivery(t *testing.T) {
 			c.Agent = a
 			c.Logger = zap.New(core)
 			c.Retry.Stuck = testStuck
+			c.Limits.PerLink = 1
 		})
 		g.send(1, "a@x")
 		g.send(2, "b@x")

@@ -152,6 +152,7 @@ func setGlitchRetries(options *mail.HopOptions, detection *directoryv1.Detection
 	settings := directory.Detection(detection)
 	options.Glitch = cmp.Or(settings.GlitchRetries, noRetries)
 	options.GlitchWait = settings.GlitchInterval
+	options.GlitchChosen = detection.GetGlitchInterval() != nil || settings.GlitchRetries == 0
 }
 
 // tlsPolicy converts a configured TLS policy. The default is opportunistic TLS.

@@ -160,7 +160,7 @@ func TestHop(t *testing.T) {
 		{name: "over a connector", dest: server("oslo-1"), reason: "least-cost path", want: mail.Hop{
 			Kind: mail.HopNode, VirtualServer: guid("v1"), VirtualServerName: "v1", Name: "oslo-1", Server: guid("oslo-1"), Hosts: []string{"O1.test:25"},
 			Connector: guid("paris-oslo"), ConnectorName: "paris-oslo",
-			Options: mail.HopOptions{MaxConnections: 9, Glitch: -1, GlitchWait: 5 * time.Second}}},
+			Options: mail.HopOptions{MaxConnections: 9, Glitch: -1, GlitchWait: 5 * time.Second, GlitchChosen: true}}},
 		{name: "group behind DNS", down: []string{"paris-oslo"}, dest: server("oslo-1"), reason: "least-cost path", want: mail.Hop{
 			Kind: mail.HopMX, VirtualServer: guid("v1"), VirtualServerName: "v1", Name: "o1.test (MX)", Domain: "o1.test", Connector: guid("dns"), ConnectorName: "dns", ByHand: true, Options: joins(glitch(own))}},
 		{name: "smart hosts", dest: foreign("SMTP", "x.net"), reason: "bridgehead of the chosen connector", want: mail.Hop{
@@ -191,7 +191,7 @@ func TestHop(t *testing.T) {
 			Kind: mail.HopUnreachable, Name: "currently unreachable", Status: mail.StatusNoRoute}},
 		{name: "back to a group", dest: server("oslo-1"), visited: []string{"paris", "oslo"}, reason: "leads back through a group", want: mail.Hop{
 			Kind: mail.HopNode, VirtualServer: guid("v1"), VirtualServerName: "v1", Name: "oslo-1", Server: guid("oslo-1"), Hosts: []string{"O1.test:25"}, Connector: guid("paris-oslo"), ConnectorName: "paris-oslo",
-			Options: mail.HopOptions{MaxConnections: 9, Glitch: -1, GlitchWait: 5 * time.Second}}},
+			Options: mail.HopOptions{MaxConnections: 9, Glitch: -1, GlitchWait: 5 * time.Second, GlitchChosen: true}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			self := c.self

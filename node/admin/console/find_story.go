@@ -190,6 +190,9 @@ func (s *story) addWaits(r *request, req *queuev1.ShowRequest, missing map[strin
 		msg := o.GetMessage()
 		w := storyWait{ID: msg.GetQueueId(), Node: msg.GetNode(), Queue: msg.GetQueue(), Target: queueTarget{msg.GetNode(), msg.GetQueue(), msg.GetQueueId()}.String(),
 			Recipients: view.Few(msg.GetRecipients()), Frozen: msg.GetHold() != ""}
+		if p := o.GetProgress(); p != "" {
+			w.Reasons = append(w.Reasons, "it is being sent, and waits for "+p)
+		}
 		for _, b := range o.GetBlocks() {
 			w.Reasons = append(w.Reasons, reasonOf(b))
 		}

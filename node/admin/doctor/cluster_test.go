@@ -127,6 +127,29 @@ func TestStalledMail(t *testing.T) {
 	}
 }
 
+// Nothing has failed, and a connection is open. A transfer that moves is not held up, however old its message is.
+func TestMailThatIsHeldUp(t *testing.T) {
+	const by = "the reply to the end of the message, for 1m5s"
+	for _, c := range []struct {
+		heldUp  time.Duration
+		outside bool
+		want    string
+	}{
+		{0, false, ""},
+		{50 * time.Second, false, ""},
+		{65 * time.Second, false, "WARN mail-stalled queue x"},
+		{10 * time.Minute, true, ""},
+		{2 * time.Hour, true, "WARN mail-stalled queue x"},
+	} {
+		q := Queue{Outside: c.outside, HeldUp: c.heldUp, HeldUpBy: by,
+			Queue: &queuev1.Queue{Destination: "x", NextHop: "smart host a", State: queuev1.State_STATE_ACTIVE, Messages: 3, OldestAgeMs: 1_200_000, WaitingFor: by}}
+		found := Queues("a", []Queue{q}, nil, nil)
+		if got := foldedLines(found...); got != c.want || got != "" && !strings.Contains(found[0].Text, "smart host a, which is slow or does not answer. The queue waits for "+by) {
+			t.Errorf("%+v: %+v", c, found)
+		}
+	}
+}
+
 func TestManyStalledQueuesGiveFewFindings(t *testing.T) {
 	var queues []Queue
 	for i := range 10_000 {

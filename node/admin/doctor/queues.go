@@ -37,6 +37,9 @@ type Queue struct {
 	Unrouted bool
 	// OutboundDisabled says that the queue is frozen only by `node outbound disable`.
 	OutboundDisabled bool
+	// HeldUp is how long mail that is due has waited without a failure and without a limit that explains it. HeldUpBy says for what.
+	HeldUp   time.Duration
+	HeldUpBy string
 }
 
 // Queues judges the mail that waits on a node, and its standing freezes.
@@ -66,8 +69,10 @@ func Queues(node string, queues []Queue, freezes []*queuev1.StandingFreeze, m *t
 			f.Remedy = remedyFor(ShowMessages, "node = %q and queue = %q", node, q.GetId())
 			aside = append(aside, f)
 		case q.GetState() != queuev1.State_STATE_FROZEN:
-			if f, ok := stall(q, f, names); ok {
-				stalled = append(stalled, f)
+			if found, ok := stall(q, f, names); ok {
+				stalled = append(stalled, found)
+			} else if found, ok := heldUp(q, f, names); ok {
+				stalled = append(stalled, found)
 			}
 		case !q.OutboundDisabled:
 			f.Code = MailFrozen
@@ -109,6 +114,23 @@ func stall(q Queue, f Finding, names dependencies) (Finding, bool) {
 	}
 	f.Text = fmt.Sprintf("%s, the oldest for %s: %s", syntax.CountOf(q.GetMessages(), "message waits", "messages wait"),
 		syntax.RoundAge(q.GetOldestAgeMs()), sentence(reason))
+	return q.withDependencies(f, reason, names), true
+}
+
+// heldUp completes f if the next hop of a queue has not failed, but is too slow for its mail.
+func heldUp(q Queue, f Finding, names dependencies) (Finding, bool) {
+	if q.HeldUp < warnInside || q.Outside && q.HeldUp < warnOutside {
+		return f, false
+	}
+	f.Code = MailStalled
+	f.Text = fmt.Sprintf("%s for %s, which is slow or does not answer. The queue waits for %s",
+		syntax.CountOf(q.GetMessages(), "message waits", "messages wait"), q.GetNextHop(), sentence(q.HeldUpBy))
+	f.Cure = "Look at the load of that host and of the line to it. If both have room, raise outbound.maxConnectionsPerLink."
+	f.Remedy = remedyFor(ShowMessages, "node = %q and queue = %q", q.GetNode(), q.GetId())
+	return q.withDependencies(f, "", names), true
+}
+
+func (q Queue) withDependencies(f Finding, reason string, names dependencies) Finding {
 	f.DependsOn = names.in(strings.Join([]string{q.GetDestination(), q.GetNextHop(), q.GetConnector(), reason}, " "))
 	if v := q.GetVirtualServer(); v != "" {
 		f.DependsOn = append(f.DependsOn, "VirtualServer/"+v)
@@ -116,7 +138,7 @@ func stall(q Queue, f Finding, names dependencies) (Finding, bool) {
 	if q.Outside && f.Result == Warn {
 		f.DependsOn = append(f.DependsOn, OutsideQueues)
 	}
-	return f, true
+	return f
 }
 
 // largest keeps the first of the most serious findings, and counts the rest.

@@ -36,6 +36,7 @@ func (qs *mailQueues) WaitingQueues() (all []doctor.Queue) {
 		all = append(all, doctor.Queue{
 			Queue: qs.describe(q), Outside: q.HopKind == mail.HopMX, Unrouted: q.Wait == schedule.WaitRoute, OutboundDisabled: q.Wait == schedule.WaitOutbound,
 			Quarantine: q.Kind == schedule.KindQuarantine || q.Kind == schedule.KindPoison && q.State == schedule.Frozen,
+			HeldUp:     q.HeldUp.For, HeldUpBy: q.HeldUp.By,
 		})
 	}
 	for _, q := range qs.folderQueues(time.Now()) {
@@ -276,8 +277,8 @@ func withMessageID(text string) (*filter.Filter, error) {
 func (qs *mailQueues) outlook(o *queue.Forecast) *queuev1.Outlook {
 	m := &queuev1.Outlook{
 		Message: qs.message(&o.Message), LeavesUnixMs: mail.Millis(o.Leaves), InFlight: o.InFlight, Ahead: int64(o.Ahead), AheadOpen: o.AheadOpen,
-		Clients: int32(o.Clients),
-		Beside:  int64(o.Beside), Connections: int32(o.Connections), ExpiresUnixMs: mail.Millis(o.Expires), DelayNoticeUnixMs: mail.Millis(o.Notice),
+		Clients: int32(o.Clients), Progress: o.Progress,
+		Beside: int64(o.Beside), Connections: int32(o.Connections), ExpiresUnixMs: mail.Millis(o.Expires), DelayNoticeUnixMs: mail.Millis(o.Notice),
 		DelayNotified: o.Notified, DeliverByUnixMs: mail.Millis(o.DeliverBy), RetryAfterMs: o.RetryAfter.Milliseconds(), Class: o.Class,
 	}
 	m.SecondCopyOn, m.SecondCopyWanted = qs.keeperOf(o.Message.ID)

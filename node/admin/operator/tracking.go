@@ -101,7 +101,16 @@ func (op *Operator) trackingEvent(e mail.Event) *trackingv1.Event {
 		ApiKey:   e.APIKey,
 		Metadata: e.Metadata.Values(),
 		Given:    string(e.Given),
+		Delays:   delaysOf(e.Delays),
 	}
+}
+
+func delaysOf(d mail.Delays) *trackingv1.Delays {
+	ms, ok := d.Millis()
+	if !ok {
+		return nil
+	}
+	return &trackingv1.Delays{WaitingMs: ms[0], ConnectingMs: ms[1], SendingMs: ms[2], ReplyMs: ms[3]}
 }
 
 // deviceOf names the Device that has the address of an event's client. A message that came from

@@ -134,6 +134,8 @@ func ahead(o *queuev1.Outlook) string {
 // leaves is the answer to "when will it leave?".
 func leaves(o *queuev1.Outlook, now time.Time) string {
 	switch {
+	case o.GetProgress() != "":
+		return "it is being sent, and waits for " + o.GetProgress()
 	case o.GetInFlight() && len(o.GetBlocks()) == 0:
 		return "it is being sent, or worked on, at this moment"
 	case o.GetInFlight():

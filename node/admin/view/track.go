@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/mail"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
@@ -18,10 +19,27 @@ func Trace(events []*trackingv1.Event, ahead map[string]int64) Table {
 	at := func(e *trackingv1.Event) int64 { return e.GetTimeUnixUs() - ahead[e.GetNode()] }
 	for _, e := range events {
 		t.Add(time.UnixMicro(e.GetTimeUnixUs()).Format("15:04:05.000"), later(at(e)-at(events[0])), e.GetNode(),
-			eventKind(e), Dash(Some(e.GetRecipients(), ", ")), Dash(eventPeer(e)), Dash(eventDetail(e)),
+			eventKind(e), Dash(Some(e.GetRecipients(), ", ")), Dash(eventPeer(e)), Dash(eventDetail(e)+longDelays(e.GetDelays())),
 			e.GetQueueId(), e.GetOriginId(), fmt.Sprint(e.GetTableVersion()), Dash(e.GetLinkedId()))
 	}
 	return t
+}
+
+// longDelays says where the time of an attempt has gone. It is empty if all took less than half a second together.
+func longDelays(d *trackingv1.Delays) string {
+	if d.GetWaitingMs()+d.GetConnectingMs()+d.GetSendingMs()+d.GetReplyMs() < 500 {
+		return ""
+	}
+	return fmt.Sprintf("; waiting %s, connecting %s, sending %s, reply %s",
+		span(d.GetWaitingMs()), span(d.GetConnectingMs()), span(d.GetSendingMs()), span(d.GetReplyMs()))
+}
+
+// span writes milliseconds as seconds with one decimal, or more roughly from a minute on.
+func span(ms int64) string {
+	if ms >= 60_000 {
+		return syntax.RoundAge(ms)
+	}
+	return fmt.Sprintf("%.1fs", float64(ms)/1000)
 }
 
 // ClocksApart has a line for each node whose clock Trace corrects.

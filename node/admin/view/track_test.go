@@ -37,6 +37,17 @@ func TestEventDetail(t *testing.T) {
 	}
 }
 
+func TestLongDelays(t *testing.T) {
+	for want, d := range map[string]*trackingv1.Delays{
+		"": {ConnectingMs: 300, ReplyMs: 100},
+		"; waiting 10m0s, connecting 0.3s, sending 1m21s, reply 0.6s": {WaitingMs: 600_020, ConnectingMs: 310, SendingMs: 81_200, ReplyMs: 560},
+	} {
+		if got := longDelays(d); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
 func TestLater(t *testing.T) {
 	for us, want := range map[int64]string{0: "+0.0 ms", 1234: "+1.2 ms", 1_500_000: "+1.5 s", 90_000_000: "+1m30s"} {
 		if got := later(us); got != want {

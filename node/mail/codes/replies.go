@@ -103,7 +103,8 @@ var knownReplies = []knownReply{
 	// Google's relay says this with 4.2.1.
 	{meaning: Throttled, phrases: []string{"peak smtp relay limit"}, when: temporary},
 	// These phrases count under any status but a mailbox's, because Exchange throttles with 4.3.2 and 4.4.2, and Amazon SES with a bare 454.
-	{meaning: Throttled, phrases: []string{"rate limit", "ratelimit", "throttl", "slow down", "submission rate", "concurrent connection", "sender thread limit"},
+	{meaning: Throttled, phrases: []string{"rate limit", "ratelimit", "throttl", "slow down", "submission rate", "concurrent connection", "sender thread limit",
+		"too many connections", "too many concurrent"},
 		when: func(r Reading) bool { return temporary(r) && r.status.Subject != subjectMailbox }},
 	// 4.7.28 is a mail flood, and Microsoft throttles with 4.7.500 and above.
 	{meaning: Throttled, when: func(r Reading) bool {
@@ -149,6 +150,8 @@ var knownReplies = []knownReply{
 const (
 	subjectAddress = 1
 	subjectMailbox = 2
+	subjectSystem  = 3
+	subjectNetwork = 4
 	subjectPolicy  = 7
 )
 

@@ -83,6 +83,8 @@ func TestFilesCarryEveryField(t *testing.T) {
 			*f = mail.NewMetadata(map[string]string{name: `"é",}`})
 		case *mail.Given:
 			*f = mail.Given(name)
+		case *mail.Delays:
+			*f = mail.NewDelays(time.Hour, time.Second, time.Millisecond, 0)
 		case *[]string:
 			*f = []string{name, `a","b`}
 		case *mail.ID:

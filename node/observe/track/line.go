@@ -33,7 +33,7 @@ func (l *line) MarshalLogObject(to zapcore.ObjectEncoder) error {
 	l.id(to, "origin", e.Origin)
 	for _, f := range [...]struct{ name, value string }{
 		{"source", e.Source}, {"message_id", e.MessageID}, {"sender", e.Sender}, {"peer", e.Peer}, {"connector", e.Connector},
-		{"status", e.Status}, {"detail", e.Detail},
+		{"status", e.Status}, {"detail", e.Detail}, {"delays", string(e.Delays)},
 	} {
 		if f.value != "" {
 			to.AddString(f.name, f.value)

@@ -49,6 +49,7 @@ func appendRecord(b []byte, e *mail.Event) []byte {
 	b = appendField(b, "api_key", e.APIKey)
 	b = appendField(b, "metadata", string(e.Metadata))
 	b = appendField(b, "given", string(e.Given))
+	b = appendField(b, "delays", string(e.Delays))
 	return append(b, '}', '\n')
 }
 

@@ -46,6 +46,7 @@ var fields = [...]field{
 	{"api_key", func(e *mail.Event) any { return &e.APIKey }},
 	{"metadata", func(e *mail.Event) any { return (*string)(&e.Metadata) }},
 	{"given", func(e *mail.Event) any { return (*string)(&e.Given) }},
+	{"delays", func(e *mail.Event) any { return (*string)(&e.Delays) }},
 }
 
 const idField = 2

@@ -227,14 +227,28 @@ func (a *Agent) Serve(ctx context.Context, hop mail.Hop, feed mail.Feed) error {
 }
 
 // serveDialog opens a connection and runs the feed over it. It opens another one for mail that is carried
-// over after a clean end or a stall. The loop ends because each connection either settles a message or
-// changes how the next one sends.
+// over after a clean end or a stall, or to the next host. The loop ends because each connection either settles
+// a message or changes how the next one sends.
 func (a *Agent) serveDialog(ctx context.Context, hop mail.Hop, feed mail.Feed) error {
 	var carry []*delivery
+	var ended error // how the session with the host that is being left has ended
 	for {
-		p, err := a.open(ctx, hop, zap.InfoLevel)
-		if err == nil {
+		left, began := hostToLeave(carry), time.Now()
+		p, err := a.openInstead(ctx, hop, left, zap.InfoLevel)
+		for _, d := range carry {
+			if t := d.t.Transfer; t != nil {
+				t.Reconnecting += time.Since(began)
+			}
+		}
+		switch {
+		case err == nil:
 			carry, err = a.runSession(ctx, p, feed, carry)
+			if hostToLeave(carry) != nil {
+				ended = err
+				continue
+			}
+		case left != nil:
+			carry, err = a.keepFirstOutcomes(feed, carry, err), ended
 		}
 		if err != nil {
 			a.giveBack(feed, carry, err)

@@ -28,6 +28,9 @@
 //	PIPELINING             MAIL, RCPT, DATA in one group; the next group directly after the final dot
 //	neither                one command at a time
 //
+// These are upper bounds. The feed hands out only as much as the round trip needs, and learns that from the
+// times that each transaction records (progress.go).
+//
 // Each delivery is reported exactly once. A flight is complete when the peer has answered it and the writer
 // has stopped reading its content. The goroutine that completes the last flight of a delivery reports it,
 // so Feed.Done may run at the same time as Feed.Next or Feed.Wait.
@@ -35,7 +38,8 @@
 // A host that has accepted mail and then answers MAIL with 421 only wants a new connection. That is a
 // clean end: the mail in flight is carried over to another connection without a deferral. A lost
 // connection defers the unanswered mail with 4.4.2, and a peer that is out of step defers it with 4.5.0.
-// Recipients that were refused before the connection was lost stay refused.
+// Recipients that were refused before the connection was lost stay refused. Mail that a host defers for a
+// trouble of its own is carried over to the hop's next host (nexthost.go).
 //
 // A third goroutine watches TCP's acknowledgements (stall.go). When data stalls, the mail in flight is
 // carried over to another connection that uses small packets, because the likely cause is a path that

@@ -21,6 +21,9 @@ type delivery struct {
 	tagRefused, untagged bool
 	// direct is the number of targets that the sender has named by their own addresses. It is counted only for LMTP.
 	direct int
+	// first is set once a host has deferred targets that go on to another. leavesHost is set until a session with that one begins.
+	first      *firstHost
+	leavesHost bool
 }
 
 func newDelivery(t *mail.Transaction) *delivery {
@@ -33,6 +36,9 @@ func (d *delivery) decide(target int, o mail.Outcome, remote string, now time.Ti
 	}
 	if o.Remote == "" {
 		o.Remote = remote
+	}
+	if o.Result == mail.Delivered {
+		o.Text += d.firstHostRemark(target)
 	}
 	o.At = now
 	d.outcomes[target], d.decided[target] = o, true
@@ -55,6 +61,11 @@ type flight struct {
 
 	answered bool // no more replies will come
 	parts    int  // counts down from 2: for the answer, and for the end of writing
+
+	// These fields measure the flight; see progress.go. start and end are offsets in the stream, and end is 0 until all is written.
+	began, sent, answeredAt, previous time.Time
+	start, end, acked                 int64
+	inContent, looked                 bool
 }
 
 // step is a command that a reply is expected for.

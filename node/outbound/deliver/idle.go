@@ -10,7 +10,7 @@ const (
 	longestWait = time.Second
 )
 
-// waitForMail waits for the feed to have mail, at most for Timeouts.Idle. It returns false if the writer
+// waitForMail waits for the feed to have mail, at most for Timeouts.Idle after the last reply. It returns false if the writer
 // should quit. A reply may end the session, but cannot interrupt Feed.Wait. So while replies are
 // outstanding, waitForMail waits in short steps that double in length.
 func (s *session) waitForMail() bool {
@@ -22,7 +22,7 @@ func (s *session) waitForMail() bool {
 		}
 		d := left
 		if expects {
-			d = min(left, piece)
+			d = piece
 			piece = min(2*piece, longestWait)
 		}
 		began := time.Now()
@@ -33,7 +33,9 @@ func (s *session) waitForMail() bool {
 		if took < d {
 			return false // the feed ends
 		}
-		left -= took
+		if !expects {
+			left -= took
+		}
 	}
 	return false
 }

@@ -189,7 +189,7 @@ func TestCarriedMailDoesNotWait(t *testing.T) {
 }
 
 // The short waits are those for answers; a connection that has them all rests in one, and
-// no longer than it may.
+// no longer than it may after the last of them.
 func TestRestIsLong(t *testing.T) {
 	for _, answer := range []time.Duration{0, time.Second, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
@@ -205,7 +205,8 @@ func TestRestIsLong(t *testing.T) {
 				t.Error(err)
 			}
 			d.wg.Wait()
-			if took := time.Since(feed.began); took != max(answer, outsideTimeouts.Idle) || feed.waits > 40 || answer == 0 && feed.waits > 2 {
+			took := time.Since(feed.began)
+			if rest := took - answer; rest < outsideTimeouts.Idle || rest > outsideTimeouts.Idle+longestWait || feed.waits > 70 || answer == 0 && feed.waits > 2 {
 				t.Errorf("an answer after %v: left after %v, %d waits", answer, took, feed.waits)
 			}
 		})

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 
 	"go.uber.org/zap"
@@ -20,9 +21,19 @@ import (
 // fail, it returns the error that stands for the hop. Failures are logged at level, which is low for
 // probes because they repeat while a link is down.
 func (a *Agent) open(ctx context.Context, hop mail.Hop, level zapcore.Level) (*peer, error) {
+	return a.openInstead(ctx, hop, nil, level)
+}
+
+// openInstead is like open. If left is not nil, it tries only the hosts that may stand in for that one.
+func (a *Agent) openInstead(ctx context.Context, hop mail.Hop, left *endpoint, level zapcore.Level) (*peer, error) {
 	list, err := a.endpoints(ctx, hop)
 	if err != nil {
 		return nil, err
+	}
+	if left != nil {
+		if list = slices.DeleteFunc(list, func(at endpoint) bool { return !at.standsIn(*left) }); len(list) == 0 {
+			return nil, refuse(mail.Defer(mail.StatusNoAnswer, "no other host is known for "+hop.Name))
+		}
 	}
 	if a.log.Core().Enabled(zap.DebugLevel) {
 		var hosts []string
@@ -33,7 +44,7 @@ func (a *Agent) open(ctx context.Context, hop mail.Hop, level zapcore.Level) (*p
 	}
 	var failed, unproven, busy error
 	prover := a.prover(hop)
-	for _, at := range list {
+	for i, at := range list {
 		if at.smart && unproven != nil {
 			continue // a smart host might deliver to the host that has just failed DANE or MTA-STS
 		}
@@ -41,6 +52,7 @@ func (a *Agent) open(ctx context.Context, hop mail.Hop, level zapcore.Level) (*p
 		if err == nil {
 			a.log.Debug("connection_opened", zap.String("next_hop", hop.Name), zap.String("virtual_server", hop.VirtualServerName),
 				zap.String("remote", p.remote), zap.Bool("tls", p.tls))
+			p.hasStandIn = left != nil || slices.ContainsFunc(list[i+1:], at.standsIn)
 			return p, nil
 		}
 		if isUnproven(err) && ctx.Err() == nil {

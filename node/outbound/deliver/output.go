@@ -74,8 +74,12 @@ const streamed = 256 << 10
 // the peer in the middle of the chunk, and ends the connection.
 func (s *session) copyExact(f *flight, rc io.Reader) bool {
 	s.peer.tap.Content(f.size)
+	s.contentBegins(f)
 	w := &counter{w: s.peer.out, left: f.size}
 	_, err := io.Copy(w, rc)
+	if err == nil && w.left == 0 {
+		s.contentEnds(f)
+	}
 	if err == nil && w.left > 0 {
 		err = fmt.Errorf("%w: %d octets are missing of %d", errTorn, w.left, f.size)
 	}
@@ -91,6 +95,7 @@ func (s *session) copyExact(f *flight, rc io.Reader) bool {
 // make the peer accept half a message.
 func (s *session) copyContent(f *flight, d *dotWriter, rc io.Reader) bool {
 	s.peer.tap.Content(f.size)
+	s.contentBegins(f)
 	w := &counter{w: d, left: -1}
 	_, err := io.Copy(w, rc)
 	return s.copied(f, w.failed, err)

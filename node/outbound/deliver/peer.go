@@ -46,6 +46,10 @@ type peer struct {
 	phase Phase
 	// until is when the session must end because its login is old. It is zero without an account.
 	until time.Time
+	// roundTrip is the time of the quickest exchange of the opening dialog.
+	roundTrip time.Duration
+	// hasStandIn says that the hop has another host for the mail that this one defers.
+	hasStandIn bool
 }
 
 // outside says whether the host is none of the organisation's nodes.
@@ -126,10 +130,15 @@ func (p *peer) askShowing(timeout time.Duration, line, shown string) (*reply, er
 	if _, err := p.out.WriteString(line + "\r\n"); err != nil {
 		return nil, err
 	}
+	asked := time.Now()
 	if err := p.out.Flush(); err != nil {
 		return nil, err
 	}
-	return p.await(timeout)
+	r, err := p.await(timeout)
+	if took := time.Since(asked); p.roundTrip == 0 || took < p.roundTrip {
+		p.roundTrip = took
+	}
+	return r, err
 }
 
 // quit leaves politely; the answer is waited for but does not matter (RFC 5321

@@ -176,19 +176,6 @@ func confused(r *reply) bool {
 	return (r.code == 500 || r.code == 502 || r.code == 503) && (r.status.Subject == 0 || r.status.Subject == 5)
 }
 
-// noteTrouble notes a deferral whose cause lies in this host, such as a full disk (RFC 3463 section 3.4),
-// so that the next attempt prefers another host. A full mailbox and greylisting do not count, nor does a
-// reply to RCPT without an enhanced status. mu is held.
-func (s *session) noteTrouble(at step, r *reply) {
-	switch {
-	case r.class() != 4:
-	case !r.status.IsZero():
-		s.hostInTrouble = s.hostInTrouble || r.status.Subject == 3
-	case at != stepRcpt && (r.code == 451 || r.code == 452): // RFC 5321 section 4.2.3
-		s.hostInTrouble = true
-	}
-}
-
 func (s *session) takeMail(f *flight, r *reply) *mail.Outcome {
 	switch {
 	case r.class() == 2:
@@ -200,9 +187,9 @@ func (s *session) takeMail(f *flight, r *reply) *mail.Outcome {
 		return breach(fmt.Sprintf("the answer to MAIL is %s", r.keep()))
 	}
 	f.refused = true
-	s.noteTrouble(stepMail, r)
 	o := mail.FromReply(r.keep(), s.peer.remote)
 	o.Command = mail.CommandMail
+	s.noteTrouble(&o)
 	s.settle(f, o)
 	return nil
 }
@@ -220,8 +207,9 @@ func (s *session) takeRcpt(f *flight, target int, r *reply) *mail.Outcome {
 		s.retryUntagged(f, target)
 		return nil
 	}
-	s.noteTrouble(stepRcpt, r)
-	f.d.decide(target, rcptOutcome(r, s.peer.remote), s.peer.remote, s.agent.opts.Clock())
+	o := rcptOutcome(r, s.peer.remote)
+	s.noteTrouble(&o)
+	f.d.decide(target, o, s.peer.remote, s.agent.opts.Clock())
 	return nil
 }
 
@@ -242,8 +230,9 @@ func (s *session) takeData(f *flight, r *reply) *mail.Outcome {
 	case r.class() < 4, r.code == 503 && !noRecipient:
 		return breach(fmt.Sprintf("the answer to DATA is %s", r.keep()))
 	case !noRecipient:
-		s.noteTrouble(stepData, r)
-		s.settle(f, mail.FromReply(r.keep(), s.peer.remote))
+		o := mail.FromReply(r.keep(), s.peer.remote)
+		s.noteTrouble(&o)
+		s.settle(f, o)
 	}
 	f.dataCode = r.code
 	f.dataWanted = !noRecipient
@@ -314,8 +303,8 @@ func (s *session) decideNext(f *flight, r *reply) {
 
 // final is the outcome of an end of message.
 func (s *session) final(f *flight, r *reply) mail.Outcome {
-	s.noteTrouble(stepEnd, r)
 	o := mail.FromReply(r.keep(), s.peer.remote)
+	s.noteTrouble(&o)
 	// A host without DSN sends no success report, so we report the mail as relayed (RFC 3461 section
 	// 5.2.2). LMTP is final delivery, unless the host is a gateway behind a connector (section 5.2.4).
 	gateway := s.lmtp && s.peer.hop.ConnectorName != ""

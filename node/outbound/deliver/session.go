@@ -59,6 +59,8 @@ type session struct {
 	carry         []*delivery        // deliveries for the next connection
 	deadline      time.Time          // as set on the connection
 	ready         []*delivery        // complete, to be reported outside mu
+	lastAnswer    time.Time          // when the last flight was answered
+	gauge         gauge
 }
 
 // unconfirmedReply is a flight with the outcome that it gets if its final reply proves to be in step.
@@ -78,6 +80,9 @@ var errClosed = errors.New("the host has closed the idle connection")
 func (a *Agent) runSession(ctx context.Context, p *peer, feed mail.Feed, first []*delivery) ([]*delivery, error) {
 	s := &session{agent: a, peer: p, feed: feed, first: first, lmtp: p.hop.Kind == mail.HopLMTP, ctx: ctx}
 	s.changed.L = &s.mu
+	for _, d := range first {
+		d.leavesHost = false
+	}
 	_ = p.wire.SetDeadline(time.Time{})
 	if a.unreliable.ambiguous.holds(p.at.address, a.opts.Clock()) {
 		p.ext.pipelining = false
@@ -98,6 +103,11 @@ func (a *Agent) runSession(ctx context.Context, p *peer, feed mail.Feed, first [
 	close(written)
 	_ = p.wire.Close()
 	others.Wait()
+	s.mu.Lock()
+	if s.gauge.timer != nil {
+		s.gauge.timer.Stop()
+	}
+	s.mu.Unlock()
 	if !stop() {
 		<-told // it may still be reporting what it decided
 	}
@@ -157,7 +167,9 @@ func (s *session) end(o mail.Outcome) (first bool) {
 	if s.failed != nil {
 		return false
 	}
-	s.failed = &o
+	s.failed = new(o)
+	// A 421 says that the host has not taken the message, unless replies were out of step.
+	o.Unanswered = len(s.unconfirmed) > 0 || o.Reply == nil && len(s.pending) > 0 && s.pending[0].step == stepEnd && s.pending[0].f.end != 0
 	breached := o.Status == outOfStep && o.Reply == nil && len(s.flights) > 0
 	if breached {
 		s.revokeFailures(s.flights[0])
@@ -197,6 +209,8 @@ func (s *session) settle(f *flight, o mail.Outcome) {
 func (s *session) answer(f *flight) {
 	if !f.answered {
 		f.answered = true
+		f.previous, f.answeredAt = s.lastAnswer, time.Now()
+		s.lastAnswer = f.answeredAt
 		s.part(f)
 	}
 }
@@ -207,9 +221,11 @@ func (s *session) part(f *flight) {
 	if f.parts--; f.parts > 0 {
 		return
 	}
+	s.noteTimes(f)
 	if f.d.flights--; f.d.flights > 0 {
 		return
 	}
+	s.offerNextHost(f.d)
 	if f.d.carried {
 		s.carry = append(s.carry, f.d)
 		return

@@ -167,8 +167,8 @@ func TestBadSmartHostIsRemembered(t *testing.T) {
 	}
 }
 
-// A host that takes the connection and then no mail, for a reason of its own, ends the
-// attempt; the next one goes to the next host (RFC 5321 section 5.1). What is about a
+// After a host has taken the connection and then no mail, for a reason of its own, the next attempt
+// begins with the next host (RFC 5321 section 5.1). What is about a
 // message or a mailbox is no reason, and who takes mail again is the first again.
 func TestNextAttemptNextHost(t *testing.T) {
 	type host int
@@ -222,7 +222,7 @@ func TestNextAttemptNextHost(t *testing.T) {
 					clear(asked)
 					_ = a.Serve(t.Context(), hop, newFeed(t, many(1)...))
 					d.wg.Wait()
-					if asked[1]+asked[2] != 1 {
+					if asked[1] > 1 || asked[2] > 1 || asked[1]+asked[2] > int(c.second) {
 						t.Fatalf("hosts asked: %v", asked)
 					}
 					if asked[1] > 0 {

@@ -14,6 +14,7 @@ import (
 // flow is what the kernel knows of the progress of a connection.
 type flow struct {
 	acked     uint64 // octets that the host has acknowledged
+	queued    int64  // octets that the kernel has taken, and that the host has not acknowledged
 	repeating bool   // a packet timed out, was sent again, and is still not acknowledged
 	gaps      bool   // packets of the host have arrived while earlier ones were missing
 }
@@ -29,11 +30,16 @@ func tcpFlow(conn net.Conn) (f flow, ok bool) {
 		return f, false
 	}
 	var info *unix.TCPInfo
-	closed := raw.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) })
+	var queued int
+	closed := raw.Control(func(fd uintptr) {
+		if info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			queued, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ)
+		}
+	})
 	if closed != nil || err != nil {
 		return f, false
 	}
-	return flow{acked: info.Bytes_acked, repeating: info.Unacked > 0 && info.Retransmits > 0, gaps: info.Rcv_ooopack > 0}, true
+	return flow{acked: info.Bytes_acked, queued: int64(queued), repeating: info.Unacked > 0 && info.Retransmits > 0, gaps: info.Rcv_ooopack > 0}, true
 }
 
 // smallSegment is the TCP segment size that every path must carry (RFC 9293 section 3.7.1).

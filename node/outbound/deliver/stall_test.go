@@ -26,6 +26,8 @@ type simulatedPath struct {
 	notices []string
 }
 
+func (*simulatedPath) Progressed(mail.TransferProgress) {}
+
 func (p *simulatedPath) Stalled(reason string) { p.notices = append(p.notices, reason) }
 
 func (p *simulatedPath) DialContext(ctx context.Context, network, address string) (net.Conn, error) {

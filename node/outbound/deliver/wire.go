@@ -13,6 +13,7 @@ type wire struct {
 	net.Conn
 	block      time.Duration
 	handed     atomic.Int64 // octets given to Conn.Write, counted before the call
+	written    atomic.Int64 // the same, counted after the call
 	beforeRead func()
 	afterWrite func()
 	pace       func(n int) int // as mail.Pacer; nil: no limit
@@ -43,6 +44,7 @@ func (w *wire) write(b []byte) (int, error) {
 		return 0, err
 	}
 	n, err := w.Conn.Write(b)
+	w.written.Add(int64(n))
 	if err == nil && w.afterWrite != nil {
 		w.afterWrite()
 	}

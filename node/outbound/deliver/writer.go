@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -255,6 +256,8 @@ func (s *session) enter(f *flight) (failed *mail.Outcome, err error) {
 	s.flights = append(s.flights, f)
 	s.octets += f.size
 	s.mails++
+	f.began, f.start = time.Now(), s.position()
+	s.gaugeSoon()
 	return nil, nil
 }
 
@@ -363,6 +366,7 @@ func (s *session) sendData(f *flight, rc io.Reader) {
 	s.endsHere(f, int64(len(end)))
 	s.peer.tap.Say(dialog.Command, ".")
 	_, err := s.peer.out.WriteString(end)
+	s.contentEnds(f)
 	s.wrote(err)
 }
 

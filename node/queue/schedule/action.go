@@ -109,7 +109,8 @@ func (s *Scheduler) Moved(from, to string, next Ref, rest *Ref, now int64) {
 			}
 		}
 		e.queue.leave(e.Ref)
-		next.Client = e.Client
+		s.land(e, now)
+		next.Client, next.Size = e.Client, e.Size
 		if rest == nil {
 			e.actions = nil
 			s.drop(e)

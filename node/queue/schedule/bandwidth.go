@@ -140,7 +140,7 @@ func (s *Scheduler) Pace(id ConnID, n int, now int64) (octets int, at int64) {
 	// Time spent pacing does not count as silence of the peer. A peer that link state reports as down gets no extra time,
 	// because its kernel may accept our slices for minutes.
 	c.alive = now
-	if c.doubt == "" && c.owed > 0 {
+	if c.doubt == "" && len(c.underway) > 0 {
 		c.pacedUntil = at
 	}
 	return n, at

@@ -84,16 +84,24 @@ func (s *Scheduler) ClockStep(by, now int64) {
 		}
 	}
 	for _, c := range s.conns {
-		for _, at := range []*int64{&c.answeredAt, &c.alive, &c.began, &c.pacedUntil, &c.seen.life, &c.seen.since, &c.seen.broke} {
+		for _, at := range []*int64{&c.answeredAt, &c.alive, &c.began, &c.pacedUntil, &c.seen.life, &c.seen.since, &c.seen.broke,
+			&c.dialledAt, &c.movedAt} {
 			shift(at)
+		}
+		for i := range c.underway {
+			shift(&c.underway[i].takenAt)
+			shift(&c.underway[i].movedAt)
 		}
 		if c.timer.at != 0 {
 			s.timers.set(&c.timer, c.timer.at+by)
 		}
 	}
 	for _, l := range s.links {
-		for _, at := range []*int64{&l.nextTry, &l.failedAt, &l.forcedUntil, &l.stalled, &l.hostsAt} {
+		for _, at := range []*int64{&l.nextTry, &l.failedAt, &l.forcedUntil, &l.stalled, &l.hostsAt, &l.dueSince, &l.earlyAt, &l.concurrency.widenAt} {
 			shift(at)
+		}
+		if by < 0 { // like the failures that it is compared with
+			shift(&l.ailment.tookAt)
 		}
 		switch {
 		case l.nextTry > now:
@@ -119,8 +127,8 @@ func (s *Scheduler) stepQueue(q *queue, by, now int64) {
 	if q.retriedAt != 0 {
 		q.retriedAt += by
 	}
-	if q.recheck.at != 0 {
-		q.recheck.at += by
+	if q.recheckAt != 0 {
+		q.recheckAt += by
 	}
 	for _, e := range q.refs {
 		if e.orphanedSince != 0 {

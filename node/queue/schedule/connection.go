@@ -6,30 +6,37 @@ import (
 	"slices"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
 // conn is one connection, from EffectDial to Closed.
 type conn struct {
-	id         ConnID
-	link       *link
-	idle       bool
-	opened     bool   // it has asked for a message, so dialling succeeded
-	worked     bool   // the peer has replied to a message
-	answeredAt int64  // when the peer last answered, or was dialled (Unix ms)
-	askedAt    int64  // when it first took a message after answeredAt (Unix ms), or 0
-	owed       int    // messages that still await the peer's reply
-	told       int64  // start of the silence that EffectSilent last reported
-	doubt      string // why link state believes that the peer is down, or ""
-	stall      string // why the transfer makes no progress, or ""
-	broken     bool   // EffectBreak was emitted
-	timer      timer
-	alive      int64 // the last sign of life of any kind, for the watchdog (Unix ms)
-	seen       sighting
-	handedOver bool // the other side opened it
+	id   ConnID
+	link *link
+	// asleep is set while it waits for an effect, and idle if it then awaits no reply.
+	asleep, idle bool
+	opened       bool   // it has asked for a message, so dialling succeeded
+	worked       bool   // the peer has replied to a message
+	answeredAt   int64  // when the peer last answered, or was dialled (Unix ms)
+	askedAt      int64  // when it first took a message after answeredAt (Unix ms), or 0
+	told         int64  // start of the silence that EffectSilent last reported
+	doubt        string // why link state believes that the peer is down, or ""
+	stall        string // why the transfer makes no progress, or ""
+	broken       bool   // EffectBreak was emitted
+	timer        timer
+	alive        int64 // the last sign of life of any kind, for the watchdog (Unix ms)
+	seen         sighting
+	handedOver   bool // the other side opened it
 	// A leaving connection gets no more messages and will close. It is also yielding if it closes to make room for another link.
 	leaving, yielding bool
 	countedIn         []*connLimit // the limits in which it counts, the narrowest first
 	began             int64        // when it asked for its first message (Unix ms)
+
+	underway  []transaction // the oldest first
+	bulk      int64         // the sum of their octets that are left
+	dialledAt int64         // Unix ms
+	movedAt   int64         // when it last opened, was woken or got a reply (Unix ms)
+	measured  bool          // a transaction has told its round trip
 
 	lookup     bool  // it is only a DNS lookup; see EffectLookUp
 	paid       bool  // its next message is already counted in its site's rate
@@ -40,80 +47,6 @@ type conn struct {
 	flying        Use // transactions that Admit allowed and that have no reply yet
 }
 
-func (l *link) popIdle() *conn {
-	c := l.idle[len(l.idle)-1]
-	l.removeIdle(c)
-	return c
-}
-
-func (l *link) removeIdle(c *conn) {
-	c.idle = false
-	l.idle = slices.DeleteFunc(l.idle, func(o *conn) bool { return o == c })
-	for _, b := range c.countedIn {
-		b.idle--
-	}
-}
-
-// Rest tells an idle connection what to do.
-type Rest uint8
-
-// Results of Idle.
-const (
-	RestSleep Rest = iota // wait for an EffectWake or EffectHangUp
-	RestAgain             // call Take again, because mail is due
-	RestClose             // close the connection
-)
-
-// Idle records that a connection has nothing to send and is willing to stay open.
-func (s *Scheduler) Idle(id ConnID, now int64) Rest {
-	c := s.conns[id]
-	if c == nil || s.closed || s.leaves(c, now) {
-		return RestClose
-	}
-	if c.unsound() || c.link.verdict != nil || c.link.closed(now) {
-		return RestClose
-	}
-	due := c.link.backlog > 0 && c.link.serving(now)
-	if due && !c.paused() {
-		return RestAgain
-	}
-	drained := !due && c.link.forcedAndDrained(now)
-	if drained || s.mustYield(c, true, now) || c.pausedLong(now) {
-		return RestClose
-	}
-	if due {
-		s.joinWaitList(c.link, &c.link.pausedBy().limit)
-	}
-	c.alive = now
-	if !c.idle {
-		c.idle = true
-		c.link.idle = append(c.link.idle, c)
-		for _, b := range c.countedIn {
-			b.idle++
-		}
-	}
-	return RestSleep
-}
-
-// unsound reports whether a connection was told to break, or link state believes that its peer is down.
-func (c *conn) unsound() bool { return c.doubt != "" || c.broken }
-
-// pausedLong reports whether a connection has to wait for longer than an idle one stays open.
-func (c *conn) pausedLong(now int64) bool {
-	return c.paused() && c.link.pausedBy().timer.at > now+lingerFor
-}
-
-// Unidle records that a connection has stopped waiting for mail. It reports whether an EffectWake or EffectHangUp was
-// already emitted for it.
-func (cs *connections) Unidle(id ConnID) bool {
-	c := cs.conns[id]
-	if c == nil || !c.idle {
-		return true
-	}
-	c.link.removeIdle(c)
-	return false
-}
-
 // Worked records that the peer replied to a message.
 func (cs *connections) Worked(id ConnID, now int64) {
 	if c := cs.conns[id]; c != nil {
@@ -122,12 +55,20 @@ func (cs *connections) Worked(id ConnID, now int64) {
 	}
 }
 
-// Slowed is called in place of Worked when the peer deferred (4yz) all recipients.
-func (cs *connections) Slowed(id ConnID, now int64) {
+// Slowed is called in place of Worked when the peer deferred (4yz) all recipients. o is the outcome of the first.
+func (cs *connections) Slowed(id ConnID, o *mail.Outcome, now int64) {
 	if c := cs.conns[id]; c != nil {
 		c.answered(now)
-		c.link.concurrency.failed()
+		if why := c.link.setbackOf(o); why != unexplained || !aboutRecipient(o) {
+			c.link.concurrency.failed(why)
+		}
 	}
+}
+
+// aboutRecipient reports whether a deferral concerns an address or a mailbox (RFC 3463 section 2), or is greylisting. Fewer
+// connections would not help then.
+func aboutRecipient(o *mail.Outcome) bool {
+	return o.Status.Subject == 1 || o.Status.Subject == 2 || o.Reply != nil && codes.Read(*o.Reply, o.Command).Is(codes.Greylisted)
 }
 
 func (c *conn) answered(now int64) {
@@ -135,11 +76,11 @@ func (c *conn) answered(now int64) {
 	c.answeredAt = now
 	c.askedAt = 0
 	c.alive = now
-	c.owed = max(c.owed-1, 0)
 	c.stall = ""
 	l := c.link
 	if l.verdict == nil {
 		l.failures = 0
+		l.earlyTries, l.earlyAt = 0, 0
 		l.lastErr = ""
 	}
 }
@@ -159,7 +100,11 @@ func (cs *connections) markOpen(c *conn, now int64) {
 	c.opened = true
 	c.answeredAt = now
 	c.began = now
+	c.movedAt = now
 	l := c.link
+	if l.timed() && !c.handedOver {
+		l.estimate.opening.add(span(now - c.dialledAt))
+	}
 	if l.verdict == nil && l.hop.Kind != mail.HopFail {
 		l.up = true
 		cs.report(l, true, "")
@@ -185,9 +130,10 @@ func (s *Scheduler) Closed(id ConnID, end Ending, now int64) {
 		return
 	}
 	l := c.link
-	if c.idle {
-		l.removeIdle(c)
+	if c.asleep {
+		c.rouse()
 	}
+	l.bulk -= c.bulk
 	s.timers.set(&c.timer, 0)
 	if c.flying.Messages > 0 {
 		s.book(c, c.flying, c.flying, now)
@@ -231,13 +177,13 @@ func (cs *connections) conclude(c *conn, end Ending, now int64) {
 	case end.Err != "" && c.worked:
 		// The connection worked before it broke, so the link retries at once. If the peer is down, that attempt fails.
 		l.lastErr = end.Err
+		l.up = l.up && len(l.conns) > 0
 	case len(l.conns) > 0:
 		// Other connections are open, so the host is up but accepts no further connection.
-		l.concurrency.failed()
-		l.concurrency.window = min(l.concurrency.window, len(l.conns))
+		l.concurrency.refused(l.setbackOf(end.Refusal), len(l.conns), now)
 	default:
 		end.Err = cmp.Or(end.Err, "the connection ended without taking mail")
-		cs.fail(l, end.Err, now)
+		cs.fail(l, end, now)
 	}
 }
 
@@ -265,7 +211,6 @@ func (cs *connections) Doubt(gone func(mail.Hop) string, now int64) {
 // listen records that a connection took a message, and starts its silence timer if the peer is another node. Nodes reply at
 // once, so silence may mean that the SMTP port is cut off although link state still hears the node.
 func (cs *connections) listen(c *conn, now int64) {
-	c.owed++
 	if c.askedAt == 0 {
 		c.askedAt = now
 	}
@@ -276,7 +221,7 @@ func (cs *connections) listen(c *conn, now int64) {
 
 // checkSilence emits EffectSilent if another node has not replied within silenceLimit, once for each silence.
 func (cs *connections) checkSilence(c *conn, now int64) {
-	if c.opened && c.owed == 0 || c.link.hop.Kind != mail.HopNode {
+	if c.opened && len(c.underway) == 0 || c.link.hop.Kind != mail.HopNode {
 		return // Take starts the timer again
 	}
 	since := max(c.answeredAt, c.askedAt, c.pacedUntil)
@@ -303,9 +248,8 @@ func (cs *connections) checkDoubt(c *conn, now int64) {
 		}
 		return
 	}
-	if c.idle {
-		c.link.removeIdle(c) // it may still be waiting for a reply
-		cs.effect(Effect{Kind: EffectHangUp, Conn: c.id})
+	if c.asleep {
+		cs.hangUp(c)
 	}
 	if due := max(c.answeredAt, c.askedAt, c.pacedUntil) + silenceLimit; now < due {
 		cs.timers.set(&c.timer, due)

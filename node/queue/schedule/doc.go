@@ -36,12 +36,18 @@
 // afterwards, so that a concurrent fill cannot load it twice. On a limited link the window has the first entries of each
 // lane instead; see lane.go.
 //
+// # Connections
+//
+// Each next hop has an estimate of its times. A message gets another connection if it would wait longer for the open ones
+// than opening one takes (demand.go). A connection takes a further message only while its round trip is the limit (underway.go).
+//
 // # Retries
 //
 // A failed connection delays its link, not its messages. The link makes a few quick attempts ("glitch retries"), and then
 // follows the virtual server's retry intervals. A routing change that moves a queue to the link ends its wait. A message that
 // the peer defers is retried at the same intervals on a timer of its own, while the link sends other mail. An entry stores when
-// it was deferred, so changed intervals and forced retries also apply to entries on disk.
+// it was deferred, so changed intervals and forced retries also apply to entries on disk. A trouble of the host's own
+// adds earlier attempts (recheck.go).
 //
 // A message whose connection breaks returns to its old position. After [Limits].ProblemAfter breaks it is deferred, so that it
 // cannot block other mail. A host that hangs leaves its connections open, so [Scheduler.Doubt] breaks silent connections to a
@@ -54,13 +60,14 @@
 //
 //   - entries has the queues and their entries: entry.go, queue.go, take.go, action.go; lane.go and rota.go for the turns of
 //     clients. key.go and tag*.go are the stored formats.
-//   - connections has the links, connections and limits: connection.go, limits.go, link.go, opening.go, trigger.go.
+//   - connections has the links, connections and limits: connection.go, rest.go, limits.go, concurrency.go, link.go,
+//     opening.go, trigger.go; estimate.go, demand.go and underway.go for the times.
 //   - policies has the retry policies, sites, accounts and alarms: policy.go, recheck.go; site.go, slowdown.go, bandwidth.go;
 //     account.go, usage.go, count.go; alarm*.go, streak.go, sparing.go, handover.go, exit_hold.go.
 //   - ages corrects ages for clock steps (clockstep.go). The part deadlines embeds ages and policies, and computes when an
 //     entry causes a delay notice or expires (late.go).
 //   - freezes has the freezes and holds (freeze.go), and effects has the output and the timers (effect.go, timers.go).
 //
-// status.go, info.go, forecast.go and obstacles.go explain why mail waits. To follow a message, read entry.go, take.go,
+// status.go, info.go, heldup.go, forecast.go and obstacles.go explain why mail waits. To follow a message, read entry.go, take.go,
 // link.go and connection.go.
 package schedule

@@ -60,7 +60,7 @@ type Effect struct {
 	After Position
 	Limit int
 	Fill  uint64 // see Stale
-	// Clients asks a fill for the Client of each entry.
+	// Clients asks a fill for the Client and the Size of each entry.
 	Clients bool
 	Ref     Ref
 	Action  Action

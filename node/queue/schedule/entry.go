@@ -27,6 +27,7 @@ type entry struct {
 	agesFrom      int64 // replaces Created if that lay in the future (Unix ms), or 0
 	broken        int   // connections that broke while it was in flight on them
 	conn          ConnID
+	hop           int   // queue.hops when a connection took it
 	orphanedSince int64 // when the watchdog first saw it in flight without a connection (Unix ms)
 	onDisk        *Ref  // what a fill found on disk while it was reserved
 	// actions wait here while the entry is in flight or being written.
@@ -121,6 +122,7 @@ type Ref struct {
 	Notified bool   // the delay notice was sent
 	Multi    bool   // the message is in other queues too
 	Client   Client // not stored; it comes from the envelope, which a fill reads only for a limited link
+	Size     int64  // not stored either; 0 while it is not known, and then it counts as small
 	Tag      []byte
 	Failed   int64 // see [Tag]
 
@@ -134,6 +136,10 @@ type Ref struct {
 	// From is the index in the plan at which an attempt continues if it needs several transactions. It is not stored,
 	// because the targets before it were deferred and may safely be tried again.
 	From int32
+
+	// Troubled says that the host has deferred it for a trouble of its own. followed says that it was then tried in vain although
+	// the host took other mail. Neither is stored; see recheck.go.
+	Troubled, followed bool
 }
 
 // Late reports whether the deliver-by time has passed.

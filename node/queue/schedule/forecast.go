@@ -38,6 +38,7 @@ type Forecast struct {
 	Blocks      []Block
 	Leaves      int64 // Unix ms; 0: not known
 	InFlight    bool
+	Progress    string // what its attempt waits for, once that has taken a second
 	InMemory    bool
 	Ahead       int // entries in memory that are before it in its queue; only its client's, if Clients is set
 	Clients     int // clients that take turns on its link, its own included; 0 if the link is not limited
@@ -58,7 +59,9 @@ func (s *Scheduler) Forecast(name string, ref Ref, note *Note, now int64) (p For
 	at := s.ready(q, ref, now)
 	if e := q.refs[ref.ID]; e != nil {
 		p.InMemory = true
-		p.InFlight = e.state == inFlight
+		if p.InFlight = e.state == inFlight; p.InFlight {
+			p.Progress = s.progressOf(e, now)
+		}
 		if e.state == waiting {
 			at = e.at
 			p.Ahead = slices.Index(e.line().all(), e)
@@ -175,7 +178,7 @@ func (s *Scheduler) forecastWaits(q *queue, ref Ref, at, now int64, p *Forecast)
 		}
 		p.Blocks = append(p.Blocks, Block{Kind: BlockRetry, Text: text, Until: at})
 	}
-	if st := l.awaitedSite(); st != nil && len(l.conns) == len(l.idle) {
+	if st := l.awaitedSite(); st != nil && len(l.conns) == l.idle {
 		p.Blocks = append(p.Blocks, Block{Kind: BlockSite, Text: st.waitText(now)})
 		open = false
 	} else if l.waitsAt != nil && len(l.conns) == 0 {

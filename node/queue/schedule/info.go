@@ -78,6 +78,7 @@ type Info struct {
 	OldestAge     time.Duration // age of the oldest message, or 0; in a long queue it may be a few minutes out of date
 	WaitingFor    string        // the reason for waiting, in words; empty while mail flows
 	Wait          Wait          // that reason as a value, where other packages need it
+	HeldUp        HeldUp
 	LastError     string
 	LastHost      string    // the host of the next hop that answered last
 	LastAttempt   time.Time // zero: none
@@ -97,8 +98,9 @@ type Info struct {
 
 	Opening Opening
 	retries retries
-	More    bool   // there are more messages on disk than in memory
-	Name    string // the queue's name in the spool; empty for a placeholder or a stage
+	sooner  map[mail.ID]int64 // see queue.sooner
+	More    bool              // there are more messages on disk than in memory
+	Name    string            // the queue's name in the spool; empty for a placeholder or a stage
 }
 
 // Wait says what a queue waits for, where its [State] alone does not.
@@ -118,6 +120,9 @@ func (i Info) Word() string { return filter.QueueState(i.State.String(), i.Messa
 func (i Info) Ready(r Ref, now int64) int64 {
 	if i.Kind == KindDeferred {
 		return r.Due
+	}
+	if at, early := i.sooner[r.ID]; early {
+		return at
 	}
 	return i.retries.ready(r, now)
 }

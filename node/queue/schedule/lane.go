@@ -292,7 +292,7 @@ func (s *Scheduler) fillLanes(q *queue, refs []Ref, end bool, changed map[mail.I
 			e.onDisk = &r // see Abandon
 		case e.Client == 0 && e.state == waiting:
 			s.leaveLane(e)
-			e.Client = r.Client
+			e.Client, e.Size = r.Client, r.Size
 			s.enterLane(e)
 		case e.Client == 0:
 			e.Client = r.Client

@@ -27,7 +27,8 @@ const shortTurn = int64(2 * time.Second / time.Millisecond)
 type connLimit struct {
 	max      int // 0: none
 	open     int
-	idle     int // open connections that are idle
+	asleep   int // open connections that wait for an effect
+	idle     int // those of them that await no reply
 	yielding int // open connections that are closing to make room
 	links    int // links with at least one open connection
 	// unserved is the number of waiting links without an open connection.
@@ -96,6 +97,7 @@ type connections struct {
 	links        map[string]*link
 	conns        map[ConnID]*conn
 	nextID       ConnID
+	estimates    estimates
 	node         connLimit // the limit for all connections to other hosts
 	arrivals     uint64    // links that ever joined a wait list
 	waitingLinks int       // links on a wait list now
@@ -337,22 +339,20 @@ func (cs *connections) makeRoom(b *connLimit) {
 				oldest = c
 			}
 		}
-		oldest.link.removeIdle(oldest)
 		oldest.yield()
-		cs.effect(Effect{Kind: EffectHangUp, Conn: oldest.id})
+		cs.hangUp(oldest)
 	}
 }
 
 // Limits bounds the scheduler's connections and memory. A zero field means the default in parentheses.
 type Limits struct {
-	Window        int // entries of one queue in memory (1000)
-	Held          int // entries of all queues in memory; near this number each window shrinks (100000)
-	Connections   int // connections of one virtual server (1000)
-	PerLink       int // connections to one next hop, unless the hop has its own limit (8)
-	PerDomain     int // connections of one virtual server to the MX hosts of one domain (100)
-	PerConnection int // waiting messages that justify one more connection (8)
-	ProblemAfter  int // broken connections after which a message is deferred (2)
-	Cached        int // messages whose envelope and plan stay in memory (8192)
+	Window       int // entries of one queue in memory (1000)
+	Held         int // entries of all queues in memory; near this number each window shrinks (100000)
+	Connections  int // connections of one virtual server (1000)
+	PerLink      int // connections to one next hop, unless the hop has its own limit (8)
+	PerDomain    int // connections of one virtual server to the MX hosts of one domain (100)
+	ProblemAfter int // broken connections after which a message is deferred (2)
+	Cached       int // messages whose envelope and plan stay in memory (8192)
 }
 
 func (l Limits) WithDefaults() Limits {
@@ -361,7 +361,7 @@ func (l Limits) WithDefaults() Limits {
 		d int
 	}{
 		{&l.Window, 1000}, {&l.Held, 100_000}, {&l.Connections, 1000}, {&l.PerLink, 8}, {&l.PerDomain, 100},
-		{&l.PerConnection, 8}, {&l.ProblemAfter, 2}, {&l.Cached, 8192},
+		{&l.ProblemAfter, 2}, {&l.Cached, 8192},
 	} {
 		if *f.v <= 0 {
 			*f.v = f.d
@@ -370,54 +370,13 @@ func (l Limits) WithDefaults() Limits {
 	return l
 }
 
-// concurrency adapts a link's number of connections to its next hop, like TCP's congestion window. The window starts at
-// firstWindow and grows by one with each success until the first failure. A failure halves it. After that it grows by one
-// for every growAfter successes, or every window successes if that is more. It stays between 1 and the link's limit.
-type concurrency struct {
-	window  int
-	answers int  // successes since the window changed
-	careful bool // a failure has ended the phase of quick growth
-	halved  bool // the window was halved since the last success
-	// troubles counts the failures since the window was halved. A whole window of failures halves it only once.
-	troubles int
-}
-
-const (
-	firstWindow = 2
-	growAfter   = 32
-)
-
-func newConcurrency(limit int) concurrency { return concurrency{window: min(firstWindow, limit)} }
-
-// succeeded records a message that the next hop answered without deferring it.
-func (c *concurrency) succeeded(limit int) {
-	c.halved = false
-	c.answers++
-	if c.window < limit && (!c.careful || c.answers >= max(growAfter, c.window)) {
-		c.window++
-		c.answers = 0
-	}
-	c.window = max(min(c.window, limit), 1)
-}
-
-// failed records that the next hop refused or broke a connection, or deferred a message.
-func (c *concurrency) failed() {
-	c.careful = true
-	c.answers = 0
-	if c.troubles++; !c.halved || c.troubles >= c.window {
-		c.halved = true
-		c.troubles = 0
-		c.window = max(c.window/2, 1)
-	}
-}
-
 // leaves reports whether a connection must close instead of taking more mail, and marks it if so. That happens when its link
 // has too many connections, when its limits have changed, or when another link needs the slot.
 func (cs *connections) leaves(c *conn, now int64) bool {
 	l := c.link
 	switch {
 	case c.leaving || cs.mustYield(c, false, now):
-	case c.miscounted(), !c.handedOver && l.verdict == nil && len(l.conns)-l.leaving > min(l.concurrency.window, l.perLink()):
+	case c.miscounted(), !c.handedOver && l.verdict == nil && len(l.conns)-l.leaving > l.allowed():
 		c.leave()
 	}
 	return c.leaving

@@ -242,7 +242,7 @@ func drawBounds(t *rapid.T) Senders {
 	terms := func() Terms {
 		return Terms{Retry: testPolicy, Limits: Limits{
 			Connections: rapid.IntRange(1, 5).Draw(t, "of a virtual server"), PerDomain: rapid.IntRange(1, 4).Draw(t, "to a domain"),
-			PerLink: rapid.IntRange(1, 4).Draw(t, "to a link"), PerConnection: 1,
+			PerLink: rapid.IntRange(1, 4).Draw(t, "to a link"),
 		}}
 	}
 	return Senders{Default: terms(), Own: map[mail.GUID]Terms{hasty: terms()}, Connections: rapid.IntRange(0, 6).Draw(t, "in all")}.fill()
@@ -315,7 +315,6 @@ func TestSmallLinkIsNotHeldUp(t *testing.T) {
 		"to the hosts of a domain": {alone(Limits{PerDomain: 3}, testPolicy), true, "a free connection: all 3 to d0 of virtual server main are in use"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c.limits.Default.Limits.PerConnection = 1
 			s := NewScheduler(c.limits)
 			link := func(i int) (Key, mail.Hop) {
 				h := mail.Hop{Kind: mail.HopMX, Domain: "d0", Connector: mail.GUID{byte(i)}, VirtualServerName: "main"}
@@ -428,7 +427,7 @@ func TestLinksTakeTurns(t *testing.T) {
 
 // However many connectors lead to a domain, its hosts get so many connections.
 func TestConnectionsPerDomain(t *testing.T) {
-	s := NewScheduler(alone(Limits{PerConnection: 1, PerLink: 4, PerDomain: 3}, testPolicy))
+	s := NewScheduler(alone(Limits{PerLink: 4, PerDomain: 3}, testPolicy))
 	for d := range 2 {
 		k := keyFor(d)
 		s.AddQueue(k, mail.Hop{Kind: mail.HopMX, Domain: "x", Connector: mail.GUID{byte(d + 1)}}, false, 1)
@@ -471,7 +470,7 @@ func TestConnectionsPerDomain(t *testing.T) {
 	if n := dialled(); n != 1 {
 		t.Errorf("%d connections in place of one, want 1", n)
 	}
-	s.SetSenders(alone(Limits{PerConnection: 1, PerLink: 4, PerDomain: 5}, testPolicy), 1)
+	s.SetSenders(alone(Limits{PerLink: 4, PerDomain: 5}, testPolicy), 1)
 	for range 2 {
 		for c := range open {
 			s.Worked(c, 1)
@@ -484,7 +483,8 @@ func TestConnectionsPerDomain(t *testing.T) {
 }
 
 // The window over a life with a limit of 8: quick growth, one halving for trouble
-// that belongs together, slow growth after it.
+// that belongs together, slow growth after it. Only a throttling host gets a single connection, and the end of a
+// host's own trouble starts the window anew.
 func TestConcurrencyWindow(t *testing.T) {
 	c := newConcurrency(8)
 	var got []int
@@ -495,18 +495,23 @@ func TestConcurrencyWindow(t *testing.T) {
 		got = append(got, c.window)
 	}
 	good := func() { c.succeeded(8) }
+	throttled := func() { c.failed(askedForLess) }
 	note(good, 0)
-	note(good, 3)
+	note(good, 2)
 	note(good, 20)
-	note(c.failed, 3)
-	note(c.failed, 1)
-	note(c.failed, 2)
-	note(c.failed, 9)
+	note(throttled, 3)
+	note(throttled, 1)
+	note(throttled, 2)
+	note(throttled, 9)
 	note(good, growAfter-1)
 	note(good, 1)
-	note(func() { good(); c.failed() }, 2)
+	note(func() { good(); throttled() }, 2)
 	note(good, 10*growAfter)
-	if want := []int{2, 5, 8, 4, 4, 2, 1, 1, 2, 1, 8}; fmt.Sprint(got) != fmt.Sprint(want) {
+	note(func() { c.failed(unexplained) }, 20)
+	note(good, 1)
+	note(func() { c.failed(ownTrouble) }, 20)
+	note(good, 1)
+	if want := []int{5, 7, 8, 4, 4, 2, 1, 1, 2, 1, 8, 2, 2, 2, 6}; fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("window %v, want %v", got, want)
 	}
 }
@@ -520,9 +525,10 @@ func TestConcurrencyBounds(t *testing.T) {
 			if rapid.Bool().Draw(t, "good") {
 				c.succeeded(limit)
 			} else {
-				c.failed()
+				c.failed(rapid.SampledFrom([]setback{unexplained, ownTrouble, askedForLess}).Draw(t, "why"))
+				c.window = min(c.window, limit) // as link.allowed does
 			}
-			if c.window < 1 || c.window > limit || c.window > was+1 || c.window < was/2 {
+			if c.window < 1 || c.window > limit || c.window > max(was, firstWindow)+1 || c.window < was/2 {
 				t.Fatalf("from %d to %d, limit %d", was, c.window, limit)
 			}
 		}
@@ -538,7 +544,7 @@ func TestConcurrencyBounds(t *testing.T) {
 // Above the window connections end, all but as many as it has room for; the list
 // shows both.
 func TestConcurrencyShrinks(t *testing.T) {
-	s := NewScheduler(alone(Limits{PerConnection: 1, PerLink: 8}, testPolicy))
+	s := NewScheduler(alone(Limits{PerLink: 8}, testPolicy))
 	k := keyFor(1)
 	for i := range 200 {
 		put(s, k, mail.Hop{Kind: mail.HopMX, Domain: "x"}, byte(i+1), epoch)
@@ -553,16 +559,16 @@ func TestConcurrencyShrinks(t *testing.T) {
 	}
 	for range 20 {
 		dialled()
-		s.Take(open[0], epoch)
+		takeAndAnswer(s, open[0], epoch)
 		s.Worked(open[0], epoch)
 	}
 	if q := s.List(epoch)[0]; len(open) != 8 || q.Connections != 8 || q.Window != 8 {
 		t.Fatalf("%d connections, listed %d of %d", len(open), q.Connections, q.Window)
 	}
-	s.Slowed(open[0], epoch)
+	s.Slowed(open[0], new(mail.FromReply(mail.Reply{Code: 450}, "x")), epoch)
 	left := 0
 	for _, id := range open {
-		if s.Take(id, epoch) != nil {
+		if takeAndAnswer(s, id, epoch) != nil {
 			left++
 		} else if s.Idle(id, epoch) != RestClose {
 			t.Error("a connection above the window may stay")
@@ -602,7 +608,7 @@ func TestProblemMessagesGoBehind(t *testing.T) {
 			return
 		}
 		triedTaken, freshTaken := 0, 0
-		for taken := s.Take(1, epoch); taken != nil; taken = s.Take(1, epoch) {
+		for taken := takeAndAnswer(s, 1, epoch); taken != nil; taken = takeAndAnswer(s, 1, epoch) {
 			if taken[0].Ref.Attempts > 0 {
 				triedTaken++
 			} else {
@@ -645,7 +651,7 @@ func TestProblemsGoBehindOtherQueues(t *testing.T) {
 			}
 		}
 		served, taken := 0, 0
-		for next := s.Take(1, epoch); next != nil; next = s.Take(1, epoch) {
+		for next := takeAndAnswer(s, 1, epoch); next != nil; next = takeAndAnswer(s, 1, epoch) {
 			taken++
 			if next[0].Ref.Attempts > 0 {
 				served++
@@ -678,7 +684,7 @@ func TestProblemsKeepToTheirPriority(t *testing.T) {
 	}
 	count := map[byte]int{}
 	for range 160 {
-		count[s.Take(1, epoch)[0].Ref.ID[0]]++
+		count[takeAndAnswer(s, 1, epoch)[0].Ref.ID[0]]++
 	}
 	if want := map[byte]int{3: 100, 2: 50, 1: 10}; fmt.Sprint(count) != fmt.Sprint(want) {
 		t.Errorf("of 160 turns: %v, want %v", count, want)

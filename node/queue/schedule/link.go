@@ -23,7 +23,14 @@ type link struct {
 	backlog      int
 
 	conns map[ConnID]*conn
-	idle  []*conn // the connections that are waiting for mail
+	// asleep lists the connections that are waiting for an effect, and idle counts those of them that await no reply.
+	asleep []*conn
+	idle   int
+	// estimate has the times of the next hop, and bulk the octets that its connections have yet to send.
+	estimate *estimate
+	bulk     int64
+	// dueSince is since when it has had mail due that no schedule, retry or limit of a site or connector holds back (Unix ms), or 0.
+	dueSince int64
 	// up is set if a connection was opened since the last failure.
 	up bool
 	// concurrency adapts the number of connections to the next hop. leaving counts the connections that are about to close.
@@ -33,6 +40,11 @@ type link struct {
 	failures int   // failed connections in a row
 	failedAt int64 // when the last of them failed (Unix ms)
 	nextTry  int64 // earliest time of the next connection (Unix ms), or 0
+	// earlyAt is the time of an attempt before the first regular retry (Unix ms), or 0. earlyTries of them have failed.
+	earlyAt    int64
+	earlyTries int
+	ailment    ailment
+
 	lastErr  string
 	lastTry  int64
 	lastHost string // the host that answered last
@@ -76,6 +88,7 @@ func (s *Scheduler) link(q *queue) *link {
 	l := &link{key: key, hop: hop, by: s.sender(hop), queues: map[*queue]struct{}{}, conns: map[ConnID]*conn{}, triggered: q.triggeredFor(hop)}
 	l.timer = timer{index: -1, link: l}
 	l.concurrency = newConcurrency(l.perLink())
+	l.estimate = s.estimates.of(hop)
 	l.line = s.lines[hop.Connector]
 	l.account = s.accountFor(hop)
 	s.links[key] = l
@@ -133,15 +146,21 @@ func (cs *connections) leaveRing(q *queue) {
 	q.link.rings[rank(q.key.Class.Priority)].remove(q)
 	q.link.backlog -= q.window.len()
 	if q.link.backlog == 0 {
+		q.link.dueSince = 0
 		cs.leaveWaitList(q.link)
 	}
 }
 
-// connect finds a connection for a link that has mail due. It wakes an idle one, or dials another if the backlog justifies it.
+// connect finds a connection for a link that has mail due. It wakes one that has room, or dials as many as the mail needs.
 func (s *Scheduler) connect(l *link, now int64) {
 	if s.closed || l.backlog == 0 {
 		s.leaveWaitList(l)
 		return
+	}
+	if !l.serving(now) || l.paused() || l.paced() || l.awaitedSite() != nil {
+		l.dueSince = 0
+	} else if l.dueSince == 0 {
+		l.dueSince = now
 	}
 	if l.closed(now) {
 		s.leaveWaitList(l)
@@ -155,38 +174,43 @@ func (s *Scheduler) connect(l *link, now int64) {
 		}
 		return
 	}
-	if len(l.idle) > 0 {
-		s.wake(l, now)
+	if l.bulk > 0 && l.due(1, now) == 0 { // only large messages wait, and they have all the connections that they may have
+		s.leaveWaitList(l)
 		return
 	}
+	if c := l.sleeper(now); c != nil {
+		s.wake(c, now)
+		return
+	}
+	for {
+		more, again := l.wantsMore(now)
+		if !more {
+			s.leaveWaitList(l)
+			s.timers.setSooner(&l.timer, again)
+			return
+		}
+		if b := s.fullLimit(l); b != nil {
+			s.joinWaitList(l, b)
+			return
+		}
+		s.leaveWaitList(l)
+		s.dial(l, now)
+		if s.waitingLinks > 0 { // other links may be next in line
+			return
+		}
+	}
+}
+
+// dial begins a connection, or the lookup that must come before it.
+func (s *Scheduler) dial(l *link, now int64) {
 	verdict := l.verdict
 	if l.hop.Kind == mail.HopFail {
 		o := mail.Fail(l.hop.Status, l.hop.Reason)
 		verdict = &o
 	}
-	want := 1
 	lookup := l.needsLookup()
-	if l.up && verdict == nil && !lookup {
-		want = (l.backlog + s.limits.PerConnection - 1) / s.limits.PerConnection
-		if l.paced() {
-			want = max(want, busyPerLink)
-		}
-		want = min(want, l.concurrency.window, l.perLink())
-	}
-	if l.saturated(now) != nil {
-		want = min(want, busyPerLink)
-	}
-	if len(l.conns) >= max(want, 1) {
-		s.leaveWaitList(l)
-		return
-	}
-	if b := s.fullLimit(l); b != nil {
-		s.joinWaitList(l, b)
-		return
-	}
-	s.leaveWaitList(l)
 	s.nextID++
-	c := &conn{id: s.nextID, link: l, answeredAt: now, alive: now, lookup: lookup, site: l.site, account: l.account, line: l.line}
+	c := &conn{id: s.nextID, link: l, dialledAt: now, answeredAt: now, alive: now, lookup: lookup, site: l.site, account: l.account, line: l.line}
 	c.timer = timer{index: -1, conn: c}
 	s.addConn(c)
 	if lookup {
@@ -196,17 +220,6 @@ func (s *Scheduler) connect(l *link, now int64) {
 	c.paid = s.pay(l, now)
 	l.lastTry = now
 	s.effect(Effect{Kind: EffectDial, Conn: c.id, Hop: l.hop, Verdict: verdict})
-}
-
-// wake has an idle connection take mail, as soon as the link's site allows it.
-func (s *Scheduler) wake(l *link, now int64) {
-	if st := l.pausedBy(); st != nil {
-		s.joinWaitList(l, &st.limit)
-		return
-	}
-	c := l.popIdle()
-	c.paid = s.pay(l, now)
-	s.effect(Effect{Kind: EffectWake, Conn: c.id})
 }
 
 // report tells link state whether a node or a connector accepts connections. Among outside hosts only smart hosts count,
@@ -233,21 +246,42 @@ func (s *Scheduler) Answers(match func(mail.Hop) bool, now int64) {
 	}
 }
 
-// fail records a failed connection and starts the link's retry wait.
-func (cs *connections) fail(l *link, reason string, now int64) {
-	l.failures++
-	l.failedAt = now
-	l.concurrency.failed()
-	l.up, l.lastErr = false, reason
+// fail records a failed connection and starts the link's retry wait. An early attempt does not count, so the regular retries
+// and the time until a connector is down stay what they would be without it.
+func (cs *connections) fail(l *link, end Ending, now int64) {
+	why := l.setbackOf(end.Refusal)
+	if why == ownTrouble && l.earlyAt != 0 && now < l.regularTry() {
+		l.earlyTries++
+	} else {
+		l.failures++
+		l.failedAt = now
+		cs.report(l, false, end.Err)
+	}
+	l.earlyAt = 0
+	if why == ownTrouble && l.failures == 1 && l.configured() {
+		l.earlyAt = now + earlyPause(l.earlyTries+1)
+	}
+	l.concurrency.failed(why)
+	l.up, l.lastErr = false, end.Err
 	l.left = false // routing did not know of this failure
 	cs.timers.await(l, now)
-	cs.report(l, false, reason)
+}
+
+// regularTry returns when the intervals allow the next attempt of a link that has failed (Unix ms).
+func (l *link) regularTry() int64 {
+	wait, _ := l.by.Retry.linkWait(l.hop.Options, l.failures)
+	return l.failedAt + max(wait.Milliseconds(), 1)
 }
 
 // await sets the time of a link's next attempt, counted from its last failure.
 func (t *timers) await(l *link, now int64) {
-	wait, _ := l.by.Retry.linkWait(l.hop.Options, l.failures)
-	l.nextTry = l.failedAt + max(wait.Milliseconds(), 1)
+	if !l.retriesEarly() {
+		l.earlyAt = 0
+	}
+	l.nextTry = l.regularTry()
+	if l.earlyAt != 0 {
+		l.nextTry = min(l.nextTry, l.earlyAt)
+	}
 	t.set(&l.timer, max(l.nextTry, now)) // a time in the past fires at once
 }
 
@@ -263,6 +297,13 @@ func (l *link) phase() string {
 // ring is a circular list of the queues that have mail due, served round-robin. All operations take constant time, because a
 // link may have thousands of queues.
 type ring struct{ first *queue }
+
+// queues yields the queues in their order.
+func (r *ring) queues(yield func(*queue) bool) {
+	for q := r.first; q != nil && yield(q) && q.next != r.first; {
+		q = q.next
+	}
+}
 
 // add puts a queue at the end.
 func (r *ring) add(q *queue) {

@@ -22,6 +22,9 @@ type RetryPolicy struct {
 	// Glitch is the number of quick retries of a link, GlitchWait apart, that come before First. A hop may override both.
 	Glitch     int
 	GlitchWait time.Duration
+	// Early allows attempts before these intervals after a trouble of the host; see recheck.go. It is not set if an administrator
+	// has chosen an interval.
+	Early bool
 	// The watchdog restarts mail that has not moved for Stalled without a reason, and a
 	// delivery without a sign of life for Stuck, which must be longer than all timeouts
 	// of the delivery.
@@ -36,7 +39,7 @@ func DefaultRetryPolicy() RetryPolicy {
 	return RetryPolicy{
 		First: 10 * time.Minute, Second: 10 * time.Minute, Third: 10 * time.Minute, Subsequent: 15 * time.Minute,
 		DelayNotice: 12 * time.Hour, Expiration: 48 * time.Hour,
-		Glitch: 3, GlitchWait: time.Minute, Stalled: 5 * time.Minute, Stuck: time.Hour,
+		Glitch: 3, GlitchWait: time.Minute, Early: true, Stalled: 5 * time.Minute, Stuck: time.Hour,
 	}
 }
 
@@ -112,12 +115,15 @@ type retries struct {
 	retriedAt int64
 	// Messages deferred before recheckAt (Unix ms) are due by then at the latest.
 	recheckAt int64
+	// Troubled messages that were deferred until tookAt (Unix ms) follow the message that the host took then.
+	tookAt int64
 	// resting is set if a stored due time beyond the retry interval is to be honoured; see sparing.go.
 	resting bool
 }
 
 func (c RetryPolicy) retries(q *queue) retries {
-	return retries{intervals: [4]time.Duration{c.First, c.Second, c.Third, c.Subsequent}, retriedAt: q.retriedAt, recheckAt: q.recheck.at}
+	return retries{intervals: [4]time.Duration{c.First, c.Second, c.Third, c.Subsequent}, retriedAt: q.retriedAt, recheckAt: q.recheckAt,
+		tookAt: q.link.ailment.tookAt}
 }
 
 // ready returns when a message may be sent (Unix ms). It applies the current retry intervals, whereas r.Due reflects those
@@ -134,6 +140,9 @@ func (t retries) ready(r Ref, now int64) int64 {
 	at := min(r.Failed, now) + t.intervals[min(r.Attempts, len(t.intervals))-1].Milliseconds()
 	if t.resting {
 		at = max(at, min(r.Due, now+longestRest))
+	}
+	if early, may := t.earliest(r); may && r.Failed <= t.tookAt {
+		at = min(at, early)
 	}
 	if r.Failed < t.recheckAt {
 		return min(at, t.recheckAt)
@@ -314,7 +323,12 @@ func (s *Scheduler) SetSenders(all Senders, now int64) {
 		}
 		s.applyPolicy(q, old, now)
 		// The limit may have changed. A link that was held to one connection may now try more.
-		q.link.concurrency.window = min(max(q.link.concurrency.window, firstWindow), q.link.perLink())
+		c := &q.link.concurrency
+		least := firstWindow
+		if c.careful {
+			least = 2
+		}
+		c.window = min(max(c.window, least), q.link.perLink())
 	}
 	s.serveWaitLists(s.allLimits(), now)
 	for _, q := range s.queues.sorted() {

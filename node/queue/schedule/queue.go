@@ -38,7 +38,10 @@ type queue struct {
 	timer      timer
 	lastErr    string // the reason of the latest deferral of a message
 	retriedAt  int64  // entries deferred before this time are due, also those on disk (Unix ms)
-	recheck    recheck
+	recheckAt  int64  // entries deferred before this time are due by then, even if that deferral is still being written (Unix ms)
+	trouble    troubleSpan
+	lastHop    string // the name of its last next hop that could be sent to
+	hops       int    // how often that has changed
 	// early is set after the retry intervals were shortened, so entries beyond the cursor may be due before those in the window.
 	early bool
 }
@@ -60,6 +63,7 @@ func (s *Scheduler) AddQueue(key Key, hop mail.Hop, onDisk bool, now int64) {
 	q.timer = timer{index: -1, queue: q}
 	s.queues[name] = q
 	q.hop = hop
+	q.followHop(now)
 	s.matchPattern(q)
 	q.link = s.link(q)
 	q.link.queues[q] = struct{}{}
@@ -277,6 +281,7 @@ func (s *Scheduler) remove(q *queue, now int64) {
 	s.timers.set(&q.timer, 0)
 	delete(s.queues, q.name)
 	delete(q.link.queues, q)
+	q.leaveAilment(false, now)
 	s.forget(q.link, now)
 }
 
@@ -301,6 +306,9 @@ func (s *Scheduler) Filled(name string, refs []Ref, end bool, now int64) {
 	q.filling = false
 	q.addedBehind = nil
 	q.goneBehind = nil
+	for i := range refs {
+		refs[i].Troubled = q.trouble.covers(refs[i].Failed) && !refs[i].Returned()
+	}
 	if q.lanes != nil {
 		s.fillLanes(q, refs, end, left, now)
 		s.refresh(q, now)

@@ -1,44 +1,206 @@
 package schedule
 
-import "time"
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
 
-// When another node defers a message because of its own trouble, the retry intervals are too long: they are made for outside
-// hosts. Usually the trouble ends within seconds, or link state reports it and the queue is rerouted. So the queue is
-// retried after firstRecheck, then after twice as long each time, and at once when its next hop changes.
-const (
-	firstRecheck = int64(2 * time.Second / time.Millisecond)
-	lastRecheck  = int64(time.Hour / time.Millisecond)
-	// A deferral within sameTrouble (ms) of the last recheck doubles the pause. A later one starts again at firstRecheck.
-	sameTrouble = int64(time.Minute / time.Millisecond)
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
-// recheck is the latest time at which a queue's deferred messages are retried. It is not stored, so after a restart the
-// retry intervals apply.
-type recheck struct {
-	at    int64 // Unix ms; applies to the messages deferred before it
-	pause int64 // the pause that led to at, in ms; 0 before the first
+// The retry intervals are made for long outages, but most troubles of a host end within seconds. So a configured host is tried
+// again after firstRetry, and then after twice as long each time, until the intervals are shorter. A link whose connection has
+// failed does that with one connection. A link whose host defers mail for a trouble of its own does it with one message, the
+// trial. As soon as any host takes a message, the mail that it has deferred for such a trouble follows.
+//
+// None of this is stored, so after a restart the retry intervals apply.
+const (
+	firstRetry = int64(time.Second / time.Millisecond)
+	// earlyAttempts is how many attempts a message may have beyond those that the intervals give it. The bound matters for a
+	// message that a host always defers in such words.
+	earlyAttempts = 12
+)
+
+// earlyPause is the wait (ms) after the nth failure, counted from 1.
+func earlyPause(n int) int64 { return firstRetry << min(max(n-1, 0), earlyAttempts) }
+
+// retriesEarly reports whether nobody has chosen the intervals of a link.
+func (l *link) retriesEarly() bool { return l.by.Retry.Early && !l.hop.Options.GlitchChosen }
+
+// configured reports whether an administrator has named the hosts of a link.
+func (l *link) configured() bool { return l.hop.Kind != mail.HopMX }
+
+// setbackOf classifies a failed connection or a deferral. o may be nil.
+func (l *link) setbackOf(o *mail.Outcome) setback {
+	switch {
+	case o == nil || o.Result != mail.Deferred || o.Quarantine || o.Stalled:
+		return unexplained
+	case o.Reply == nil && (o.Status == mail.StatusNoAnswer || o.Status == mail.StatusDropped || o.Status == mail.StatusDirectory):
+		return ownTrouble
+	case o.Reply == nil:
+		return unexplained
+	}
+	reading := codes.Read(*o.Reply, o.Command)
+	policy := o.Status.Subject == mail.StatusNoPermission.Subject // which includes a failed sign-in, whatever the reply
+	switch {
+	case reading.Is(codes.Throttled), pushbackOf(o.Reply) == complaint && (l.site != nil || l.account != nil || !reading.HostTrouble(true)):
+		return askedForLess
+	case !policy && reading.HostTrouble(l.configured()), l.hop.Kind == mail.HopNode && o.Status == mail.StatusDirectory:
+		return ownTrouble
+	}
+	return unexplained
 }
 
-// Recheck schedules an early retry of a queue whose next node deferred a message because of its own trouble. It must be
-// called before Requeued.
-func (m *entries) Recheck(name string, now int64) {
-	q := m.queues[name]
-	if q == nil || q.recheck.at > now {
+// ailment is the state of a link whose host defers mail for a trouble of its own.
+type ailment struct {
+	queues map[*queue]struct{} // those with such mail since the host last took a message
+	tookAt int64               // when it last took one (Unix ms)
+	trial  *entry
+	trials int // since then
+}
+
+// troubleSpan has the first and the last time (Unix ms) at which a queue's mail was deferred for a trouble of the host. Entries
+// on disk are recognised by it.
+type troubleSpan struct{ from, until int64 }
+
+func (t troubleSpan) covers(failed int64) bool {
+	return t.until != 0 && t.from <= failed && failed <= t.until
+}
+
+// Troubled reports whether the host of a connection has deferred all that is left of an entry for a trouble of its own, and
+// the entry may therefore be retried early. The caller passes that on as [Ref].Troubled.
+func (cs *connections) Troubled(id ConnID, outcomes []mail.Outcome) (is bool) {
+	c := cs.conns[id]
+	if c == nil || !c.link.retriesEarly() && c.link.hop.Kind != mail.HopNode {
+		return false
+	}
+	for i := range outcomes {
+		if o := &outcomes[i]; o.Result == mail.Deferred {
+			if is = !o.Unanswered && c.link.setbackOf(o) == ownTrouble; !is {
+				break
+			}
+		}
+	}
+	return is
+}
+
+// earliest returns the first time (Unix ms) at which a troubled entry may be retried early. An entry that has followed other
+// mail in vain waits ever longer.
+func (t retries) earliest(r Ref) (at int64, may bool) {
+	if !r.Troubled || int64(r.Attempts) >= earlyAttempts+(r.Failed-r.Created)/t.intervals[0].Milliseconds() {
+		return 0, false
+	}
+	if r.followed {
+		return r.Failed + earlyPause(r.Attempts), true
+	}
+	return r.Failed, true
+}
+
+// noteTroubled records that a queue's mail was deferred for a trouble of its host at the time failed.
+func (s *Scheduler) noteTroubled(q *queue, failed, now int64) {
+	if t := &q.trouble; t.until == 0 || failed-t.until > 2*s.retriesOf(q).longest(1) {
+		t.from = failed
+	}
+	q.trouble.until = max(q.trouble.until, failed)
+	a := &q.link.ailment
+	if a.queues == nil {
+		a.queues = map[*queue]struct{}{}
+	}
+	a.queues[q] = struct{}{}
+	s.planTrial(q.link, now)
+}
+
+func (a *ailment) sortedQueues() []*queue {
+	return slices.SortedFunc(maps.Keys(a.queues), func(x, y *queue) int { return strings.Compare(x.name, y.name) })
+}
+
+// planTrial brings the attempt of one troubled entry forward, unless the link has a trial already. The entries take turns,
+// because the trouble may be that of one message after all.
+func (s *Scheduler) planTrial(l *link, now int64) {
+	a := &l.ailment
+	t := a.trial
+	planned := t != nil && t.queue.refs[t.ID] == t && t.queue.link == l
+	if planned || !l.configured() || a.trials > earlyAttempts {
 		return
 	}
-	r := &q.recheck
-	if now-r.at > sameTrouble {
-		r.pause = 0
+	a.trial = nil
+	var first int64
+	for _, q := range a.sortedQueues() {
+		retries := s.retriesOf(q)
+		for _, e := range q.window.all() {
+			if at, may := retries.earliest(e.Ref); may && e.Failed > a.tookAt && (a.trial == nil || at < first) {
+				a.trial, first = e, at
+			}
+		}
 	}
-	r.pause = min(max(2*r.pause, firstRecheck), lastRecheck)
-	r.at = now + r.pause
+	if e := a.trial; e != nil {
+		a.trials++
+		e.reset(min(e.at, max(first, now+earlyPause(a.trials))))
+		s.refresh(e.queue, now)
+	}
 }
 
-// cancelRecheck makes the messages that wait for a recheck due now, because the queue has a new next hop.
-func (q *queue) cancelRecheck(now int64) {
-	q.recheck.pause = 0
-	if q.recheck.at > now {
-		q.recheck.at = now + 1 // +1 covers a deferral of this millisecond that is still being written
+// endTrial must follow each attempt of an entry that was in flight on a link.
+func (s *Scheduler) endTrial(l *link, e *entry, now int64) {
+	if l.ailment.trial == e {
+		l.ailment.trial = nil
+		s.planTrial(l, now)
+	}
+}
+
+// recovered records that the host of a link has taken a message, and lets its troubled mail follow.
+func (s *Scheduler) recovered(l *link, now int64) {
+	a := &l.ailment
+	if len(a.queues) == 0 {
+		a.tookAt = now
+		return
+	}
+	queues := a.sortedQueues()
+	*a = ailment{tookAt: now}
+	for _, q := range queues {
+		for _, e := range slices.Clone(q.window.all()) {
+			if at := s.ready(q, e.Ref, now); e.Troubled && at < e.at {
+				e.reset(at)
+			}
+		}
+		q.early = q.early || q.more
+		s.refresh(q, now)
+	}
+}
+
+// followHop makes a queue's deferred mail due if its next hop has become another host. The waits were meant for the old one.
+func (q *queue) followHop(now int64) {
+	if h := q.hop; !dials(h) && h.Kind != mail.HopLocal && h.Kind != mail.HopDrop || h.Name == q.lastHop {
+		return
+	}
+	if q.lastHop != "" {
+		q.hops++
 		q.retryNow(now)
 	}
+	q.lastHop = q.hop.Name
+}
+
+// leaveAilment takes a queue out of the ailment of its link. Its troubled mail becomes due if moves is set, because routing has
+// newer information than the deferrals.
+func (q *queue) leaveAilment(moves bool, now int64) {
+	if _, ails := q.link.ailment.queues[q]; ails && moves {
+		q.retryNow(now)
+	}
+	delete(q.link.ailment.queues, q)
+}
+
+// sooner returns the times of a queue's troubled entries, which their stored tags do not tell.
+func (q *queue) sooner() (times map[mail.ID]int64) {
+	if q.trouble.until == 0 {
+		return nil
+	}
+	times = map[mail.ID]int64{}
+	for _, e := range q.window.all() {
+		if e.Troubled {
+			times[e.ID] = e.at
+		}
+	}
+	return times
 }

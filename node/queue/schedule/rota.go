@@ -178,6 +178,17 @@ func (r *rota) upNext(now int64) *share {
 	return r.first
 }
 
+// shares yields the clients in the order of their next turns.
+func (r *rota) shares(yield func(*share) bool) {
+	first := r.first
+	if r.served {
+		first = first.next
+	}
+	for sh := first; sh != nil && yield(sh) && sh.next != first; {
+		sh = sh.next
+	}
+}
+
 // others counts the clients with mail due, apart from one.
 func (r *rota) others(than Client, now int64) (n int) {
 	for client, sh := range r.of {

@@ -102,7 +102,7 @@ func (c *limitedConnector) add(client Client, domain int) Taken {
 	i, _ := c.find(name, r.Position())
 	c.disk[name] = slices.Insert(c.disk[name], i, r)
 	c.s.Commit(name, r, c.now)
-	return Taken{name, r}
+	return Taken{Queue: name, Ref: r}
 }
 
 func (c *limitedConnector) find(queue string, p Position) (int, bool) {

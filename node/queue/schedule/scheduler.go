@@ -94,6 +94,7 @@ func (s *Scheduler) route(q *queue, hop mail.Hop, now int64) bool {
 		q.retryNow(now) // the long waits were meant for the smart host that the queue is leaving
 	}
 	q.hop = hop
+	q.followHop(now)
 	shorter := s.policyOf(q).Expiration < lifetime
 	if by := s.sender(hop); by.Retry != before.Retry || shorter {
 		s.applyPolicy(q, before.Retry, now)
@@ -110,7 +111,7 @@ func (s *Scheduler) route(q *queue, hop mail.Hop, now int64) bool {
 	}
 	old := q.link
 	s.leaveRing(q)
-	q.cancelRecheck(now)
+	q.leaveAilment(true, now)
 	delete(old.queues, q)
 	old.left = len(old.queues) == 0 && !s.frozen(q) // a freeze is not a routing decision
 	q.link = s.link(q)
@@ -182,10 +183,7 @@ func (qs queues) sorted() []*queue {
 func (s *Scheduler) Close() {
 	s.closed = true
 	for _, k := range slices.Sorted(maps.Keys(s.links)) {
-		l := s.links[k]
-		for len(l.idle) > 0 {
-			s.effect(Effect{Kind: EffectHangUp, Conn: l.popIdle().id})
-		}
+		s.hangUpAll(s.links[k])
 	}
 }
 

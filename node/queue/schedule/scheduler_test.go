@@ -87,7 +87,7 @@ func TestPriorities(t *testing.T) {
 	}
 	count := map[byte]int{}
 	for range 160 {
-		count[s.Take(dial.Conn, 2)[0].Ref.ID[0]]++
+		count[takeAndAnswer(s, dial.Conn, 2)[0].Ref.ID[0]]++
 	}
 	if want := map[byte]int{3: 100, 2: 50, 1: 10}; fmt.Sprint(count) != fmt.Sprint(want) {
 		t.Errorf("of 160 turns: %v, want %v", count, want)
@@ -97,7 +97,7 @@ func TestPriorities(t *testing.T) {
 // A second connection that the peer refuses lowers the number allowed; it does
 // not stop the link.
 func TestPeerWantsFewerConnections(t *testing.T) {
-	s := NewScheduler(alone(Limits{PerConnection: 1, PerLink: 4}, testPolicy))
+	s := NewScheduler(alone(Limits{PerLink: 4}, testPolicy))
 	k := keyFor(1)
 	s.AddQueue(k, mail.Hop{Kind: mail.HopMX, Domain: "x"}, false, 1)
 	for i := range 20 {
@@ -106,7 +106,7 @@ func TestPeerWantsFewerConnections(t *testing.T) {
 		s.Commit(k.Name(), ref, 1)
 	}
 	for range 2 {
-		s.Take(1, 1)
+		takeAndAnswer(s, 1, 1)
 		s.Worked(1, 1)
 	}
 	dials := 0
@@ -115,11 +115,12 @@ func TestPeerWantsFewerConnections(t *testing.T) {
 			dials++
 		}
 	}
-	if dials != 3 {
-		t.Fatalf("%d connections after two messages taken, want 3", dials)
+	if dials != 4 {
+		t.Fatalf("%d connections for twenty messages, want 4", dials)
 	}
-	s.Closed(2, Ending{Err: "421 too many connections"}, 1)
-	s.Closed(3, Ending{Err: "421 too many connections"}, 1)
+	for id := range ConnID(3) {
+		s.Closed(id+2, Ending{Err: "421 too many connections"}, 1)
+	}
 	s.Effects()
 	s.Take(1, 1)
 	for _, e := range s.Effects() {
@@ -223,4 +224,13 @@ func TestRerouteMovesWhatChanged(t *testing.T) {
 			}
 		}
 	}
+}
+
+// takeAndAnswer is Take on a connection whose host answers at once. The entries stay in flight.
+func takeAndAnswer(s *Scheduler, id ConnID, now int64) []Taken {
+	taken := s.Take(id, now)
+	if taken != nil {
+		s.Ended(taken[0].Queue, taken[0].Ref.ID, nil, now)
+	}
+	return taken
 }

@@ -204,17 +204,17 @@ func (s *Scheduler) resume(st *site, now int64) {
 	if b.unserved > 0 {
 		s.serveWaitLists([]*connLimit{b}, now)
 	}
-	for !b.paused && b.idle > 0 {
+	for !b.paused && b.asleep > 0 {
 		var next *link
 		for _, l := range b.waitList {
-			if len(l.idle) > 0 && (next == nil || l.arrival < next.arrival) {
+			if l.sleeper(now) != nil && (next == nil || l.arrival < next.arrival) {
 				next = l
 			}
 		}
 		if next == nil {
 			break
 		}
-		next = b.nextLink(next, func(l *link) bool { return len(l.idle) > 0 }, now)
+		next = b.nextLink(next, func(l *link) bool { return l.sleeper(now) != nil }, now)
 		s.leaveWaitList(next)
 		s.connect(next, now)
 	}
@@ -252,10 +252,9 @@ func (s *Scheduler) setThrottles(now int64) {
 			l.account = account
 			l.line = line
 		}
-		for _, c := range slices.Clone(l.idle) {
+		for _, c := range slices.Clone(l.asleep) {
 			if c.miscounted() {
-				l.removeIdle(c)
-				s.effect(Effect{Kind: EffectHangUp, Conn: c.id})
+				s.hangUp(c)
 			}
 		}
 	}

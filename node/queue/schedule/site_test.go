@@ -32,7 +32,7 @@ func TestDomainsOfASiteTakeTurns(t *testing.T) {
 	w.pass(minute)
 	w.mail("x.small", 10)
 	w.pass(1000)
-	if n := len(w.times("x.small")); n != 10 || len(w.open) > 4 || len(w.got) > 625 {
+	if n := len(w.times("x.small")); n != 10 || len(w.open) > 4+firstWindow || len(w.got) > 625 {
 		t.Fatalf("the other site got %d of %d messages; %d connections", n, len(w.got), len(w.open))
 	}
 	w.pass(8 * minute)
@@ -277,7 +277,7 @@ func TestFailedLookUpIsRetried(t *testing.T) {
 
 // A slow message outlasts the pause, so its connection takes the next one without being woken.
 func TestBusyConnectionPaysToo(t *testing.T) {
-	w := newInternet(t, withSites(SiteRule{MX: AnyMX, PerHour: 6}))
+	w := newInternet(t, withSites(SiteRule{MX: AnyMX, PerHour: 6, Connections: 1}))
 	w.delay = func() int64 {
 		if len(w.got) == 1 {
 			return 11 * minute
@@ -301,6 +301,11 @@ func TestSmallMailPassesOnAThinLine(t *testing.T) {
 	}
 	w.mail("1.a", 1)
 	w.pass(1000)
+	for id := range w.open {
+		for range 10 {
+			w.Pace(id, 1000, w.now) // the bandwidth is used up
+		}
+	}
 	w.mail("1.a", 2)
 	w.pass(1000)
 	if len(w.got) != 3 || w.dials != 2 {

@@ -142,16 +142,21 @@ func (d *slowdown) lapse(now int64) bool {
 	return true
 }
 
-// Replied slows the site of a connection down, or speeds it up, according to the outcomes of a transaction.
+// Replied slows the site of a connection down, or speeds it up, according to the outcomes of a transaction. An accepted message
+// also lets the link's troubled mail follow.
 func (s *Scheduler) Replied(id ConnID, targets []mail.Target, outcomes []mail.Outcome, now int64) {
 	c := s.conns[id]
 	if c == nil {
 		return
 	}
+	accepted := slices.ContainsFunc(outcomes, func(o mail.Outcome) bool { return o.Result == mail.Delivered })
+	if accepted {
+		s.recovered(c.link, now)
+	}
 	if c.link.site == nil && c.link.account == nil && len(s.spareUntil) == 0 {
 		return
 	}
-	if slices.ContainsFunc(outcomes, func(o mail.Outcome) bool { return o.Result == mail.Delivered }) {
+	if accepted {
 		s.noteAccepted(c.link, now)
 		for st := range c.link.sites {
 			if st.slowdown.accepted(now) {
@@ -163,6 +168,12 @@ func (s *Scheduler) Replied(id ConnID, targets []mail.Target, outcomes []mail.Ou
 	if i := slices.IndexFunc(outcomes, func(o mail.Outcome) bool { return pushbackOf(o.Reply) != noPushback }); i >= 0 {
 		s.pushedBack(c.link, &outcomes[i], targets[i].Address.Key(), now)
 	}
+}
+
+// Throttled reports whether the limits of a site or an account apply to a connection, so that replies can slow it down.
+func (cs *connections) Throttled(id ConnID) bool {
+	c := cs.conns[id]
+	return c != nil && (c.site != nil || c.account != nil)
 }
 
 // maxReason bounds the stored text of a reply, because every queue of the site shows it.

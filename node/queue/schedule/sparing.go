@@ -67,7 +67,7 @@ func (s *Scheduler) Accepted(id ConnID, serial uint64, queue string, message mai
 func (s *Scheduler) retryHeld(connector string, now int64) {
 	for _, q := range s.queues.sorted() {
 		if overConnector(q.hop, connector) && !q.key.Held {
-			q.recheck.at = now + 1 // +1 covers a deferral of this millisecond that is still being written
+			q.recheckAt = now + 1 // +1 covers a deferral of this millisecond that is still being written
 			q.retryNow(now)
 			s.refresh(q, now)
 		}

@@ -44,6 +44,8 @@ func (s *Scheduler) info(q *queue, now int64) Info {
 	if l.lastErr != "" {
 		i.LastError = l.lastErr
 	}
+	i.sooner = q.sooner()
+	i.HeldUp = q.heldUp(now)
 	s.explain(q, &i, now)
 	for st := range l.sites {
 		st.explain(&i)
@@ -98,11 +100,11 @@ func (s *Scheduler) explain(q *queue, i *Info, now int64) {
 			i.WaitingFor += ": " + q.lastErr
 		}
 		i.retry(head)
-	case l.awaitedSite() != nil && len(l.conns) == len(l.idle):
+	case l.awaitedSite() != nil && len(l.conns) == l.idle:
 		i.WaitingFor = l.awaitedSite().waitText(now)
 	case len(l.conns) > 0:
 		i.State = Active
-		i.WaitingFor = cmp.Or(l.stallText(), l.bandwidthText(now))
+		i.WaitingFor = cmp.Or(l.stallText(), l.bandwidthText(now), i.HeldUp.By)
 	case l.waitsAt != nil:
 		i.WaitingFor = "a free connection: " + s.limitText(l)
 	}

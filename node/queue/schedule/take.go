@@ -10,6 +10,8 @@ import (
 type Taken struct {
 	Queue string
 	Ref   Ref
+	// Connecting is how long (ms) the entry has waited for its connection to open.
+	Connecting int64
 }
 
 // turns is the order in which a link serves priorities: of sixteen messages, ten are high, five normal and one low. An
@@ -29,12 +31,12 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 	if s.closed || c.unsound() || !l.serving(now) {
 		return nil
 	}
-	if s.leaves(c, now) || c.paused() {
+	if s.leaves(c, now) || c.paused() || !c.hasRoom(now) {
 		return nil
 	}
 	paid := c.paid || c.handedOver
 	c.paid = false // a turn cannot be saved up
-	e := s.choose(l, now)
+	e := s.choose(l, c.onlySmall(now), now)
 	if e == nil {
 		return nil
 	}
@@ -42,21 +44,31 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 		s.pay(l, now)
 	}
 	l.backlog--
-	e.state, e.conn = inFlight, id
+	e.state = inFlight
+	c.begin(e, now)
 	s.listen(c, now)
-	taken := []Taken{{e.queue.name, e.Ref}}
+	taken := []Taken{c.carry(e)}
 	for _, o := range s.multi[e.ID] {
 		// The transaction tells the next node whether the message was thawed, so other recipients need their own transaction.
 		if o.state == waiting && o.queue.link == l && o.at <= now && o.Exempt == e.Exempt {
 			s.withdraw(o)
-			o.conn = id
-			taken = append(taken, Taken{o.queue.name, o.Ref})
+			taken = append(taken, c.carry(o))
 		}
 	}
 	for _, t := range taken {
 		s.refresh(s.queues[t.Queue], now)
 	}
 	return taken
+}
+
+// carry gives an entry in flight to a connection.
+func (c *conn) carry(e *entry) Taken {
+	e.conn, e.hop = c.id, e.queue.hops
+	t := Taken{Queue: e.queue.name, Ref: e.Ref}
+	if !c.worked && !c.handedOver {
+		t.Connecting = max(c.began-max(c.dialledAt, e.at), 0)
+	}
+	return t
 }
 
 // Entries that failed before must not hold up fresh ones. When such an entry is next, it is
@@ -69,8 +81,8 @@ const (
 )
 
 // choose takes the next entry of a link out of its queue, and moves the queue to the end of
-// its ring. Nil: nothing is due.
-func (s *Scheduler) choose(l *link, now int64) *entry {
+// its ring. onlySmall leaves the large entries out. Nil: nothing is due.
+func (s *Scheduler) choose(l *link, onlySmall bool, now int64) *entry {
 	first := turns[l.turn%len(turns)]
 	l.turn++
 	for i := -1; i < len(l.rings); i++ {
@@ -87,9 +99,14 @@ func (s *Scheduler) choose(l *link, now int64) *entry {
 			continue
 		}
 		var e *entry
-		if q.lanes == nil {
+		switch {
+		case onlySmall:
+			if e = l.passLarge(priority, now); e == nil {
+				continue
+			}
+		case q.lanes == nil:
 			e = l.freshFirst(q.window.front(), r, now)
-		} else {
+		default:
 			sh := l.rotas[priority].upNext(now)
 			e = l.freshFirst(sh.front(), sh, now)
 			sh.rota.served = true
@@ -149,9 +166,11 @@ func (qs queues) inFlight(name string, id mail.ID) *entry {
 // Gone records that an entry in flight was removed from disk.
 func (s *Scheduler) Gone(name string, id mail.ID, now int64) {
 	if e := s.queues.inFlight(name, id); e != nil {
+		s.land(e, now)
 		s.noteHandOver(e.queue)
 		e.queue.leave(e.Ref)
 		s.drop(e)
+		s.endTrial(e.queue.link, e, now)
 		s.refresh(e.queue, now)
 	}
 	if len(s.alarms) > 0 {
@@ -168,15 +187,29 @@ func (s *Scheduler) Requeued(name string, ref Ref, why string, now int64) {
 	if why != "" {
 		e.queue.lastErr = why
 	}
-	e.queue.leave(e.Ref)
-	drops := e.broken
-	if ref.Attempts > e.Attempts {
-		drops = 0
+	s.land(e, now)
+	q := e.queue
+	q.leave(e.Ref)
+	attempted := ref.Attempts > e.Attempts
+	ref.Client, ref.Size = e.Client, e.Size
+	if attempted {
+		e.broken = 0
+		ref.followed = e.followed || e.Troubled && e.Failed <= q.link.ailment.tookAt
+	} else {
+		ref.Troubled, ref.followed = e.Troubled, e.followed
 	}
-	ref.Client = e.Client
-	e.Ref, e.broken = ref, drops
+	if attempted && e.hop != q.hops {
+		q.recheckAt = max(now, ref.Failed) + 1 // the host that has deferred it is no longer its next hop
+	}
+	e.Ref = ref
 	s.admit(e, now)
-	s.refresh(e.queue, now)
+	if attempted {
+		s.endTrial(q.link, e, now)
+	}
+	if attempted && ref.Troubled {
+		s.noteTroubled(q, ref.Failed, now)
+	}
+	s.refresh(q, now)
 }
 
 // Return puts an entry in flight back unchanged. broke counts a broken connection against it. After Limits.ProblemAfter of
@@ -186,13 +219,18 @@ func (s *Scheduler) Return(name string, id mail.ID, broke bool, now int64) bool 
 	if e == nil {
 		return true
 	}
+	s.land(e, now)
 	if broke {
 		if e.broken++; e.broken >= s.limits.ProblemAfter {
 			return false
 		}
 	}
+	at := s.ready(e.queue, e.Ref, now)
+	if e.conn != 0 {
+		at = min(at, e.at) // it was due, perhaps as a trial
+	}
 	if !s.startAction(e) {
-		s.place(e, s.ready(e.queue, e.Ref, now), now)
+		s.place(e, at, now)
 	}
 	if !broke {
 		e.keepTurn()
@@ -210,6 +248,7 @@ func (s *Scheduler) Postpone(name string, id mail.ID, why string, until, now int
 	if why != "" {
 		e.queue.lastErr = why
 	}
+	s.land(e, now)
 	e.quietUntil = until
 	if !s.startAction(e) {
 		s.place(e, max(until, s.ready(e.queue, e.Ref, now)), now)

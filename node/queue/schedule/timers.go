@@ -56,6 +56,13 @@ func (t *timers) set(tm *timer, at int64) {
 	}
 }
 
+// setSooner brings a timer forward to at, or starts it. 0 changes nothing.
+func (t *timers) setSooner(tm *timer, at int64) {
+	if at != 0 && (tm.at == 0 || at < tm.at) {
+		t.set(tm, at)
+	}
+}
+
 // pop stops and returns the first timer that is due, nil if none is.
 func (t *timers) pop(now int64) *timer {
 	if len(*t) == 0 || (*t)[0].at > now {

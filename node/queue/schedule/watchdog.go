@@ -128,9 +128,7 @@ func (s *Scheduler) watchLink(l *link, now int64) []Stall {
 	why := fmt.Sprintf("mail is due and nothing happened for %s", time.Duration(now-l.stalled)*time.Millisecond)
 	l.stalled = 0
 	l.lastErr = "watchdog: " + why
-	for len(l.idle) > 0 {
-		s.effect(Effect{Kind: EffectHangUp, Conn: l.popIdle().id})
-	}
+	s.hangUpAll(l)
 	for _, q := range s.queues.sorted() {
 		if q.link == l {
 			s.rebuild(q, now)
@@ -142,7 +140,7 @@ func (s *Scheduler) watchLink(l *link, now int64) []Stall {
 
 // shouldMove reports whether a link has mail due, no busy connection, and nothing to wait for.
 func (cs *connections) shouldMove(l *link, now int64) bool {
-	busy := l.handedOver > 0 || len(l.conns) > len(l.idle)
+	busy := l.handedOver > 0 || len(l.conns) > l.idle
 	if !l.serving(now) || busy || cs.noRoom(l) || l.paused() {
 		return false
 	}

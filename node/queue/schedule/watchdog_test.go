@@ -76,7 +76,8 @@ func TestWatchFindsStalls(t *testing.T) {
 		}, StallLink, EffectFill},
 		{"an idle connection that nobody woke", stalled, func(t *testing.T, s *Scheduler) {
 			c := s.conns[dialOf(t, s)]
-			c.idle, c.link.idle = true, []*conn{c}
+			c.asleep, c.idle, c.link.asleep = true, true, []*conn{c}
+			c.count(1)
 		}, StallLink, EffectHangUp},
 		{"a fill that nobody answered", stalled, func(t *testing.T, s *Scheduler) {
 			s.rebuild(s.queues.sorted()[0], epoch)
@@ -161,7 +162,7 @@ func TestWatchLeavesTheWaitingAlone(t *testing.T) {
 // One that answers while the map says that it is gone keeps what is in flight,
 // and gets no more.
 func TestDoubtedHostThatAnswers(t *testing.T) {
-	s := NewScheduler(alone(Limits{}, testPolicy))
+	s := NewScheduler(alone(Limits{PerLink: 1}, testPolicy))
 	k := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "x"}, mail.Class{}, nil)
 	s.AddQueue(k, mail.Hop{Kind: mail.HopMX, Domain: "x"}, false, 1)
 	for i := range 3 {
@@ -170,7 +171,6 @@ func TestDoubtedHostThatAnswers(t *testing.T) {
 		s.Commit(k.Name(), ref, 1)
 	}
 	conn := s.Effects()[0].Conn
-	s.Take(conn, 1)
 	s.Take(conn, 1)
 	gone := func(mail.Hop) string { return "gone" }
 	s.Doubt(gone, 1000)
@@ -206,15 +206,14 @@ func TestSilentNode(t *testing.T) {
 		"takes and is mute":                {mail.HopNode, func(s *Scheduler, id ConnID) { s.Take(id, epoch) }, 1},
 		"a host outside":                   {mail.HopMX, func(s *Scheduler, id ConnID) { s.Take(id, epoch) }, 0},
 		"has nothing more to do meanwhile": {mail.HopNode, func(s *Scheduler, id ConnID) { s.Take(id, epoch); s.Idle(id, epoch) }, 1},
-		"answers":                          {mail.HopNode, func(s *Scheduler, id ConnID) { s.Take(id, epoch); s.Idle(id, epoch); s.Worked(id, epoch+1) }, 0},
+		"answers":                          {mail.HopNode, func(s *Scheduler, id ConnID) { takeAndAnswer(s, id, epoch); s.Worked(id, epoch+1) }, 0},
 		"answers slowly": {mail.HopNode, func(s *Scheduler, id ConnID) {
-			for range 3 {
-				s.Take(id, epoch)
-			}
 			for i := range int64(3) {
+				taken := s.Take(id, epoch+i*(silenceLimit-1))
 				at := epoch + (i+1)*(silenceLimit-1)
 				s.Tick(at)
 				s.Worked(id, at)
+				s.Ended(taken[0].Queue, taken[0].Ref.ID, nil, at)
 			}
 		}, 0},
 	} {

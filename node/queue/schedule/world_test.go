@@ -60,7 +60,7 @@ func newWorld(t *rapid.T) *world {
 		idle: map[ConnID]bool{}, owner: map[string]ConnID{}, gone: map[string]bool{}, next: map[string]int64{}, hurried: map[string]bool{},
 		asked: map[string]bool{}, frozen: map[string]bool{}, given: map[*worldOrder]int{},
 	}
-	all := alone(Limits{Window: 4, Connections: 5, PerLink: 3, PerConnection: 1, Held: rapid.SampledFrom([]int{8, 16, 1000}).Draw(t, "held")}, testPolicy)
+	all := alone(Limits{Window: 4, Connections: 5, PerLink: 3, Held: rapid.SampledFrom([]int{8, 16, 1000}).Draw(t, "held")}, testPolicy)
 	w.s = NewScheduler(all)
 	w.limit()
 	w.s.least = rapid.IntRange(1, 4).Draw(t, "least")
@@ -147,13 +147,13 @@ func (w *world) effects() {
 		case EffectFill:
 			w.fills = append(w.fills, e)
 		case EffectDelay, EffectExpire:
-			w.giveOut(Taken{e.Queue, e.Ref})
+			w.giveOut(Taken{Queue: e.Queue, Ref: e.Ref})
 			w.overdue = append(w.overdue, e)
 			if keyNamed(w.t, e.Queue).Hold != "" {
 				w.t.Fatalf("%s is overdue, though its time stands still", e.Ref.ID)
 			}
 		case EffectRelease:
-			w.giveOut(Taken{e.Queue, e.Ref})
+			w.giveOut(Taken{Queue: e.Queue, Ref: e.Ref})
 			w.orders = append(w.orders, e)
 		case EffectAction:
 			w.orders = append(w.orders, e)

@@ -2963,6 +2963,9 @@ type Outlook struct {
 	LeavesUnixMs int64 `protobuf:"varint,2,opt,name=leaves_unix_ms,json=leavesUnixMs,proto3" json:"leaves_unix_ms,omitempty"`
 	// True if the message is being sent at this moment.
 	InFlight bool `protobuf:"varint,3,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
+	// What the attempt waits for, in words, such as "the reply to RCPT, for 45s". It is empty
+	// unless the message has been in flight for a second.
+	Progress string `protobuf:"bytes,720,opt,name=progress,proto3" json:"progress,omitempty"`
 	// The obstacles, strongest first. Without any, the message only waits for its turn.
 	Blocks []*Block `protobuf:"bytes,4,rep,name=blocks,proto3" json:"blocks,omitempty"`
 	// The number of messages in the same queue that go first. If clients is set, only those of the same client count.
@@ -3049,6 +3052,13 @@ func (x *Outlook) GetInFlight() bool {
 		return x.InFlight
 	}
 	return false
+}
+
+func (x *Outlook) GetProgress() string {
+	if x != nil {
+		return x.Progress
+	}
+	return ""
 }
 
 func (x *Outlook) GetBlocks() []*Block {
@@ -4179,11 +4189,12 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"Attachment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\"\xb7\x05\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"\xd4\x05\n" +
 	"\aOutlook\x124\n" +
 	"\amessage\x18\x01 \x01(\v2\x1a.postroad.queue.v1.MessageR\amessage\x12$\n" +
 	"\x0eleaves_unix_ms\x18\x02 \x01(\x03R\fleavesUnixMs\x12\x1b\n" +
-	"\tin_flight\x18\x03 \x01(\bR\binFlight\x120\n" +
+	"\tin_flight\x18\x03 \x01(\bR\binFlight\x12\x1b\n" +
+	"\bprogress\x18\xd0\x05 \x01(\tR\bprogress\x120\n" +
 	"\x06blocks\x18\x04 \x03(\v2\x18.postroad.queue.v1.BlockR\x06blocks\x12\x14\n" +
 	"\x05ahead\x18\x05 \x01(\x03R\x05ahead\x12\x1d\n" +
 	"\n" +

@@ -338,7 +338,9 @@ type Event struct {
 	Metadata map[string]string `protobuf:"bytes,601,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The fingerprints of the recipients of the application's request, by which the submission API
 	// recognises them without the first node. RECEIVE and TAKEOVER events have it. Its form may change.
-	Given         string `protobuf:"bytes,712,opt,name=given,proto3" json:"given,omitempty"`
+	Given string `protobuf:"bytes,712,opt,name=given,proto3" json:"given,omitempty"`
+	// Where the time has gone. The events of an attempt by SMTP or LMTP have it, except those of older nodes.
+	Delays        *Delays `protobuf:"bytes,720,opt,name=delays,proto3" json:"delays,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -555,6 +557,86 @@ func (x *Event) GetGiven() string {
 	return ""
 }
 
+func (x *Event) GetDelays() *Delays {
+	if x != nil {
+		return x.Delays
+	}
+	return nil
+}
+
+// Delays splits the time from a message's arrival on a node to the end of an attempt. All times are in milliseconds.
+type Delays struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The time in the queue, with all earlier attempts and any content filter.
+	WaitingMs int64 `protobuf:"varint,1,opt,name=waiting_ms,json=waitingMs,proto3" json:"waiting_ms,omitempty"`
+	// The time for DNS, TCP, the greeting, TLS and the sign-in. It is 0 if a connection was open.
+	ConnectingMs int64 `protobuf:"varint,2,opt,name=connecting_ms,json=connectingMs,proto3" json:"connecting_ms,omitempty"`
+	// The time from the first command until the content had left.
+	SendingMs int64 `protobuf:"varint,3,opt,name=sending_ms,json=sendingMs,proto3" json:"sending_ms,omitempty"`
+	// The time from then until the host's reply.
+	ReplyMs       int64 `protobuf:"varint,4,opt,name=reply_ms,json=replyMs,proto3" json:"reply_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Delays) Reset() {
+	*x = Delays{}
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Delays) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Delays) ProtoMessage() {}
+
+func (x *Delays) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Delays.ProtoReflect.Descriptor instead.
+func (*Delays) Descriptor() ([]byte, []int) {
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Delays) GetWaitingMs() int64 {
+	if x != nil {
+		return x.WaitingMs
+	}
+	return 0
+}
+
+func (x *Delays) GetConnectingMs() int64 {
+	if x != nil {
+		return x.ConnectingMs
+	}
+	return 0
+}
+
+func (x *Delays) GetSendingMs() int64 {
+	if x != nil {
+		return x.SendingMs
+	}
+	return 0
+}
+
+func (x *Delays) GetReplyMs() int64 {
+	if x != nil {
+		return x.ReplyMs
+	}
+	return 0
+}
+
 // WaitingRequest is the request of the call Waiting.
 type WaitingRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -566,7 +648,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[1]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -578,7 +660,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[1]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -591,7 +673,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{1}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *WaitingRequest) GetQueueIds() []string {
@@ -612,7 +694,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[2]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -624,7 +706,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[2]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -637,7 +719,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{2}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *WaitingResponse) GetMessages() map[string]*WaitingMessage {
@@ -662,7 +744,7 @@ type WaitingMessage struct {
 
 func (x *WaitingMessage) Reset() {
 	*x = WaitingMessage{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[3]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -674,7 +756,7 @@ func (x *WaitingMessage) String() string {
 func (*WaitingMessage) ProtoMessage() {}
 
 func (x *WaitingMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[3]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -687,7 +769,7 @@ func (x *WaitingMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingMessage.ProtoReflect.Descriptor instead.
 func (*WaitingMessage) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{3}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *WaitingMessage) GetRecipients() []string {
@@ -734,7 +816,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[4]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -746,7 +828,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[4]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -759,7 +841,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{4}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *FindRequest) GetMessage() string {
@@ -826,7 +908,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[5]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -838,7 +920,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[5]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -851,7 +933,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{5}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FindResponse) GetEvents() []*Event {
@@ -888,7 +970,7 @@ type FollowRequest struct {
 
 func (x *FollowRequest) Reset() {
 	*x = FollowRequest{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[6]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -900,7 +982,7 @@ func (x *FollowRequest) String() string {
 func (*FollowRequest) ProtoMessage() {}
 
 func (x *FollowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[6]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -913,7 +995,7 @@ func (x *FollowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowRequest.ProtoReflect.Descriptor instead.
 func (*FollowRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{6}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FollowRequest) GetMessage() string {
@@ -949,7 +1031,7 @@ type FollowResponse struct {
 
 func (x *FollowResponse) Reset() {
 	*x = FollowResponse{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[7]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -961,7 +1043,7 @@ func (x *FollowResponse) String() string {
 func (*FollowResponse) ProtoMessage() {}
 
 func (x *FollowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[7]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -974,7 +1056,7 @@ func (x *FollowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowResponse.ProtoReflect.Descriptor instead.
 func (*FollowResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{7}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FollowResponse) GetEvents() []*Event {
@@ -1057,7 +1139,7 @@ type SearchRequest struct {
 
 func (x *SearchRequest) Reset() {
 	*x = SearchRequest{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[8]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1069,7 +1151,7 @@ func (x *SearchRequest) String() string {
 func (*SearchRequest) ProtoMessage() {}
 
 func (x *SearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[8]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1082,7 +1164,7 @@ func (x *SearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchRequest.ProtoReflect.Descriptor instead.
 func (*SearchRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{8}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SearchRequest) GetMessage() string {
@@ -1243,7 +1325,7 @@ type SearchResponse struct {
 
 func (x *SearchResponse) Reset() {
 	*x = SearchResponse{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[9]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1255,7 +1337,7 @@ func (x *SearchResponse) String() string {
 func (*SearchResponse) ProtoMessage() {}
 
 func (x *SearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[9]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1268,7 +1350,7 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
 func (*SearchResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{9}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SearchResponse) GetEvents() []*Event {
@@ -1351,7 +1433,7 @@ type MessageSummary struct {
 
 func (x *MessageSummary) Reset() {
 	*x = MessageSummary{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[10]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1363,7 +1445,7 @@ func (x *MessageSummary) String() string {
 func (*MessageSummary) ProtoMessage() {}
 
 func (x *MessageSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[10]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1376,7 +1458,7 @@ func (x *MessageSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageSummary.ProtoReflect.Descriptor instead.
 func (*MessageSummary) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{10}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MessageSummary) GetTimeUnixUs() int64 {
@@ -1471,7 +1553,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[11]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1483,7 +1565,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[11]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1496,7 +1578,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{11}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Outcome) GetState() State {
@@ -1533,7 +1615,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[12]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1545,7 +1627,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[12]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1558,7 +1640,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{12}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Gap) GetReason() GapReason {
@@ -1586,7 +1668,7 @@ type ReceiptRequest struct {
 
 func (x *ReceiptRequest) Reset() {
 	*x = ReceiptRequest{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[13]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1598,7 +1680,7 @@ func (x *ReceiptRequest) String() string {
 func (*ReceiptRequest) ProtoMessage() {}
 
 func (x *ReceiptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[13]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1611,7 +1693,7 @@ func (x *ReceiptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiptRequest.ProtoReflect.Descriptor instead.
 func (*ReceiptRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{13}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReceiptRequest) GetName() string {
@@ -1635,7 +1717,7 @@ type ReceiptResponse struct {
 
 func (x *ReceiptResponse) Reset() {
 	*x = ReceiptResponse{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[14]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1647,7 +1729,7 @@ func (x *ReceiptResponse) String() string {
 func (*ReceiptResponse) ProtoMessage() {}
 
 func (x *ReceiptResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[14]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1660,7 +1742,7 @@ func (x *ReceiptResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiptResponse.ProtoReflect.Descriptor instead.
 func (*ReceiptResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{14}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReceiptResponse) GetReceipt() []byte {
@@ -1681,7 +1763,7 @@ var File_postroad_tracking_v1_tracking_proto protoreflect.FileDescriptor
 
 const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\n" +
-	"#postroad/tracking/v1/tracking.proto\x12\x14postroad.tracking.v1\"\xce\x06\n" +
+	"#postroad/tracking/v1/tracking.proto\x12\x14postroad.tracking.v1\"\x85\a\n" +
 	"\x05Event\x12 \n" +
 	"\ftime_unix_us\x18\x01 \x01(\x03R\n" +
 	"timeUnixUs\x12\x12\n" +
@@ -1713,10 +1795,18 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\tnext_node\x18\xde\x02 \x01(\tR\bnextNode\x12\x18\n" +
 	"\aapi_key\x18\xd8\x04 \x01(\tR\x06apiKey\x12F\n" +
 	"\bmetadata\x18\xd9\x04 \x03(\v2).postroad.tracking.v1.Event.MetadataEntryR\bmetadata\x12\x15\n" +
-	"\x05given\x18\xc8\x05 \x01(\tR\x05given\x1a;\n" +
+	"\x05given\x18\xc8\x05 \x01(\tR\x05given\x125\n" +
+	"\x06delays\x18\xd0\x05 \x01(\v2\x1c.postroad.tracking.v1.DelaysR\x06delays\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"-\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x86\x01\n" +
+	"\x06Delays\x12\x1d\n" +
+	"\n" +
+	"waiting_ms\x18\x01 \x01(\x03R\twaitingMs\x12#\n" +
+	"\rconnecting_ms\x18\x02 \x01(\x03R\fconnectingMs\x12\x1d\n" +
+	"\n" +
+	"sending_ms\x18\x03 \x01(\x03R\tsendingMs\x12\x19\n" +
+	"\breply_ms\x18\x04 \x01(\x03R\areplyMs\"-\n" +
 	"\x0eWaitingRequest\x12\x1b\n" +
 	"\tqueue_ids\x18\x01 \x03(\tR\bqueueIds\"\xc5\x01\n" +
 	"\x0fWaitingResponse\x12O\n" +
@@ -1891,75 +1981,77 @@ func file_postroad_tracking_v1_tracking_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_tracking_v1_tracking_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_postroad_tracking_v1_tracking_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_postroad_tracking_v1_tracking_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_postroad_tracking_v1_tracking_proto_goTypes = []any{
 	(EventKind)(0),          // 0: postroad.tracking.v1.EventKind
 	(GapReason)(0),          // 1: postroad.tracking.v1.GapReason
 	(State)(0),              // 2: postroad.tracking.v1.State
 	(*Event)(nil),           // 3: postroad.tracking.v1.Event
-	(*WaitingRequest)(nil),  // 4: postroad.tracking.v1.WaitingRequest
-	(*WaitingResponse)(nil), // 5: postroad.tracking.v1.WaitingResponse
-	(*WaitingMessage)(nil),  // 6: postroad.tracking.v1.WaitingMessage
-	(*FindRequest)(nil),     // 7: postroad.tracking.v1.FindRequest
-	(*FindResponse)(nil),    // 8: postroad.tracking.v1.FindResponse
-	(*FollowRequest)(nil),   // 9: postroad.tracking.v1.FollowRequest
-	(*FollowResponse)(nil),  // 10: postroad.tracking.v1.FollowResponse
-	(*SearchRequest)(nil),   // 11: postroad.tracking.v1.SearchRequest
-	(*SearchResponse)(nil),  // 12: postroad.tracking.v1.SearchResponse
-	(*MessageSummary)(nil),  // 13: postroad.tracking.v1.MessageSummary
-	(*Outcome)(nil),         // 14: postroad.tracking.v1.Outcome
-	(*Gap)(nil),             // 15: postroad.tracking.v1.Gap
-	(*ReceiptRequest)(nil),  // 16: postroad.tracking.v1.ReceiptRequest
-	(*ReceiptResponse)(nil), // 17: postroad.tracking.v1.ReceiptResponse
-	nil,                     // 18: postroad.tracking.v1.Event.MetadataEntry
-	nil,                     // 19: postroad.tracking.v1.WaitingResponse.MessagesEntry
-	nil,                     // 20: postroad.tracking.v1.FindResponse.MissingEntry
-	nil,                     // 21: postroad.tracking.v1.FindResponse.IncompleteEntry
-	nil,                     // 22: postroad.tracking.v1.FollowResponse.MissingEntry
-	nil,                     // 23: postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
-	nil,                     // 24: postroad.tracking.v1.FollowResponse.IncompleteEntry
-	nil,                     // 25: postroad.tracking.v1.SearchResponse.MissingEntry
-	nil,                     // 26: postroad.tracking.v1.SearchResponse.IncompleteEntry
+	(*Delays)(nil),          // 4: postroad.tracking.v1.Delays
+	(*WaitingRequest)(nil),  // 5: postroad.tracking.v1.WaitingRequest
+	(*WaitingResponse)(nil), // 6: postroad.tracking.v1.WaitingResponse
+	(*WaitingMessage)(nil),  // 7: postroad.tracking.v1.WaitingMessage
+	(*FindRequest)(nil),     // 8: postroad.tracking.v1.FindRequest
+	(*FindResponse)(nil),    // 9: postroad.tracking.v1.FindResponse
+	(*FollowRequest)(nil),   // 10: postroad.tracking.v1.FollowRequest
+	(*FollowResponse)(nil),  // 11: postroad.tracking.v1.FollowResponse
+	(*SearchRequest)(nil),   // 12: postroad.tracking.v1.SearchRequest
+	(*SearchResponse)(nil),  // 13: postroad.tracking.v1.SearchResponse
+	(*MessageSummary)(nil),  // 14: postroad.tracking.v1.MessageSummary
+	(*Outcome)(nil),         // 15: postroad.tracking.v1.Outcome
+	(*Gap)(nil),             // 16: postroad.tracking.v1.Gap
+	(*ReceiptRequest)(nil),  // 17: postroad.tracking.v1.ReceiptRequest
+	(*ReceiptResponse)(nil), // 18: postroad.tracking.v1.ReceiptResponse
+	nil,                     // 19: postroad.tracking.v1.Event.MetadataEntry
+	nil,                     // 20: postroad.tracking.v1.WaitingResponse.MessagesEntry
+	nil,                     // 21: postroad.tracking.v1.FindResponse.MissingEntry
+	nil,                     // 22: postroad.tracking.v1.FindResponse.IncompleteEntry
+	nil,                     // 23: postroad.tracking.v1.FollowResponse.MissingEntry
+	nil,                     // 24: postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
+	nil,                     // 25: postroad.tracking.v1.FollowResponse.IncompleteEntry
+	nil,                     // 26: postroad.tracking.v1.SearchResponse.MissingEntry
+	nil,                     // 27: postroad.tracking.v1.SearchResponse.IncompleteEntry
 }
 var file_postroad_tracking_v1_tracking_proto_depIdxs = []int32{
 	0,  // 0: postroad.tracking.v1.Event.kind:type_name -> postroad.tracking.v1.EventKind
-	18, // 1: postroad.tracking.v1.Event.metadata:type_name -> postroad.tracking.v1.Event.MetadataEntry
-	19, // 2: postroad.tracking.v1.WaitingResponse.messages:type_name -> postroad.tracking.v1.WaitingResponse.MessagesEntry
-	3,  // 3: postroad.tracking.v1.FindResponse.events:type_name -> postroad.tracking.v1.Event
-	20, // 4: postroad.tracking.v1.FindResponse.missing:type_name -> postroad.tracking.v1.FindResponse.MissingEntry
-	21, // 5: postroad.tracking.v1.FindResponse.incomplete:type_name -> postroad.tracking.v1.FindResponse.IncompleteEntry
-	3,  // 6: postroad.tracking.v1.FollowResponse.events:type_name -> postroad.tracking.v1.Event
-	22, // 7: postroad.tracking.v1.FollowResponse.missing:type_name -> postroad.tracking.v1.FollowResponse.MissingEntry
-	23, // 8: postroad.tracking.v1.FollowResponse.clocks_ahead_us:type_name -> postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
-	24, // 9: postroad.tracking.v1.FollowResponse.incomplete:type_name -> postroad.tracking.v1.FollowResponse.IncompleteEntry
-	2,  // 10: postroad.tracking.v1.SearchRequest.states:type_name -> postroad.tracking.v1.State
-	0,  // 11: postroad.tracking.v1.SearchRequest.kinds:type_name -> postroad.tracking.v1.EventKind
-	3,  // 12: postroad.tracking.v1.SearchResponse.events:type_name -> postroad.tracking.v1.Event
-	25, // 13: postroad.tracking.v1.SearchResponse.missing:type_name -> postroad.tracking.v1.SearchResponse.MissingEntry
-	26, // 14: postroad.tracking.v1.SearchResponse.incomplete:type_name -> postroad.tracking.v1.SearchResponse.IncompleteEntry
-	13, // 15: postroad.tracking.v1.SearchResponse.messages:type_name -> postroad.tracking.v1.MessageSummary
-	14, // 16: postroad.tracking.v1.MessageSummary.outcomes:type_name -> postroad.tracking.v1.Outcome
-	15, // 17: postroad.tracking.v1.MessageSummary.gap:type_name -> postroad.tracking.v1.Gap
-	2,  // 18: postroad.tracking.v1.Outcome.state:type_name -> postroad.tracking.v1.State
-	3,  // 19: postroad.tracking.v1.Outcome.event:type_name -> postroad.tracking.v1.Event
-	15, // 20: postroad.tracking.v1.Outcome.gap:type_name -> postroad.tracking.v1.Gap
-	1,  // 21: postroad.tracking.v1.Gap.reason:type_name -> postroad.tracking.v1.GapReason
-	6,  // 22: postroad.tracking.v1.WaitingResponse.MessagesEntry.value:type_name -> postroad.tracking.v1.WaitingMessage
-	7,  // 23: postroad.tracking.v1.TrackingService.Find:input_type -> postroad.tracking.v1.FindRequest
-	9,  // 24: postroad.tracking.v1.TrackingService.Follow:input_type -> postroad.tracking.v1.FollowRequest
-	11, // 25: postroad.tracking.v1.TrackingService.Search:input_type -> postroad.tracking.v1.SearchRequest
-	4,  // 26: postroad.tracking.v1.TrackingService.Waiting:input_type -> postroad.tracking.v1.WaitingRequest
-	16, // 27: postroad.tracking.v1.TrackingService.Receipt:input_type -> postroad.tracking.v1.ReceiptRequest
-	8,  // 28: postroad.tracking.v1.TrackingService.Find:output_type -> postroad.tracking.v1.FindResponse
-	10, // 29: postroad.tracking.v1.TrackingService.Follow:output_type -> postroad.tracking.v1.FollowResponse
-	12, // 30: postroad.tracking.v1.TrackingService.Search:output_type -> postroad.tracking.v1.SearchResponse
-	5,  // 31: postroad.tracking.v1.TrackingService.Waiting:output_type -> postroad.tracking.v1.WaitingResponse
-	17, // 32: postroad.tracking.v1.TrackingService.Receipt:output_type -> postroad.tracking.v1.ReceiptResponse
-	28, // [28:33] is the sub-list for method output_type
-	23, // [23:28] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	19, // 1: postroad.tracking.v1.Event.metadata:type_name -> postroad.tracking.v1.Event.MetadataEntry
+	4,  // 2: postroad.tracking.v1.Event.delays:type_name -> postroad.tracking.v1.Delays
+	20, // 3: postroad.tracking.v1.WaitingResponse.messages:type_name -> postroad.tracking.v1.WaitingResponse.MessagesEntry
+	3,  // 4: postroad.tracking.v1.FindResponse.events:type_name -> postroad.tracking.v1.Event
+	21, // 5: postroad.tracking.v1.FindResponse.missing:type_name -> postroad.tracking.v1.FindResponse.MissingEntry
+	22, // 6: postroad.tracking.v1.FindResponse.incomplete:type_name -> postroad.tracking.v1.FindResponse.IncompleteEntry
+	3,  // 7: postroad.tracking.v1.FollowResponse.events:type_name -> postroad.tracking.v1.Event
+	23, // 8: postroad.tracking.v1.FollowResponse.missing:type_name -> postroad.tracking.v1.FollowResponse.MissingEntry
+	24, // 9: postroad.tracking.v1.FollowResponse.clocks_ahead_us:type_name -> postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
+	25, // 10: postroad.tracking.v1.FollowResponse.incomplete:type_name -> postroad.tracking.v1.FollowResponse.IncompleteEntry
+	2,  // 11: postroad.tracking.v1.SearchRequest.states:type_name -> postroad.tracking.v1.State
+	0,  // 12: postroad.tracking.v1.SearchRequest.kinds:type_name -> postroad.tracking.v1.EventKind
+	3,  // 13: postroad.tracking.v1.SearchResponse.events:type_name -> postroad.tracking.v1.Event
+	26, // 14: postroad.tracking.v1.SearchResponse.missing:type_name -> postroad.tracking.v1.SearchResponse.MissingEntry
+	27, // 15: postroad.tracking.v1.SearchResponse.incomplete:type_name -> postroad.tracking.v1.SearchResponse.IncompleteEntry
+	14, // 16: postroad.tracking.v1.SearchResponse.messages:type_name -> postroad.tracking.v1.MessageSummary
+	15, // 17: postroad.tracking.v1.MessageSummary.outcomes:type_name -> postroad.tracking.v1.Outcome
+	16, // 18: postroad.tracking.v1.MessageSummary.gap:type_name -> postroad.tracking.v1.Gap
+	2,  // 19: postroad.tracking.v1.Outcome.state:type_name -> postroad.tracking.v1.State
+	3,  // 20: postroad.tracking.v1.Outcome.event:type_name -> postroad.tracking.v1.Event
+	16, // 21: postroad.tracking.v1.Outcome.gap:type_name -> postroad.tracking.v1.Gap
+	1,  // 22: postroad.tracking.v1.Gap.reason:type_name -> postroad.tracking.v1.GapReason
+	7,  // 23: postroad.tracking.v1.WaitingResponse.MessagesEntry.value:type_name -> postroad.tracking.v1.WaitingMessage
+	8,  // 24: postroad.tracking.v1.TrackingService.Find:input_type -> postroad.tracking.v1.FindRequest
+	10, // 25: postroad.tracking.v1.TrackingService.Follow:input_type -> postroad.tracking.v1.FollowRequest
+	12, // 26: postroad.tracking.v1.TrackingService.Search:input_type -> postroad.tracking.v1.SearchRequest
+	5,  // 27: postroad.tracking.v1.TrackingService.Waiting:input_type -> postroad.tracking.v1.WaitingRequest
+	17, // 28: postroad.tracking.v1.TrackingService.Receipt:input_type -> postroad.tracking.v1.ReceiptRequest
+	9,  // 29: postroad.tracking.v1.TrackingService.Find:output_type -> postroad.tracking.v1.FindResponse
+	11, // 30: postroad.tracking.v1.TrackingService.Follow:output_type -> postroad.tracking.v1.FollowResponse
+	13, // 31: postroad.tracking.v1.TrackingService.Search:output_type -> postroad.tracking.v1.SearchResponse
+	6,  // 32: postroad.tracking.v1.TrackingService.Waiting:output_type -> postroad.tracking.v1.WaitingResponse
+	18, // 33: postroad.tracking.v1.TrackingService.Receipt:output_type -> postroad.tracking.v1.ReceiptResponse
+	29, // [29:34] is the sub-list for method output_type
+	24, // [24:29] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_postroad_tracking_v1_tracking_proto_init() }
@@ -1973,7 +2065,7 @@ func file_postroad_tracking_v1_tracking_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_tracking_v1_tracking_proto_rawDesc), len(file_postroad_tracking_v1_tracking_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

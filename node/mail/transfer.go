@@ -1,0 +1,76 @@
+package mail
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Transfer is what a connection has measured of one transaction. It stays zero if nothing was sent by SMTP or LMTP.
+type Transfer struct {
+	// Began is when the first command was written, Sent when the content had left, and Answered when the last reply came.
+	Began, Sent, Answered time.Time
+	// Previous is when the connection got its reply to the transaction before. It is zero for the first one.
+	Previous time.Time
+	// Reconnecting is the time spent on further connections, after the first one did not settle the transaction.
+	Reconnecting time.Duration
+	// Split says that the host got the message more than once, as it does for many recipients.
+	Split bool
+
+	// RoundTrip is the time of the quickest exchange while the connection was opened. Unlike TCP's, it includes any proxy.
+	RoundTrip time.Duration
+	// Depth is how many transactions the host's extensions let the connection have under way.
+	Depth int
+	// Node says that the host is a node of the organisation.
+	Node bool
+}
+
+// TransferProgress says how far the oldest unanswered transaction of a connection has come.
+type TransferProgress struct {
+	Message     ID
+	Size, Acked int64 // octets of the message, and those of them that the host has acknowledged
+	// Moved says that the host has acknowledged more since the last report.
+	Moved bool
+	// Rate is the number of octets acknowledged in a second. It is 0 unless the line was the limit since the last report.
+	Rate int64
+	// Awaits names the command whose reply is missing, such as "RCPT". It is empty while the content is being sent.
+	Awaits string
+}
+
+// Watcher is told of transfers that take long.
+type Watcher interface {
+	// Progressed is called several times a second.
+	Progressed(TransferProgress)
+	// Stalled gives the reason why a transfer does not move, or "" when it moves again.
+	Stalled(reason string)
+}
+
+// Delays splits the time that a message has spent on one node until the end of an attempt. It has the seconds of waiting,
+// connecting, sending and the reply, as in "12.5/0.31/0.002/0.55".
+type Delays string
+
+// NewDelays rounds the four times to milliseconds. A negative time, after the clock was set, counts as none.
+func NewDelays(waiting, connecting, sending, reply time.Duration) Delays {
+	b := make([]byte, 0, 40)
+	for _, d := range [...]time.Duration{waiting, connecting, sending, reply} {
+		ms := max(d.Round(time.Millisecond).Milliseconds(), 0)
+		b = append(strconv.AppendFloat(b, float64(ms)/1000, 'f', -1, 64), '/')
+	}
+	return Delays(b[:len(b)-1])
+}
+
+// Millis returns the four times in their order. ok is false if the text is empty or damaged.
+func (d Delays) Millis() (ms [4]int64, ok bool) {
+	parts := strings.Split(string(d), "/")
+	if len(parts) != len(ms) {
+		return ms, false
+	}
+	for i, seconds := range parts {
+		t, err := time.ParseDuration(seconds + "s")
+		if err != nil || t < 0 {
+			return [4]int64{}, false
+		}
+		ms[i] = t.Milliseconds()
+	}
+	return ms, true
+}

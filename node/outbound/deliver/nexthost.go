@@ -1,0 +1,101 @@
+package deliver
+
+import (
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
+)
+
+// When a host defers mail for a trouble of its own, the next host of the list or of the MX set gets that mail in the same
+// attempt. An attempt has at most two such sessions, like Postfix's smtp_mx_session_limit. The addresses of one name count as
+// one host, because a provider must not be asked twice.
+
+// firstHost is the host that has deferred a delivery, and what it said.
+type firstHost struct {
+	at       endpoint
+	outcomes map[int]mail.Outcome // by target
+}
+
+// standsIn reports whether an endpoint may take the mail that another has deferred. The smart hosts behind a domain's MX
+// hosts do not, because they are meant for a domain that does not answer.
+func (e endpoint) standsIn(other endpoint) bool {
+	return e.smart == other.smart && e.address != other.address && (e.listed != other.listed || e.host != other.host)
+}
+
+// ownTrouble reports whether the peer's reply to a command defers mail for a trouble of its own.
+func (s *session) ownTrouble(r *mail.Reply, to mail.Command) bool {
+	return r != nil && r.Code/100 == 4 && codes.Read(*r, to).HostTrouble(s.peer.hop.Kind != mail.HopMX || s.peer.at.smart)
+}
+
+// noteTrouble makes the hop's next connections prefer another host, if an outcome shows a trouble of this one. mu is held.
+func (s *session) noteTrouble(o *mail.Outcome) {
+	if s.ownTrouble(o.Reply, o.Command) {
+		s.hostInTrouble = true
+		s.agent.unreliable.troubled(s.peer.hop.Name, s.peer.at.address, s.agent.opts.Clock())
+	}
+}
+
+// offerNextHost carries the targets of a complete delivery over to another host, if this one has deferred them for a trouble
+// of its own. mu is held.
+func (s *session) offerNextHost(d *delivery) {
+	if !s.peer.hasStandIn || d.first != nil {
+		return
+	}
+	for i, o := range d.outcomes {
+		troubled := d.decided[i] && !o.Unanswered && s.ownTrouble(o.Reply, o.Command)
+		if !troubled || d.t.Limited && o.Reply.Code == 421 {
+			continue
+		}
+		if d.first == nil {
+			d.first = &firstHost{at: s.peer.at, outcomes: map[int]mail.Outcome{}}
+			s.agent.log.Info("trying_next_host", zap.Stringer("id", d.t.Envelope.ID), zap.String("next_hop", s.peer.hop.Name),
+				zap.String("remote", s.peer.remote), zap.String("reason", o.Text))
+		}
+		d.first.outcomes[i] = o
+		d.decided[i] = false
+		d.carried, d.leavesHost = true, true
+	}
+}
+
+// hostToLeave returns the host that one of the carried deliveries is leaving, or nil.
+func hostToLeave(carry []*delivery) *endpoint {
+	if i := slices.IndexFunc(carry, func(d *delivery) bool { return d.leavesHost }); i >= 0 {
+		return &carry[i].first.at
+	}
+	return nil
+}
+
+// keepFirstOutcomes reports the deliveries that have found no next host as the first host has deferred them. It returns the others.
+func (a *Agent) keepFirstOutcomes(feed mail.Feed, carry []*delivery, err error) (others []*delivery) {
+	for _, d := range carry {
+		if !d.leavesHost {
+			others = append(others, d)
+			continue
+		}
+		for i, o := range d.first.outcomes {
+			d.decide(i, o, "", a.opts.Clock())
+		}
+		a.giveBack(feed, []*delivery{d}, temporary(err))
+	}
+	return others
+}
+
+// temporary makes sure that the refusal of a second host bounces no mail that the first may still take.
+func temporary(err error) error {
+	return refuse(mail.Defer(mail.StatusNoAnswer, err.Error()))
+}
+
+// firstHostRemark tells tracking why a target has gone to the second host. It is empty for other targets.
+func (d *delivery) firstHostRemark(target int) string {
+	if d.first == nil {
+		return ""
+	}
+	o, deferred := d.first.outcomes[target]
+	if !deferred {
+		return ""
+	}
+	return " (after " + o.Remote + " had deferred it: " + o.Reply.String() + ")"
+}

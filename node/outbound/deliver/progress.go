@@ -1,0 +1,123 @@
+package deliver
+
+import (
+	"time"
+
+	"github.com/postroad/postroad/node/mail"
+)
+
+// Writes do not show how far a transfer has come, because the kernel buffers megabytes. So while mail is in flight, a
+// session asks the kernel at intervals how much the host has acknowledged, and tells the watcher of the oldest message.
+const progressEvery = 250 * time.Millisecond
+
+// gauge is what a session remembers between two such looks. It is guarded by session.mu.
+type gauge struct {
+	timer   *time.Timer
+	running bool
+	flow    flow
+	at      time.Time // of flow; zero before the first look of a run
+}
+
+// gaugeSoon makes sure that a look is due. mu is held.
+func (s *session) gaugeSoon() {
+	g := &s.gauge
+	switch {
+	case g.running:
+	case g.timer == nil:
+		g.timer = time.AfterFunc(progressEvery, s.reportProgress)
+	default:
+		g.timer.Reset(progressEvery)
+	}
+	g.running = true
+}
+
+func (s *session) reportProgress() {
+	s.mu.Lock()
+	s.gauge.running = false
+	if len(s.flights) == 0 {
+		s.gauge.at = time.Time{}
+		s.mu.Unlock()
+		return
+	}
+	f := s.flights[0]
+	p := s.progressOf(f, time.Now())
+	s.gaugeSoon()
+	s.mu.Unlock()
+	if w := f.d.t.Watcher; w != nil {
+		w.Progressed(p)
+	}
+}
+
+// progressOf measures the oldest flight. Without TCP, as over a Unix socket, all that was written counts as acknowledged. mu is held.
+func (s *session) progressOf(f *flight, now time.Time) mail.TransferProgress {
+	g := &s.gauge
+	written := s.peer.wire.written.Load() // before the kernel is asked, so that a write in between does not count as arrived
+	flow, _ := s.agent.flowOf(s.peer.socket)
+	arrived := written - flow.queued
+	acked := arrived - f.start
+	p := mail.TransferProgress{Message: f.d.t.Envelope.ID, Size: f.size}
+	if !g.at.IsZero() && flow.acked > g.flow.acked {
+		more := int64(flow.acked - g.flow.acked)
+		if f.looked {
+			acked = max(acked, f.acked+more) // a long write is not counted until it returns
+		}
+		if flow.queued > more && g.flow.queued > more {
+			p.Rate = int64(float64(more) / now.Sub(g.at).Seconds())
+		}
+	}
+	g.flow, g.at = flow, now
+	p.Moved = acked > f.acked
+	f.acked, f.looked = max(f.acked, acked), true
+	p.Acked = min(f.acked, f.size)
+	switch {
+	case f.end != 0 && arrived >= f.end:
+		p.Awaits = stepEnd.String()
+	case !f.inContent && len(s.pending) > 0:
+		p.Awaits = s.pending[0].step.String()
+	case f.end != 0 && f.size > writeBuffer:
+		f.sent = now // the kernel is still sending
+	}
+	return p
+}
+
+// contentBegins and contentEnds mark the writing of a flight's content.
+func (s *session) contentBegins(f *flight) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f.inContent = true
+}
+
+func (s *session) contentEnds(f *flight) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f.end, f.sent = s.position(), time.Now()
+}
+
+// noteTimes records a complete flight in the measures of its transaction. mu is held.
+func (s *session) noteTimes(f *flight) {
+	t := f.d.t.Transfer
+	if t == nil || f.began.IsZero() {
+		return
+	}
+	if t.Split = !t.Began.IsZero(); !t.Split {
+		t.Began = f.began
+	}
+	t.Sent, t.Answered, t.Previous = f.sent, f.answeredAt, f.previous
+	if f.sent.IsZero() { // it was refused before its content
+		t.Sent = f.began
+	} else if f.sent.After(f.answeredAt) {
+		t.Sent = f.answeredAt
+	}
+	t.RoundTrip, t.Depth, t.Node = s.peer.roundTrip, s.depth(), s.peer.node
+}
+
+// depth is how many flights the peer's extensions let the session have under way.
+func (s *session) depth() int {
+	switch ext := &s.peer.ext; {
+	case ext.pipelining && ext.chunking:
+		return s.agent.opts.Window
+	case ext.pipelining:
+		return min(2, s.agent.opts.Window)
+	}
+	return 1
+}

@@ -1,0 +1,141 @@
+package schedule
+
+import "slices"
+
+// A connection that gets no message goes to sleep until an effect wakes it. It is idle if it awaits no reply either. Only an
+// idle connection is closed to make room for another link.
+
+// Rest tells a connection what to do when it has got no message.
+type Rest uint8
+
+// Results of Idle.
+const (
+	RestSleep Rest = iota // wait for an EffectWake or EffectHangUp
+	RestAgain             // call Take again, because mail is due
+	RestClose             // close the connection
+)
+
+// Idle records that a connection has nothing to send and is willing to stay open.
+func (s *Scheduler) Idle(id ConnID, now int64) Rest {
+	c := s.conns[id]
+	if c == nil || s.closed || s.leaves(c, now) {
+		return RestClose
+	}
+	l := c.link
+	if c.unsound() || l.verdict != nil || l.closed(now) {
+		return RestClose
+	}
+	due := l.backlog > 0 && l.serving(now) && l.due(1, now) > 0
+	if due && !c.paused() && c.hasRoom(now) {
+		return RestAgain
+	}
+	idle := len(c.underway) == 0
+	drained := !due && l.forcedAndDrained(now)
+	if drained || idle && s.mustYield(c, true, now) || c.pausedLong(now) {
+		return RestClose
+	}
+	if due && c.paused() {
+		s.joinWaitList(l, &l.pausedBy().limit)
+	}
+	if idle {
+		c.alive = now
+	}
+	if !c.asleep {
+		c.asleep, c.idle = true, idle
+		l.asleep = append(l.asleep, c)
+		c.count(1)
+	}
+	return RestSleep
+}
+
+// count adds a sleeping connection to the counters of its link and its limits, or takes it out.
+func (c *conn) count(by int) {
+	idle := 0
+	if c.idle {
+		idle = by
+	}
+	c.link.idle += idle
+	for _, b := range c.countedIn {
+		b.asleep += by
+		b.idle += idle
+	}
+}
+
+// rouse records that a connection sleeps no more.
+func (c *conn) rouse() {
+	c.count(-1)
+	c.asleep, c.idle = false, false
+	c.link.asleep = slices.DeleteFunc(c.link.asleep, func(o *conn) bool { return o == c })
+}
+
+// hangUp tells a sleeping connection to close. It still waits for its replies.
+func (f *effects) hangUp(c *conn) {
+	c.rouse()
+	f.effect(Effect{Kind: EffectHangUp, Conn: c.id})
+}
+
+// hangUpAll tells all sleeping connections of a link to close.
+func (f *effects) hangUpAll(l *link) {
+	for len(l.asleep) > 0 {
+		f.hangUp(l.asleep[len(l.asleep)-1])
+	}
+}
+
+// reconsider decides anew about a sleeping connection that has got a reply.
+func (s *Scheduler) reconsider(c *conn, now int64) {
+	if !c.asleep {
+		return
+	}
+	c.rouse()
+	switch s.Idle(c.id, now) {
+	case RestAgain:
+		s.effect(Effect{Kind: EffectWake, Conn: c.id})
+	case RestClose:
+		s.effect(Effect{Kind: EffectHangUp, Conn: c.id})
+	}
+}
+
+// sleeper returns the sleeping connection that should take the link's next message, or nil if none has room. That is the one
+// with the least under way. Of equals it is the one that was used last, so that the others can time out.
+func (l *link) sleeper(now int64) (best *conn) {
+	for _, c := range slices.Backward(l.asleep) {
+		if (best == nil || len(c.underway) < len(best.underway)) && c.hasRoom(now) {
+			best = c
+		}
+	}
+	return best
+}
+
+// wake has a sleeping connection take mail, as soon as the link's site allows it.
+func (s *Scheduler) wake(c *conn, now int64) {
+	l := c.link
+	if st := l.pausedBy(); st != nil {
+		s.joinWaitList(l, &st.limit)
+		return
+	}
+	if c.idle {
+		c.movedAt = now
+	}
+	c.rouse()
+	c.paid = s.pay(l, now)
+	s.effect(Effect{Kind: EffectWake, Conn: c.id})
+}
+
+// unsound reports whether a connection was told to break, or link state believes that its peer is down.
+func (c *conn) unsound() bool { return c.doubt != "" || c.broken }
+
+// pausedLong reports whether a connection has to wait for longer than an idle one stays open.
+func (c *conn) pausedLong(now int64) bool {
+	return c.paused() && c.link.pausedBy().timer.at > now+lingerFor
+}
+
+// Unidle records that a connection has stopped waiting for mail. It reports whether an EffectWake or EffectHangUp was
+// already emitted for it.
+func (cs *connections) Unidle(id ConnID) bool {
+	c := cs.conns[id]
+	if c == nil || !c.asleep {
+		return true
+	}
+	c.rouse()
+	return false
+}

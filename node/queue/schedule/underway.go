@@ -1,0 +1,191 @@
+package schedule
+
+import (
+	"slices"
+	"time"
+
+	"github.com/postroad/postroad/node/mail"
+)
+
+// A connection takes a further message only while the work that it has under way is less than its round trip. Each message
+// whose end is unanswered may arrive twice, and waits for all replies before it. A connection whose reply is overdue takes none.
+
+// transaction is a message that a connection has taken, and that is not answered yet.
+type transaction struct {
+	entry   *entry
+	takenAt int64 // Unix ms
+	movedAt int64 // when it was taken, or more of it was last acknowledged (Unix ms)
+	left    int64 // its bulk that is not acknowledged yet
+	alone   bool  // nothing was ahead of it
+	// progress is the last report, and zero before the first.
+	progress mail.TransferProgress
+}
+
+// timed reports whether a link's mail goes to a host. Stores on this server and verdicts take all mail at once.
+func (l *link) timed() bool { return dials(l.hop) && l.verdict == nil }
+
+// begin records that a connection has taken an entry.
+func (c *conn) begin(e *entry, now int64) {
+	if c.link.timed() {
+		c.underway = append(c.underway, transaction{entry: e, takenAt: now, movedAt: now, alone: len(c.underway) == 0})
+		c.setLeft(&c.underway[len(c.underway)-1], bulk(e.Size))
+	}
+}
+
+func (c *conn) setLeft(t *transaction, octets int64) {
+	c.bulk += octets - t.left
+	c.link.bulk += octets - t.left
+	t.left = octets
+}
+
+func (c *conn) transactionOf(message mail.ID) *transaction {
+	if i := slices.IndexFunc(c.underway, func(t transaction) bool { return t.entry.ID == message }); i >= 0 {
+		return &c.underway[i]
+	}
+	return nil
+}
+
+// land ends the transaction of an entry in flight, if a connection still has it.
+func (s *Scheduler) land(e *entry, now int64) {
+	c := s.conns[e.conn]
+	if c == nil {
+		return
+	}
+	i := slices.IndexFunc(c.underway, func(t transaction) bool { return t.entry == e })
+	if i < 0 {
+		return
+	}
+	c.setLeft(&c.underway[i], 0)
+	c.underway = slices.Delete(c.underway, i, i+1)
+	c.movedAt = now
+	s.reconsider(c, now)
+	s.connect(c.link, now)
+}
+
+// Ended records the end of a transaction that began with an entry, so that its connection may take the next. t has its
+// measures, and is nil unless the host has answered.
+func (s *Scheduler) Ended(queue string, message mail.ID, t *mail.Transfer, now int64) {
+	e := s.queues.inFlight(queue, message)
+	if e == nil || s.conns[e.conn] == nil {
+		return
+	}
+	c := s.conns[e.conn]
+	if u := c.transactionOf(message); u != nil && t != nil {
+		known := c.link.estimate
+		if !t.Began.IsZero() {
+			known.learn(t, e.Size, !c.measured)
+			c.measured = true
+		}
+		if u.alone && e.Size <= smallMessage && t.Reconnecting == 0 && !t.Split {
+			known.alone.add(span(now - u.takenAt))
+		}
+	}
+	s.land(e, now)
+}
+
+// Progressed records how far the oldest transaction of a connection has come.
+func (s *Scheduler) Progressed(id ConnID, p mail.TransferProgress, now int64) {
+	c := s.conns[id]
+	if c == nil {
+		return
+	}
+	t := c.transactionOf(p.Message)
+	if t == nil {
+		return
+	}
+	t.progress = p
+	if p.Moved {
+		t.movedAt = now
+		c.setLeft(t, min(t.left, p.Size-p.Acked))
+	}
+	if p.Rate > 0 {
+		c.link.estimate.perMegabyte.add(1e6 * time.Second / time.Duration(p.Rate))
+	}
+	s.connect(c.link, now)
+}
+
+// Sized supplies the size of an entry that a connection has just taken from disk. It returns false if the message turns out to
+// be large while the link has no place for another large one. The caller must then return the entries.
+func (s *Scheduler) Sized(queue string, message mail.ID, size int64, now int64) bool {
+	e := s.queues.inFlight(queue, message)
+	if e == nil || s.conns[e.conn] == nil {
+		return true
+	}
+	c := s.conns[e.conn]
+	e.Size = size
+	if c.onlySmall(now) && c.link.isLarge(e) {
+		return false
+	}
+	if t := c.transactionOf(message); t != nil {
+		c.setLeft(t, bulk(size))
+		s.connect(c.link, now)
+	}
+	return true
+}
+
+// onlySmall reports whether a connection must leave large messages in their queues.
+func (c *conn) onlySmall(now int64) bool { return !c.handedOver && c.link.fullOfLarge(now) }
+
+// hasRoom reports whether a connection may take a message now.
+func (c *conn) hasRoom(now int64) bool {
+	l := c.link
+	known := l.estimate
+	ahead := len(c.underway)
+	switch {
+	case ahead == 0 || c.handedOver:
+		return true
+	case known.depth == 0 || now >= c.overdueAt():
+		return false
+	case ahead == 1 && !known.node && l.due(len(l.conns)+1, now) <= len(l.conns):
+		// A foreign host may think for minutes about any message. Waiting for one reply costs less than that risk.
+		return false
+	}
+	return time.Duration(ahead)*known.work.Duration+l.transferTime(c.bulk) <= known.worthAhead()
+}
+
+// expectedAt returns when a connection should next open, ask for mail or get a reply (Unix ms).
+func (c *conn) expectedAt() int64 {
+	known := c.link.estimate
+	switch {
+	case !c.opened:
+		return c.dialledAt + known.opening.Milliseconds()
+	case len(c.underway) == 0:
+		return c.movedAt
+	}
+	t := &c.underway[0]
+	return max(t.movedAt+known.reply().Milliseconds(), c.movedAt+known.work.Milliseconds()) + c.link.transferTime(t.left).Milliseconds()
+}
+
+// overdueAt returns from when nothing is expected of a connection any more (Unix ms).
+func (c *conn) overdueAt() int64 {
+	known := c.link.estimate
+	slack := jitter
+	if !c.opened {
+		slack += known.opening.Duration + time.Second // which lets TCP repeat a lost packet
+	} else if len(c.underway) > 0 {
+		slack += min(known.reply()/4, known.patience())
+	}
+	return c.expectedAt() + slack.Milliseconds()
+}
+
+// starts returns how many more messages a connection is expected to begin before another one could be open.
+func (c *conn) starts(now int64) int {
+	if c.leaving || c.unsound() || c.lookup || now >= c.overdueAt() {
+		return 0
+	}
+	l := c.link
+	depth, each := l.estimate.pipeline()
+	spare := l.estimate.patience() - span(max(c.expectedAt()-now, 0))
+	if n := len(c.underway); n > 1 {
+		spare -= time.Duration(n-1)*each + l.transferTime(c.bulk-c.underway[0].left)
+	}
+	switch {
+	case !c.opened:
+		spare = max(spare, 0)
+	case spare < 0:
+		spare -= each - 1 // so that the division rounds down
+	}
+	return max(depth+int(spare/each), 0)
+}
+
+func span(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
