@@ -3,6 +3,7 @@ package harness
 import (
 	"bytes"
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -28,10 +29,19 @@ func Root(t testing.TB) string {
 	return ""
 }
 
-// Binary is the path of bin/NAME, built by `make build`.
+var programs = flag.String("programs", "bin", "folder with the postroad and postroadctl to test, such as bin/previous; a relative path begins at the project's top")
+
+// Binary is the path of bin/NAME, built by `make build`. The flag -programs names another folder for postroad and postroadctl.
 func Binary(t testing.TB, name string) string {
 	t.Helper()
-	path := filepath.Join(Root(t), "bin", name)
+	folder := "bin"
+	if name == "postroad" || name == "postroadctl" {
+		folder = *programs
+	}
+	if !filepath.IsAbs(folder) {
+		folder = filepath.Join(Root(t), folder)
+	}
+	path := filepath.Join(folder, name)
 	if _, err := os.Stat(path); err != nil {
 		t.Fatalf("%v; run `make build` (or `make test`, which does)", err)
 	}

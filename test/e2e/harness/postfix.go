@@ -90,6 +90,15 @@ func (p *Postfix) launch() *Postfix {
 	}
 }
 
+// Stop ends Postfix, and leaves its queues as they are.
+func (p *Postfix) Stop() { p.stop(10 * time.Second) }
+
+// Start runs Postfix again after [Postfix.Stop].
+func (p *Postfix) Start() {
+	p.t.Helper()
+	Must(p.t, p.start(20*time.Second))
+}
+
 // start waits until Postfix takes connections, and says in its log that it does.
 func (p *Postfix) start(within time.Duration) (err error) {
 	// `postfix start` would first check the installation, which takes hundreds of processes.

@@ -15,3 +15,12 @@ func Previous(t testing.TB, name string) string {
 	}
 	return path
 }
+
+// WithPrevious lets all that f starts run the programs of the previous release. No other test may run meanwhile.
+func WithPrevious(t testing.TB, f func()) {
+	t.Helper()
+	usual := *programs
+	defer func() { *programs = usual }()
+	*programs = filepath.Dir(Previous(t, "postroad"))
+	f()
+}
