@@ -55,10 +55,11 @@ type relay struct {
 }
 
 func both(c *harness.Cluster, p *harness.Postfix) []relay {
-	return []relay{
-		{"postroad", c.Node("relay").SMTP, func() []int { return []int{c.Node("relay").PID} }, func() {}, c.Node("relay").Metrics},
-		{"postfix", p.Address(), p.Processes, p.Empty, ""},
-	}
+	return []relay{oneNode(c), {"postfix", p.Address(), p.Processes, p.Empty, ""}}
+}
+
+func oneNode(c *harness.Cluster) relay {
+	return relay{"postroad", c.Node("relay").SMTP, func() []int { return []int{c.Node("relay").PID} }, func() {}, c.Node("relay").Metrics}
 }
 
 // compare reports the medians of both and their ratio.

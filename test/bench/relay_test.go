@@ -81,15 +81,9 @@ func BenchmarkHalfLoad(b *testing.B) {
 // BenchmarkFar relays over one connection to a next hop 100 ms away. Postfix gets
 // fewer messages, since it would take minutes otherwise.
 func BenchmarkFar(b *testing.B) {
-	const roundTrip = 100 * time.Millisecond
 	sink := newSink(b)
-	far, err := NewFar(sink.Address(), roundTrip)
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer far.Close()
-	_, port, _ := strings.Cut(far.Address(), ":")
-	cluster := harness.UpNotStrict(b, oneClient, fmt.Sprintf(strings.Replace(single, "  relay: {", "  outbound: {maxConnectionsPerLink: 1}\n  relay: {", 1), port), upFlags()...)
+	far := farFrom(b, sink)
+	cluster := overOneConnection(b, far)
 	relays := both(cluster, startPostfix(b, "unused.test", map[string]string{"sink.test": far.Address()},
 		"initial_destination_concurrency = 1", "default_destination_concurrency_limit = 1"))
 	count := map[string]int{"postroad": 1000, "postfix": 30}
@@ -105,6 +99,20 @@ func BenchmarkFar(b *testing.B) {
 		}
 	}
 	compare(b, "relays over one long connection", "messages", rate)
+}
+
+// farFrom puts the sink 100 ms away.
+func farFrom(b *testing.B, sink *Sink) *Far {
+	far, err := NewFar(sink.Address(), 100*time.Millisecond)
+	harness.Must(b, err)
+	b.Cleanup(far.Close)
+	return far
+}
+
+// overOneConnection starts a node that may open only one connection to its next hop.
+func overOneConnection(b *testing.B, far *Far) *harness.Cluster {
+	_, port, _ := strings.Cut(far.Address(), ":")
+	return harness.UpNotStrict(b, oneClient, fmt.Sprintf(strings.Replace(single, "  relay: {", "  outbound: {maxConnectionsPerLink: 1}\n  relay: {", 1), port), upFlags()...)
 }
 
 // BenchmarkFanOut relays one message for 10,000 recipients at 50 domains.
@@ -150,8 +158,11 @@ func BenchmarkFanOut(b *testing.B) {
 // startPostfix starts Postfix with its default timers. The harness shortens them, so that Postfix would scan its
 // queues and retry deferred mail each second, which is work that no real Postfix does.
 func startPostfix(t testing.TB, domain string, routes map[string]string, settings ...string) *harness.Postfix {
-	timers := []string{harness.UsualQueueScans, "minimal_backoff_time = 300s", "maximal_backoff_time = 4000s"}
-	return harness.StartPostfix(t, domain, routes, append(timers, settings...)...)
+	return harness.StartPostfix(t, domain, routes, append(usualTimers(), settings...)...)
+}
+
+func usualTimers() []string {
+	return []string{harness.UsualQueueScans, "minimal_backoff_time = 300s", "maximal_backoff_time = 4000s"}
 }
 
 // manyClients lets Postfix talk to all clients at once.
