@@ -64,7 +64,7 @@ type Outcome struct {
 	// Stalled: the host answers, but this message's content does not get through. The message
 	// waits by itself, and the link goes on.
 	Stalled bool
-	// Unanswered says that the connection ended while the reply to the end of the message was due, so the host may have it.
+	// Unanswered says that the connection ended without a reply after all of the message was written, so the host may have it.
 	Unanswered bool
 	// Follows qualifies Deferred: the host had no room for the recipient, who follows at once in another
 	// transaction. The queue sets it, and tells nobody of such a deferral.

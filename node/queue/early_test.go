@@ -195,6 +195,66 @@ func TestOnlyMailWithATroubleOfTheHostFollows(t *testing.T) {
 	}
 }
 
+func TestGreylistedMailOnDiskDoesNotFollow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := startEarly(relayHost, map[string]string{"old": "451 4.3.0 local error", "grey": "450 4.2.0 Greylisted"}, func(c *Config) { c.Limits.Window = 8 })
+		defer g.stop()
+		for n := range 42 {
+			to := "grey@x"
+			if n%41 == 0 {
+				to = "old@x"
+			}
+			g.send(n+1, to)
+			pass(10 * time.Millisecond)
+		}
+		g.says("old", "")
+		g.send(100, "new@x")
+		pass(20 * time.Second)
+		g.router.set("SMTP:x", mail.Hop{Kind: mail.HopUnreachable})
+		pass(time.Second)
+		g.router.set("SMTP:x", relayHost)
+		pass(time.Second)
+		if n := len(g.attempts("grey")); n != 40 {
+			t.Errorf("40 greylisted messages have had %d attempts", n)
+		}
+	})
+}
+
+// A further connection that fails beside two large transfers is tried ever more rarely, and a failed sign-in after a minute.
+func TestAFurtherConnectionIsNotTriedWithoutPause(t *testing.T) {
+	for most, refusal := range map[int]failedDial{9: greets("421 4.3.2 busy", mail.StatusNoAnswer), 3: greets("535 5.7.8 no", statusCredentials)} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newRig()
+			g.router.set("SMTP:x", relayHost)
+			free := make(chan struct{})
+			g.agent.answer = func(mail.Hop, *mail.Transaction, mail.Target) mail.Outcome { <-free; return delivered }
+			g.agent.dial = func(mail.Hop) error {
+				time.Sleep(100 * time.Millisecond)
+				if len(g.agent.dialled()) > 2 {
+					return refusal
+				}
+				return nil
+			}
+			g.start()
+			defer g.stop()
+			defer close(free)
+			for n := range 3 {
+				env := envelope(n+1, "b@x")
+				if n < 2 {
+					env.Size = 20 << 20
+				}
+				g.store.accept(env)
+				g.Enqueue(env.ID, env)
+				pass(time.Second)
+			}
+			pass(50 * time.Second)
+			if n := len(g.agent.dialled()); n > most {
+				t.Errorf("%s: %d dials, want at most %d", refusal.Text, n, most)
+			}
+		})
+	}
+}
+
 // A host may always defer one message in such words, while it takes all others.
 func TestAMessageThatFollowsInVainIsTriedEverMoreRarely(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

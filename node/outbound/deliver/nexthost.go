@@ -25,6 +25,13 @@ func (e endpoint) standsIn(other endpoint) bool {
 	return e.smart == other.smart && e.address != other.address && (e.listed != other.listed || e.host != other.host)
 }
 
+// standIns returns the endpoints of a list that may be asked now for the mail that another has deferred.
+func (a *Agent) standIns(hop mail.Hop, list []endpoint, other endpoint) []endpoint {
+	return slices.DeleteFunc(slices.Clone(list), func(e endpoint) bool {
+		return !e.standsIn(other) || a.unreliable.resting(hop.Name, e.address, a.opts.Clock())
+	})
+}
+
 // ownTrouble reports whether the peer's reply to a command defers mail for a trouble of its own.
 func (s *session) ownTrouble(r *mail.Reply, to mail.Command) bool {
 	return r != nil && r.Code/100 == 4 && codes.Read(*r, to).HostTrouble(s.peer.hop.Kind != mail.HopMX || s.peer.at.smart)
@@ -41,7 +48,7 @@ func (s *session) noteTrouble(o *mail.Outcome) {
 // offerNextHost carries the targets of a complete delivery over to another host, if this one has deferred them for a trouble
 // of its own. mu is held.
 func (s *session) offerNextHost(d *delivery) {
-	if !s.peer.hasStandIn || d.first != nil {
+	if len(s.peer.others) < 2 || d.first != nil {
 		return
 	}
 	for i, o := range d.outcomes {
@@ -50,6 +57,9 @@ func (s *session) offerNextHost(d *delivery) {
 			continue
 		}
 		if d.first == nil {
+			if len(s.agent.standIns(s.peer.hop, s.peer.others, s.peer.at)) == 0 {
+				return
+			}
 			d.first = &firstHost{at: s.peer.at, outcomes: map[int]mail.Outcome{}}
 			s.agent.log.Info("trying_next_host", zap.Stringer("id", d.t.Envelope.ID), zap.String("next_hop", s.peer.hop.Name),
 				zap.String("remote", s.peer.remote), zap.String("reason", o.Text))

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/postroad/postroad/node/mail"
 )
@@ -81,6 +82,23 @@ func TestWithoutANextHostTheFirstDeferralStands(t *testing.T) {
 	}
 }
 
+// A backlog does not cost the other hosts a connection for each message.
+func TestAHostThatHasJustFailedStandsInForNoOther(t *testing.T) {
+	trouble := saying("RCPT", "451 4.3.0 local error")
+	for want, others := range map[string]func(string, string) string{"ABCA": saying("CONNECT", "421 4.7.0 too many connections"), "ABC": trouble} {
+		hosts := newHostsABC("nothing", trouble, others, others)
+		feed := newFeed(t, many(10)...)
+		agent := hosts.agent()
+		for len(feed.todo) > 0 {
+			_ = agent.Serve(t.Context(), hosts.hop(), feed)
+			hosts.dialer.wg.Wait()
+		}
+		if got := feed.check(); hosts.asked != want || len(got) != 10 {
+			t.Errorf("hosts %s were asked, want %s; outcomes %v", hosts.asked, want, got)
+		}
+	}
+}
+
 func TestTheAddressesOfOneNameAreOneHost(t *testing.T) {
 	at := endpoint{address: "192.0.2.1:25", host: "smtp.example", listed: "smtp.example", smart: true}
 	for other, want := range map[*endpoint]bool{
@@ -98,9 +116,10 @@ func TestTheAddressesOfOneNameAreOneHost(t *testing.T) {
 
 // hostsABC are three smart hosts.
 type hostsABC struct {
-	fakes [3]*fake
-	mu    sync.Mutex
-	asked string
+	fakes  [3]*fake
+	mu     sync.Mutex
+	asked  string
+	dialer *dialTo
 }
 
 func newHostsABC(ext string, scripts ...func(string, string) string) *hostsABC {
@@ -112,15 +131,25 @@ func newHostsABC(ext string, scripts ...func(string, string) string) *hostsABC {
 }
 
 func (h *hostsABC) serve(t *testing.T, feed mail.Feed) error {
-	d := &dialTo{server: func(address string, conn net.Conn) {
+	err := h.agent().Serve(t.Context(), h.hop(), feed)
+	h.dialer.wg.Wait()
+	return err
+}
+
+func (h *hostsABC) agent() *Agent {
+	h.dialer = &dialTo{server: func(address string, conn net.Conn) {
 		i := address[len("192.0.2.")] - '1'
 		h.mu.Lock()
 		h.asked += string('A' + i)
 		h.mu.Unlock()
 		h.fakes[i].serve(0, conn)
 	}}
+	now := time.Now()
+	return New(Options{Hostname: "me.example", Dialer: h.dialer, Clock: func() time.Time { return now }})
+}
+
+func (h *hostsABC) hop() mail.Hop {
 	hop := smartHost()
 	hop.Hosts = []string{"192.0.2.1:25", "192.0.2.2:25", "192.0.2.3:25"}
-	defer d.wg.Wait()
-	return New(Options{Hostname: "me.example", Dialer: d}).Serve(t.Context(), hop, feed)
+	return hop
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"slices"
 	"strings"
 
 	"go.uber.org/zap"
@@ -30,8 +29,9 @@ func (a *Agent) openInstead(ctx context.Context, hop mail.Hop, left *endpoint, l
 	if err != nil {
 		return nil, err
 	}
+	all := list
 	if left != nil {
-		if list = slices.DeleteFunc(list, func(at endpoint) bool { return !at.standsIn(*left) }); len(list) == 0 {
+		if list = a.standIns(hop, all, *left); len(list) == 0 {
 			return nil, refuse(mail.Defer(mail.StatusNoAnswer, "no other host is known for "+hop.Name))
 		}
 	}
@@ -44,7 +44,7 @@ func (a *Agent) openInstead(ctx context.Context, hop mail.Hop, left *endpoint, l
 	}
 	var failed, unproven, busy error
 	prover := a.prover(hop)
-	for i, at := range list {
+	for _, at := range list {
 		if at.smart && unproven != nil {
 			continue // a smart host might deliver to the host that has just failed DANE or MTA-STS
 		}
@@ -52,7 +52,7 @@ func (a *Agent) openInstead(ctx context.Context, hop mail.Hop, left *endpoint, l
 		if err == nil {
 			a.log.Debug("connection_opened", zap.String("next_hop", hop.Name), zap.String("virtual_server", hop.VirtualServerName),
 				zap.String("remote", p.remote), zap.Bool("tls", p.tls))
-			p.hasStandIn = left != nil || slices.ContainsFunc(list[i+1:], at.standsIn)
+			p.others = all
 			return p, nil
 		}
 		if isUnproven(err) && ctx.Err() == nil {

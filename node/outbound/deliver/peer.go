@@ -48,8 +48,8 @@ type peer struct {
 	until time.Time
 	// roundTrip is the time of the quickest exchange of the opening dialog.
 	roundTrip time.Duration
-	// hasStandIn says that the hop has another host for the mail that this one defers.
-	hasStandIn bool
+	// others are all endpoints of the hop, this one included.
+	others []endpoint
 }
 
 // outside says whether the host is none of the organisation's nodes.

@@ -1,6 +1,8 @@
 package deliver
 
 import (
+	"bufio"
+	"io"
 	"net"
 	"strings"
 	"sync"
@@ -77,5 +79,19 @@ func TestALostReplyToTheEndIsMarked(t *testing.T) {
 		if o := feed.got["u0@x.example"]; o.Result != mail.Deferred || o.Unanswered != want {
 			t.Errorf("after a drop at %s: %+v", at, o)
 		}
+	}
+	// This host holds its replies back until it has read the chunk, as RFC 2920 allows.
+	feed := newFeed(t, many(1)...)
+	_ = serve(t, smartHost(), feed, func(_ int, c net.Conn) {
+		in := bufio.NewReader(c)
+		_, _ = io.WriteString(c, "220 quiet\r\n")
+		_, _ = in.ReadString('\n')
+		_, _ = io.WriteString(c, "250-quiet\r\n250-PIPELINING\r\n250 CHUNKING\r\n")
+		for line, err := "", error(nil); err == nil && line != "end\r\n"; {
+			line, err = in.ReadString('\n')
+		}
+	})
+	if o := feed.got["u0@x.example"]; !o.Unanswered {
+		t.Errorf("after a drop without any reply: %+v", o)
 	}
 }

@@ -168,8 +168,6 @@ func (s *session) end(o mail.Outcome) (first bool) {
 		return false
 	}
 	s.failed = new(o)
-	// A 421 says that the host has not taken the message, unless replies were out of step.
-	o.Unanswered = len(s.unconfirmed) > 0 || o.Reply == nil && len(s.pending) > 0 && s.pending[0].step == stepEnd && s.pending[0].f.end != 0
 	breached := o.Status == outOfStep && o.Reply == nil && len(s.flights) > 0
 	if breached {
 		s.revokeFailures(s.flights[0])
@@ -181,11 +179,13 @@ func (s *session) end(o mail.Outcome) (first bool) {
 	for _, d := range s.unconfirmed {
 		s.revokeFailures(d.f)
 		told := o
-		told.Text = unclear + o.Text
+		told.Text, told.Unanswered = unclear+o.Text, true
 		s.settle(d.f, told)
 		s.answer(d.f)
 	}
 	for _, f := range s.flights {
+		// A 421 says that the host has not taken the message, unless replies were out of step.
+		o.Unanswered = f.end != 0 && (o.Reply == nil || len(s.unconfirmed) > 0)
 		s.settle(f, o)
 		s.answer(f)
 	}

@@ -14,6 +14,10 @@ const (
 	troubledFor   = time.Hour
 	unreliableMax = 1024 // hosts remembered
 
+	// restAfterFailure is the wait between the quick retries of a link.
+	restAfterFailure = time.Minute
+	restAfterTrouble = 5 * time.Second
+
 	// ambiguousFor is long, because one window of messages may be sent twice each time it ends.
 	ambiguousFor = 24 * time.Hour
 
@@ -119,6 +123,15 @@ func (s *unreliableHosts) forget(h unreliableHost) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.until, h)
+}
+
+// resting reports whether an address has failed, or has deferred the hop's mail, so recently that it stands in for no other.
+// Otherwise each message of a backlog would cost it a connection and perhaps a failed sign-in.
+func (s *unreliableHosts) resting(hop, address string, now time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.until[unreliableHost{address: address}].Sub(now) > unreliableFor-restAfterFailure ||
+		s.until[unreliableHost{hop, address}].Sub(now) > troubledFor-restAfterTrouble
 }
 
 // order moves the unreliable endpoints to the end, with the most recent failure last. The others keep

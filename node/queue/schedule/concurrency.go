@@ -17,6 +17,8 @@ type concurrency struct {
 	// widenAt is when a further connection may be tried, after one has failed beside open ones (Unix ms), or 0. pause is the
 	// wait (ms) that led to it.
 	widenAt, pause int64
+	// capped says that the host has refused a connection beyond the window, which must then not be exceeded for any reason.
+	capped bool
 }
 
 const (
@@ -39,6 +41,7 @@ func (c *concurrency) succeeded(limit int) {
 	if c.window < limit && (!c.careful || c.answers >= max(growAfter, c.window)) {
 		c.window++
 		c.answers = 0
+		c.capped = false
 		c.asked = c.asked && c.window < firstWindow
 	}
 	c.window = max(min(c.window, limit), 1)
@@ -78,8 +81,13 @@ func (c *concurrency) refused(why setback, open int, now int64) {
 	c.failed(why)
 	c.ailing = false // the replies on the open connections say nothing about a further one
 	c.window = min(c.window, open)
-	if why == ownTrouble && !c.asked && c.widenAt == 0 {
-		c.pause = min(max(2*c.pause, firstRetry), longestWidenPause)
+	c.capped = true
+	if !c.asked && c.widenAt == 0 {
+		first := firstRetry
+		if why != ownTrouble { // it may be a failed sign-in
+			first = minute
+		}
+		c.pause = min(max(2*c.pause, first), longestWidenPause)
 		c.widenAt = now + c.pause
 	}
 }
@@ -91,6 +99,7 @@ func (c *concurrency) widen(limit int, now int64) (again int64) {
 		return c.widenAt
 	}
 	c.window = min(c.window+1, limit)
+	c.capped = false
 	c.widenAt = 0
 	return 0
 }

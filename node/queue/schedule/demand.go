@@ -74,7 +74,7 @@ func (l *link) most(now int64) int {
 
 // besideLarge raises a number of connections that has fallen while large transfers run, so that other mail still has one.
 func (l *link) besideLarge(n int) int {
-	if n == 1 {
+	if n == 1 || l.concurrency.capped {
 		return n
 	}
 	return min(max(n, l.largeTransfers()+1), l.perLink())

@@ -39,9 +39,10 @@ type queue struct {
 	lastErr    string // the reason of the latest deferral of a message
 	retriedAt  int64  // entries deferred before this time are due, also those on disk (Unix ms)
 	recheckAt  int64  // entries deferred before this time are due by then, even if that deferral is still being written (Unix ms)
-	trouble    troubleSpan
-	lastHop    string // the name of its last next hop that could be sent to
-	hops       int    // how often that has changed
+	// trouble has the deferrals for a trouble of the host, and otherDeferrals the rest.
+	trouble, otherDeferrals deferrals
+	lastHop                 string // the name of its last next hop that could be sent to
+	hops                    int    // how often that has changed
 	// early is set after the retry intervals were shortened, so entries beyond the cursor may be due before those in the window.
 	early bool
 }
@@ -281,7 +282,7 @@ func (s *Scheduler) remove(q *queue, now int64) {
 	s.timers.set(&q.timer, 0)
 	delete(s.queues, q.name)
 	delete(q.link.queues, q)
-	q.leaveAilment(false, now)
+	delete(q.link.ailment.queues, q)
 	s.forget(q.link, now)
 }
 
@@ -307,7 +308,7 @@ func (s *Scheduler) Filled(name string, refs []Ref, end bool, now int64) {
 	q.addedBehind = nil
 	q.goneBehind = nil
 	for i := range refs {
-		refs[i].Troubled = q.trouble.covers(refs[i].Failed) && !refs[i].Returned()
+		refs[i].Troubled = q.troubledOnDisk(refs[i])
 	}
 	if q.lanes != nil {
 		s.fillLanes(q, refs, end, left, now)

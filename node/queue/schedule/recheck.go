@@ -61,11 +61,23 @@ type ailment struct {
 	trials int // since then
 }
 
-// troubleSpan has the first and the last time (Unix ms) at which a queue's mail was deferred for a trouble of the host. Entries
-// on disk are recognised by it.
-type troubleSpan struct{ from, until int64 }
+// deferrals has the first and the last time (Unix ms) of one kind of deferral in a queue. Entries on disk are recognised by it.
+type deferrals struct{ from, until int64 }
 
-func (t troubleSpan) covers(failed int64) bool {
+// add extends the times to a deferral, or starts anew if the last one is longer ago than forget (ms).
+func (t *deferrals) add(failed, forget int64) {
+	if t.until == 0 || failed-t.until > forget {
+		t.from = failed
+	}
+	t.until = max(t.until, failed)
+}
+
+// troubledOnDisk reports whether an entry from disk was deferred for a trouble of the host. In doubt it was not.
+func (q *queue) troubledOnDisk(r Ref) bool {
+	return !r.Returned() && q.trouble.covers(r.Failed) && !q.otherDeferrals.covers(r.Failed)
+}
+
+func (t deferrals) covers(failed int64) bool {
 	return t.until != 0 && t.from <= failed && failed <= t.until
 }
 
@@ -98,12 +110,14 @@ func (t retries) earliest(r Ref) (at int64, may bool) {
 	return r.Failed, true
 }
 
-// noteTroubled records that a queue's mail was deferred for a trouble of its host at the time failed.
-func (s *Scheduler) noteTroubled(q *queue, failed, now int64) {
-	if t := &q.trouble; t.until == 0 || failed-t.until > 2*s.retriesOf(q).longest(1) {
-		t.from = failed
+// noteDeferral records that an attempt has deferred an entry of a queue.
+func (s *Scheduler) noteDeferral(q *queue, r Ref, now int64) {
+	forget := 2 * s.retriesOf(q).longest(1)
+	if !r.Troubled {
+		q.otherDeferrals.add(r.Failed, forget)
+		return
 	}
-	q.trouble.until = max(q.trouble.until, failed)
+	q.trouble.add(r.Failed, forget)
 	a := &q.link.ailment
 	if a.queues == nil {
 		a.queues = map[*queue]struct{}{}
@@ -142,7 +156,7 @@ func (s *Scheduler) planTrial(l *link, now int64) {
 	}
 }
 
-// endTrial must follow each attempt of an entry that was in flight on a link.
+// endTrial must follow when an entry that was in flight has been rewritten or removed.
 func (s *Scheduler) endTrial(l *link, e *entry, now int64) {
 	if l.ailment.trial == e {
 		l.ailment.trial = nil
@@ -182,13 +196,23 @@ func (q *queue) followHop(now int64) {
 	q.lastHop = q.hop.Name
 }
 
-// leaveAilment takes a queue out of the ailment of its link. Its troubled mail becomes due if moves is set, because routing has
-// newer information than the deferrals.
-func (q *queue) leaveAilment(moves bool, now int64) {
-	if _, ails := q.link.ailment.queues[q]; ails && moves {
-		q.retryNow(now)
+// carryAilment must follow when a queue has moved from the link old. Its troubled mail becomes due, because routing has newer
+// information than the deferrals.
+func (s *Scheduler) carryAilment(q *queue, old *link, now int64) {
+	if _, ails := old.ailment.queues[q]; !ails {
+		return
 	}
-	delete(q.link.ailment.queues, q)
+	delete(old.ailment.queues, q)
+	s.planTrial(old, now)
+	if q.link.ailment.queues == nil {
+		q.link.ailment.queues = map[*queue]struct{}{}
+	}
+	q.link.ailment.queues[q] = struct{}{}
+	for _, e := range slices.Clone(q.window.all()) {
+		if e.Troubled && e.at > now {
+			e.reset(now)
+		}
+	}
 }
 
 // sooner returns the times of a queue's troubled entries, which their stored tags do not tell.

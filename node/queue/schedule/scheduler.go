@@ -111,7 +111,6 @@ func (s *Scheduler) route(q *queue, hop mail.Hop, now int64) bool {
 	}
 	old := q.link
 	s.leaveRing(q)
-	q.leaveAilment(true, now)
 	delete(old.queues, q)
 	old.left = len(old.queues) == 0 && !s.frozen(q) // a freeze is not a routing decision
 	q.link = s.link(q)
@@ -119,6 +118,7 @@ func (s *Scheduler) route(q *queue, hop mail.Hop, now int64) bool {
 	// Routing has just chosen this link, which is newer information than its last failure.
 	q.link.nextTry = 0
 	s.timers.set(&q.link.timer, 0)
+	s.carryAilment(q, old, now)
 	s.spareRerouted(q, shorter, now)
 	s.refresh(q, now)
 	s.forget(old, now)

@@ -203,11 +203,9 @@ func (s *Scheduler) Requeued(name string, ref Ref, why string, now int64) {
 	}
 	e.Ref = ref
 	s.admit(e, now)
+	s.endTrial(q.link, e, now)
 	if attempted {
-		s.endTrial(q.link, e, now)
-	}
-	if attempted && ref.Troubled {
-		s.noteTroubled(q, ref.Failed, now)
+		s.noteDeferral(q, ref, now)
 	}
 	s.refresh(q, now)
 }
