@@ -31,7 +31,8 @@ type link struct {
 	since  int64
 	reason string
 
-	maxSize int64 // see ConnectorState.MaxSize
+	maxSize     int64 // see ConnectorState.MaxSize
+	degradation degradation
 
 	works   bool          // the result of connections; a suppressed link can work and be down
 	fails   int           // the failures in a row during a glitch
@@ -53,10 +54,10 @@ func newLink(c ConnectorInfo, now time.Time) *link {
 }
 
 func (l *link) state() ConnectorState {
-	return ConnectorState{
+	return l.degrade(ConnectorState{
 		Connector: l.info.GUID, Down: l.down, Since: l.since, Reason: l.reason, SuppressedUntil: l.flaps.millis(),
 		MaxSize: l.maxSize,
-	}
+	})
 }
 
 // only returns the remote bridgehead if there is exactly one, and otherwise zero.
@@ -184,7 +185,7 @@ func (l *link) fail(reason string, began, now time.Time) {
 	l.next = now.Add(l.pause)
 	l.flaps.note(d.Damping, now)
 	if !l.down {
-		l.down = true
+		l.down, l.degradation = true, degradation{}
 		l.since = now.UnixMilli()
 		l.reason = Brief(reason)
 		l.flaps.publish()
@@ -296,11 +297,11 @@ func (m *Machine) noteLinks(before, after *Record, now time.Time) {
 	for _, l := range m.links {
 		is, said := after.Connector(l.info.GUID)
 		was, _ := before.Connector(l.info.GUID)
-		if !said || is.Down == was.Down || l.info.Detection.SuppressStateChanges {
+		if !said || is.IsDown() == was.IsDown() || l.info.Detection.SuppressStateChanges {
 			continue
 		}
-		l.warned = is.Down
-		if l.works == is.Down {
+		l.warned = is.IsDown()
+		if l.works == is.IsDown() {
 			m.probe(l, now)
 		}
 	}

@@ -102,7 +102,7 @@ func (m *Machine) Restore(records []*Record, age time.Duration, now time.Time) [
 func (m *Machine) restoreOwn(r *Record, now time.Time) {
 	m.conf.Incarnation = max(m.conf.Incarnation, r.Incarnation+1)
 	for _, c := range r.Connectors {
-		if c.Down {
+		if c.IsDown() {
 			l := newLink(ConnectorInfo{GUID: c.Connector}, now)
 			l.works = false
 			l.down = true

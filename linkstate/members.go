@@ -28,6 +28,8 @@ type ConnectorInfo struct {
 	Remote []GUID
 	// The zero value of Detection stands for the defaults.
 	Detection Detection
+	// Holds says that mail waits for the connector while it is down, so it does not go round it while it is degraded either.
+	Holds bool
 }
 
 // Timings of the organisation. A value that is zero or negative stands for the default.

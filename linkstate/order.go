@@ -94,16 +94,19 @@ func (r *Record) appendCanonical(b []byte) []byte {
 // followed by Unknown. An older node finds exactly these bytes in its Unknown, so all versions compute the
 // same hash.
 func (c *ConnectorState) addedFields() []byte {
-	if c.SuppressedUntil == 0 && c.MaxSize == 0 {
+	if c.SuppressedUntil == 0 && c.MaxSize == 0 && c.Degraded == Sound {
 		return c.Unknown
 	}
-	const suppressedUntil, maxSize = 5 << 3, 6 << 3 // fields of linkstate.v1.ConnectorState, varints (type 0)
+	const suppressedUntil, maxSize, degraded = 5 << 3, 6 << 3, 7 << 3 // fields of linkstate.v1.ConnectorState, varints (type 0)
 	var b []byte
 	if c.SuppressedUntil != 0 {
 		b = binary.AppendUvarint(append(b, suppressedUntil), uint64(c.SuppressedUntil))
 	}
 	if c.MaxSize != 0 {
 		b = binary.AppendUvarint(append(b, maxSize), uint64(c.MaxSize))
+	}
+	if c.Degraded != Sound {
+		b = binary.AppendUvarint(append(b, degraded), uint64(c.Degraded))
 	}
 	return append(b, c.Unknown...)
 }

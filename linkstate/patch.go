@@ -122,5 +122,5 @@ func (p *Patch) rank() rank { return rank{p.Incarnation, p.Status, p.Sequence} }
 
 func (c *ConnectorState) equal(o *ConnectorState) bool {
 	return c.Connector == o.Connector && c.Down == o.Down && c.Since == o.Since && c.Reason == o.Reason &&
-		c.SuppressedUntil == o.SuppressedUntil && c.MaxSize == o.MaxSize && string(c.Unknown) == string(o.Unknown)
+		c.SuppressedUntil == o.SuppressedUntil && c.MaxSize == o.MaxSize && c.Degraded == o.Degraded && string(c.Unknown) == string(o.Unknown)
 }

@@ -60,7 +60,7 @@ type ConnectorState struct {
 	Connector GUID
 	Down      bool
 	Since     int64  // Unix milliseconds of the last change, by the bridgehead's clock
-	Reason    string // why it is down, at most MaxReason bytes; empty while up
+	Reason    string // why it is down or degraded, at most MaxReason bytes; otherwise empty
 	// SuppressedUntil is the time until which a flapping connector stays down even if it works, in Unix
 	// milliseconds by the bridgehead's clock. It is 0 if the connector is not suppressed.
 	SuppressedUntil int64
@@ -68,6 +68,9 @@ type ConnectorState struct {
 	// MaxSize is the size limit that the hosts behind the connector announce, in bytes. It is 0 if
 	// no limit is known.
 	MaxSize int64
+	// Degraded is set if the link half works, and Reason then says how. If mail should go round the link, Down and
+	// SuppressedUntil are set too, for versions that lack this field; see [ConnectorState.IsDown].
+	Degraded Degradation
 }
 
 // Record is the published state of one server. A record must not be changed once it is in a table or a

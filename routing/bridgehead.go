@@ -38,7 +38,7 @@ type Ranked struct {
 	Chosen  bool
 	Reason  string
 
-	damped, unheard, slowDisk bool
+	damped, degraded, unheard, slowDisk bool
 }
 
 // rank orders bridgeheads: live before dead, not drained before drained, heard of
@@ -75,6 +75,9 @@ func (t *Table) locals(c *Connector, list []Ranked) []Ranked {
 		case !r.Up || b.Up:
 		case b.Damped:
 			r.Drained, r.damped = true, true
+		case b.Degraded != NotDegraded:
+			r.Up, r.degraded = false, true
+			r.Reason = "its link to " + t.farEnd(c) + " is degraded: " + since(b.Reason, b.SinceMS)
 		default:
 			r.Up = false
 			r.Reason = "cannot send to " + t.farEnd(c) + ": " + since(b.Reason, b.SinceMS)

@@ -63,6 +63,9 @@ type Decision struct {
 	// disabled or drained and the message were not too large; of several the first. It is set only
 	// where Connector is not, and zero where none can be named.
 	Exit GUID
+	// Around is the connector by which mail for an address outside would leave if no link were degraded. It is zero if that
+	// is Connector.
+	Around GUID
 	// Cost is the whole cost, path and address space.
 	Cost int
 	// Path is the groups from the own one to the last; only in an [Explanation].

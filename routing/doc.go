@@ -29,6 +29,11 @@
 //  7. in the connector: this server if it is a live bridgehead, else the live
 //     bridgehead with the highest weight of (server, bridgehead).
 //
+// # Degraded links
+//
+// Mail goes round a link that half works as if that were down, provided that it then moves.
+// Otherwise it takes the way that it would take if no link were degraded. A connector that holds its mail is never gone round.
+//
 // # Explain
 //
 // There is one decision procedure. [Table.ToServer] and [Table.ToAddress] run

@@ -36,18 +36,30 @@ type Candidate struct {
 
 // ExplainServer decides like [Table.ToServer] and tells how.
 func (t *Table) ExplainServer(server GUID, m *Message) Explanation {
-	return t.explain(m, func(m *Message, rec *recorder) Decision { return t.toServer(server, m, rec) })
+	m = cmp.Or(m, &Message{})
+	s := t.forServer(server, m)
+	e := s.explain(m, func(m *Message, rec *recorder) Decision { return s.toServer(server, m, rec) })
+	if i, known := t.serverAt.get(server); known {
+		e.Reasons = append(t.degradedOn(t.groupIndex(t.top.Servers[i].Group), GUID{}, s != t, m), e.Reasons...)
+	}
+	return e
 }
 
 // ExplainAddress decides like [Table.ToAddress] and tells how.
 func (t *Table) ExplainAddress(typ, address string, m *Message) Explanation {
-	return t.explain(m, func(m *Message, rec *recorder) Decision { return t.toAddress(typ, address, m, rec) })
+	m = cmp.Or(m, &Message{})
+	s := t.forAddress(typ, address, m)
+	e := s.explain(m, func(m *Message, rec *recorder) Decision {
+		return t.around(s.toAddress(typ, address, m, rec), typ, address, m)
+	})
+	usual := cmp.Or(e.Around, e.Connector)
+	if conn, chosen := t.connAt.get(usual); chosen {
+		e.Reasons = append(t.degradedOn(t.conns[conn].group, usual, s != t, m), e.Reasons...)
+	}
+	return e
 }
 
 func (t *Table) explain(m *Message, decide func(*Message, *recorder) Decision) Explanation {
-	if m == nil {
-		m = &Message{}
-	}
 	rec := &recorder{t: t, bucket: m.Bucket, best: -1}
 	d := decide(m, rec)
 	d.Path = rec.way

@@ -20,6 +20,8 @@ type Message struct {
 	// Visited are the routing groups the message has been in. It is sent into one
 	// of them again only if no other way is open; the own group may be among them.
 	Visited []GUID
+	// NoDetour says that the message does not go round degraded links, because a spare exit has refused it.
+	NoDetour bool
 
 	anyone     bool // sender lists do not count
 	lastResort bool // Accept lists do not count; see [NullSender]

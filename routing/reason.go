@@ -2,6 +2,7 @@ package routing
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -147,7 +148,11 @@ func (t *Table) down(conn int32) string {
 	case barDrained:
 		return "drained"
 	}
-	if text, dead := t.dead(t.locals(c, nil)); dead {
+	locals := t.locals(c, nil)
+	if text, dead := t.dead(locals); dead {
+		if slices.ContainsFunc(locals, func(r Ranked) bool { return r.degraded }) {
+			return "only if no sound way is left: " + text
+		}
 		return "down: " + text
 	}
 	if text, dead := t.dead(t.remotes(c, nil)); dead && c.Kind == RoutingGroupConnector {

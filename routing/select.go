@@ -9,6 +9,9 @@ func (t *Table) ToAddress(typ, address string, m *Message) Decision {
 	if m == nil {
 		m = &plain
 	}
+	if s := t.forAddress(typ, address, m); s != t {
+		return t.around(s.toAddress(typ, address, m, nil), typ, address, m)
+	}
 	return t.toAddress(typ, address, m, nil)
 }
 

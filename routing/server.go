@@ -10,7 +10,7 @@ func (t *Table) ToServer(server GUID, m *Message) Decision {
 	if m == nil {
 		m = &plain
 	}
-	return t.toServer(server, m, nil)
+	return t.forServer(server, m).toServer(server, m, nil)
 }
 
 func (t *Table) toServer(server GUID, m *Message, rec *recorder) Decision {

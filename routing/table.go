@@ -27,6 +27,9 @@ type Table struct {
 	paths   []atomic.Pointer[spf] // by class; filled on demand
 	trees   *trees                // instead of paths, where edges have sender lists
 	spreads bool                  // a message's bucket can make a difference
+
+	// sound is the table in which the degraded links are down, and soundForHigh that for mail of high priority. Each may be nil.
+	sound, soundForHigh *Table
 }
 
 // conn is what Build found out about a connector.
@@ -67,6 +70,12 @@ func (s connState) usable() bool { return s <= stateHeld }
 // of unknown groups, connectors without bridgeheads) takes no part in decisions.
 // It takes time in proportion to the map; see the benchmark.
 func Build(top Topology) *Table {
+	t := build(top)
+	t.addSoundTables()
+	return t
+}
+
+func build(top Topology) *Table {
 	if len(top.Groups) > maxGroups {
 		top.Groups = top.Groups[:maxGroups]
 	}
@@ -183,7 +192,8 @@ func (t *Table) stateOf(c *Connector, off barrier) (connState, metric) {
 		b := &c.Bridgeheads[i]
 		if ok, drained := t.fit(b.Server); ok && (b.Up || b.Damped) {
 			up = true
-			clear = clear || b.Up && !drained
+			// Mail must not go round a connector that holds it, even while that is damped.
+			clear = clear || (b.Up || c.OnLinkDown == Hold) && !drained
 		}
 	}
 	if c.Kind == RoutingGroupConnector {

@@ -199,4 +199,6 @@ type Bridgehead struct {
 	// drained one: used only if nothing else is left, for mail that waits where
 	// it could move would be worse than another failed attempt.
 	Damped bool
+	// Degraded is set for a link that is up but half works. Reason then says how.
+	Degraded Degraded
 }

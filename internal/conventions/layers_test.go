@@ -70,7 +70,8 @@ var rules = []rule{
 	{pkg: "node/route/live", imports: []string{"linkstate", "node/cluster/gossip", "node/cluster/history", "node/cluster/mailports", "node/cluster/topo", "node/mail", "node/route", "proto/", "store/catalog", "store/directory"}},
 	{pkg: "node/queue", imports: []string{"filter", "node/border/mailrule", "node/mail", "node/mail/journey", "node/mail/codes", "node/mail/codec", "node/mail/header", "node/queue/schedule", "store/spool"}},
 	{pkg: "node/queue/providers", imports: []string{"node/mail", "node/queue", "node/queue/schedule", "proto/", "store/counts", "store/directory"}},
-	{pkg: "node/queue/schedule", imports: []string{"filter", "internal/syntax", "node/mail", "node/mail/codes"}, not: impure},
+	{pkg: "node/queue/schedule", imports: []string{"filter", "internal/syntax", "node/mail", "node/mail/codes", "node/queue/health"}, not: impure},
+	{pkg: "node/queue/health", imports: []string{"node/mail"}, not: impure},
 	{pkg: "node/secondcopy", imports: []string{"internal/intake", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/codec", "node/secondcopy/custody", "proto/", "store/directory", "store/spool"}},
 	{pkg: "node/secondcopy/custody", imports: []string{"node/mail"}, not: impure},
 

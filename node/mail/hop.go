@@ -46,6 +46,10 @@ type Hop struct {
 	// RefusedFrom is this server if the hop hands mail to another bridgehead of the connector, because
 	// the smart host refuses it from here (HopNode). It is added to Envelope.Visited on the way.
 	RefusedFrom GUID
+	// Around is the exit that the mail would take if no link were degraded, or [NoDetour]. It is added to Envelope.Visited on the
+	// way. AroundIsWell says that this exit is sound again.
+	Around       GUID
+	AroundIsWell bool
 	// HeldBefore says that some bridgehead has already held the mail for the smart host (HopSmartHost).
 	HeldBefore bool
 	// VirtualServer is the one by whose settings mail for the hop is sent, and
@@ -143,6 +147,9 @@ func (h Hop) Key() string {
 	}
 	if !h.RefusedFrom.IsZero() {
 		key += "|refused"
+	}
+	if !h.Around.IsZero() {
+		key += "|around " + h.Around.String()
 	}
 	if h.Options.RequireTLS {
 		key += "|requiretls"

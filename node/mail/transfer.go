@@ -23,6 +23,8 @@ type Transfer struct {
 	Depth int
 	// Node says that the host is a node of the organisation.
 	Node bool
+	// Line is zero for most transactions of a busy connection, because each report covers all since the last.
+	Line Line
 }
 
 // TransferProgress says how far the oldest unanswered transaction of a connection has come.
@@ -35,12 +37,17 @@ type TransferProgress struct {
 	Rate int64
 	// Awaits names the command whose reply is missing, such as "RCPT". It is empty while the content is being sent.
 	Awaits string
+	// Unacked says that packets are on their way, and Ended that the host has acknowledged all of the message.
+	Unacked, Ended bool
+	// Connecting says that a further connection is being opened for the transaction. No report follows until it is open.
+	Connecting bool
+	Line       Line
 }
 
 // Watcher is told of transfers that take long.
 type Watcher interface {
-	// Progressed is called several times a second.
-	Progressed(TransferProgress)
+	// Progressed is called several times a second. If it returns true, the connection is broken and what it has not sent is discarded.
+	Progressed(TransferProgress) (giveUp bool)
 	// Stalled gives the reason why a transfer does not move, or "" when it moves again.
 	Stalled(reason string)
 }

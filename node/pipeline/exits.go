@@ -20,7 +20,7 @@ func (p *Pipeline) SendsAs(h mail.Hop) (hello string, sources []netip.Addr) {
 // that stays down because it flaps does not count, since a working host does not bring it back.
 func (p *Pipeline) FailedLast(h mail.Hop) bool {
 	own := p.Links.Table().Get(linkstate.GUID(p.member.guid()))
-	if state, _ := own.Connector(linkstate.GUID(h.Connector)); state.Down {
+	if state, _ := own.Connector(linkstate.GUID(h.Connector)); state.IsDown() {
 		return state.SuppressedUntil == 0
 	}
 	failed, _ := p.lastFailed.Load(h.Connector)
@@ -32,7 +32,7 @@ func (p *Pipeline) FailedLast(h mail.Hop) bool {
 func (p *Pipeline) ProbeDown(selected func(connector string) bool, dryRun bool) (names []string) {
 	own := p.Links.Table().Get(linkstate.GUID(p.member.guid()))
 	for _, c := range p.Catalog.Config().SMTPConnectors() {
-		if state, _ := own.Connector(linkstate.GUID(c.GUID)); state.Down && selected(c.Name) {
+		if state, _ := own.Connector(linkstate.GUID(c.GUID)); state.IsDown() && selected(c.Name) {
 			names = append(names, c.Name)
 			if !dryRun {
 				p.Links.LookAtLink(c.GUID)

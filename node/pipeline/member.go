@@ -122,8 +122,10 @@ func (m *member) passport(t *mail.Transaction, h mail.Hop) string {
 	pass.Connector = h.Travel
 	pass.Revision = m.catalog.Revision()
 	pass.Resolved = !slices.ContainsFunc(t.Targets, func(to mail.Target) bool { return to.Destination.Inside() })
-	if !h.RefusedFrom.IsZero() && !slices.Contains(pass.Visited, h.RefusedFrom) {
-		pass.Visited = append(slices.Clip(pass.Visited), h.RefusedFrom)
+	for _, mark := range [...]mail.GUID{h.RefusedFrom, h.Around} {
+		if !mark.IsZero() && !slices.Contains(pass.Visited, mark) {
+			pass.Visited = append(slices.Clip(pass.Visited), mark)
+		}
 	}
 	return codec.EncodePassport(pass)
 }

@@ -373,6 +373,8 @@ func (p *Pipeline) wireQueues() {
 		Webhooks:      p.Webhooks,
 		Links:         p.linkResult,
 		Silent:        p.silent,
+		Trial:         p.trial,
+		Degraded:      p.degraded,
 		Retry:         senders.Default.Retry,
 		Limits:        senders.Default.Limits,
 		Own:           senders.Own,
@@ -471,6 +473,7 @@ func (p *Pipeline) RunMap(ctx context.Context) error {
 	announcing.Go(func() { p.endCatchUp(ctx) })
 	announcing.Go(func() { p.announceReadiness(ctx) })
 	announcing.Go(func() { p.exchangeHolds(ctx) })
+	announcing.Go(func() { p.followVerdicts(ctx) })
 	p.Table.Run(ctx)
 	announcing.Wait()
 	return nil

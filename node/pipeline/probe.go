@@ -42,9 +42,11 @@ func (p *Pipeline) WorkedSince(h mail.Hop, since time.Time) bool {
 	return known && at.(time.Time).After(since)
 }
 
-// silent hears of a node that owes an answer.
+// silent hears of a connection that has stalled.
 func (p *Pipeline) silent(hop mail.Hop) {
-	p.mailPorts.Look(p.ctx, hop)
+	if hop.Kind == mail.HopNode {
+		p.mailPorts.Look(p.ctx, hop)
+	}
 	if !hop.Connector.IsZero() {
 		p.Links.LookAtLink(hop.Connector)
 	}

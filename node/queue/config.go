@@ -162,8 +162,12 @@ type Config struct {
 	Webhooks Webhooks
 	// Links is told whether each connection to a node or smart host was opened or failed. It must not block.
 	Links func(hop mail.Hop, ok bool, reason string)
-	// Silent is told of nodes that do not reply on an open connection. It must not block.
+	// Silent is told of nodes and smart hosts to which a connection has stalled. It must not block.
 	Silent func(hop mail.Hop)
+	// Degraded is told of each new verdict on a connector. It may be nil, and must not block.
+	Degraded func(connector mail.GUID, cause mail.Degradation, reason string)
+	// Trial tests the link of a connector, and returns nil if that is not in use now. It may be nil.
+	Trial func(ctx context.Context, connector mail.GUID, t mail.Trial) *mail.TrialResult
 
 	// Describe returns the display name of a destination, by default its String. It must be fast and must not call the runner.
 	Describe func(mail.Destination) string

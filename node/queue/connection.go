@@ -74,6 +74,7 @@ type part struct {
 	earlier, later []int
 	held           schedule.Held // is set if the smart host has refused the entry, and it waits
 	troubled       bool          // see schedule.Ref
+	goesBack       bool          // it returns from a spare exit to its own; see detour.go
 }
 
 // serve runs the connection until it ends.
@@ -292,8 +293,9 @@ func (f *connection) Wait(d time.Duration) bool {
 	return false
 }
 
-func (f *connection) Progressed(p mail.TransferProgress) {
-	f.dispatcher.do(func(now int64) { f.dispatcher.sched.Progressed(f.id, p, now) })
+func (f *connection) Progressed(p mail.TransferProgress) (giveUp bool) {
+	f.dispatcher.do(func(now int64) { giveUp = f.dispatcher.sched.Progressed(f.id, p, now) })
+	return giveUp
 }
 
 func (f *connection) Stalled(reason string) {

@@ -32,14 +32,15 @@ type dispatcher struct {
 	mu          sync.Mutex // guards the fields below
 	sched       *schedule.Scheduler
 	connections map[schedule.ConnID]*connection
-	links       []schedule.Effect // EffectLink and EffectSilent, to be reported in order
+	links       []schedule.Effect // EffectLink, EffectSilent and EffectVerdict, to be reported in order
 	armed       int64             // when clockLoop will next call Tick, or 0
 	seen        observed
 	slowdowns   int64 // see Throttling
 	paced       time.Duration
 
-	quiet *sync.Cond // broadcast after each input; Drain waits for it
-	watch watch
+	quiet  *sync.Cond // broadcast after each input; Drain waits for it
+	watch  watch
+	spares refusingSpares
 
 	// These channels wake clockLoop, tellLoop, rerouteLoop and sizesLoop. Each buffers one signal.
 	ring, told, rerouted, sized chan struct{}
@@ -99,7 +100,10 @@ func (d *dispatcher) release() {
 	kept := effects[:0]
 	for _, e := range effects {
 		switch e.Kind {
-		case schedule.EffectLink, schedule.EffectSilent:
+		case schedule.EffectTrial:
+			trial := e // a closure over e would put every effect on the heap
+			d.wg.Go(func() { d.try(trial) })
+		case schedule.EffectLink, schedule.EffectSilent, schedule.EffectVerdict:
 			d.links = append(d.links, e)
 			pace.Wake(d.told)
 		case schedule.EffectSpeed:
@@ -300,6 +304,10 @@ func (d *dispatcher) tellLoop(ctx context.Context) {
 		d.links = nil
 		d.mu.Unlock()
 		for _, e := range links {
+			if e.Kind == schedule.EffectVerdict {
+				d.announce(e)
+				continue
+			}
 			if e.Kind == schedule.EffectSilent {
 				d.c.Silent(e.Hop)
 				continue

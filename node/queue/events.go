@@ -29,6 +29,9 @@ func events(d *delivery, p part, outcomes []mail.Outcome, hop mail.Hop) []mail.E
 		if p.held.Why != "" && o.Result == mail.Deferred && o.Status == statusHeld {
 			o.Text += " (held, because " + p.held.Why + ")"
 		}
+		if p.goesBack && o.Result == mail.Deferred {
+			o.Text += " (this was a spare exit, so the message goes back to its own)"
+		}
 		if kind == mail.EventSend && !hop.RefusedFrom.IsZero() {
 			o.Text += " (" + hop.Reason + ")"
 		}

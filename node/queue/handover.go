@@ -43,6 +43,11 @@ func (se *settler) handOver(s *settled, d *delivery, p part, hop mail.Hop, now t
 		s.requeue(t, due)
 		return s
 	}
+	return se.moveInstead(s, p, key, t, due)
+}
+
+// moveInstead changes a result so that its entry is requeued in another queue. It returns nil if the entry was quarantined instead.
+func (se *settler) moveInstead(s *settled, p part, key schedule.Key, t schedule.Tag, due int64) *settled {
 	moved := se.move(p.queue, p.ref, key, t, due)
 	if moved == nil {
 		return nil

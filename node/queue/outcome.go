@@ -65,8 +65,12 @@ func (se *settler) finish(d *delivery, outcomes []mail.Outcome, f *connection) {
 		outcomes[i].Connector, outcomes[i].Exit = f.hop.ConnectorName, f.hop.Exit
 		lost = lost && broken(outcomes[i])
 	}
+	if f.onDetour() && !lost {
+		se.turnBack(d, outcomes, f.hop)
+	}
 	se.dispatcher.do(func(now int64) {
 		s := se.dispatcher.sched
+		s.Judge(f.id, d.Envelope.From, d.Targets, outcomes, &d.transfer, now)
 		f.holdRefused(d, outcomes, now)
 		for i := range d.parts {
 			p := &d.parts[i]
@@ -334,7 +338,11 @@ func (se *settler) settlement(d *delivery, p part, outcomes []mail.Outcome, hop 
 	s.commit.Ends = ends(outcomes[p.from:p.to], hop)
 	s.events = events(d, p, outcomes, hop)
 	s.commit.Notes = se.c.outcomeNotes(d, p, outcomes, hop)
-	return se.handOver(se.freezeSuspects(s, d, p, outcomes, now), d, p, hop, now)
+	s = se.freezeSuspects(s, d, p, outcomes, now)
+	if p.goesBack {
+		return se.goBack(s, p, hop, now)
+	}
+	return se.handOver(s, d, p, hop, now)
 }
 
 // reportWait is how long a report that could not be written waits.

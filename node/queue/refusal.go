@@ -38,7 +38,7 @@ func (f *connection) holdRefused(d *delivery, outcomes []mail.Outcome, now int64
 		if reached(outcomes[p.from:p.to]) {
 			s.Accepted(f.id, d.serial, p.queue, p.ref.ID, &outcomes[accepted], now)
 		}
-		for i := p.from; i < p.to; i++ {
+		for i := p.from; i < p.to && !p.goesBack; i++ {
 			o := &outcomes[i]
 			var held schedule.Held
 			r, ok := f.refusal(o)

@@ -194,8 +194,8 @@ func (r *Route) Hop(dest mail.Destination, class mail.Class, visited []mail.GUID
 	if dest.Unresolved() {
 		return s.toUnresolvedHost(dest.Connector) // For such a destination, this field holds a virtual server.
 	}
-	hop := s.hopFor(dest, s.decide(dest, class, visited))
-	return s.handOverIfRefused(r.holds.Load(), hop, visited)
+	decision := s.decide(dest, class, visited)
+	return s.markDetour(s.handOverIfRefused(r.holds.Load(), s.hopFor(dest, decision), visited), decision, visited)
 }
 
 // routingMessage converts the properties of mail into the form that package routing takes.
@@ -206,6 +206,7 @@ func routingMessage(dest mail.Destination, class mail.Class, visited []mail.GUID
 		SizeBound: class.Size,
 		Connector: routing.GUID(dest.Connector),
 		Bucket:    class.Bucket,
+		NoDetour:  slices.Contains(visited, mail.NoDetour()),
 	}
 	if class.Sender != "" {
 		m.Sender = senderSet(class.Sender)

@@ -142,6 +142,8 @@ func (s *snapshot) describeBridgeheadChanges(before, after *routing.Connector) [
 			changes = append(changes, "down at "+s.serverName(is.Server)+", which cannot send to the next hop: "+cmp.Or(is.Reason, "no reason given"))
 		case !was.Up && is.Up:
 			changes = append(changes, "up at "+s.serverName(is.Server))
+		case was.Degraded != is.Degraded:
+			changes = append(changes, describeDegraded(is, s.serverName(is.Server)))
 		case was.Damped != is.Damped:
 			// Only a link that is down can be damped (kept down because it flaps), so this link is down in both tables.
 			// The change matters because routing still uses a damped link as a last resort.
@@ -154,4 +156,15 @@ func (s *snapshot) describeBridgeheadChanges(before, after *routing.Connector) [
 		}
 	}
 	return changes
+}
+
+// describeDegraded words the new verdict of a bridgehead on its link.
+func describeDegraded(b *routing.Bridgehead, server string) string {
+	switch b.Degraded {
+	case routing.NotDegraded:
+		return "no longer degraded at " + server
+	case routing.DegradedOnTrial:
+		return "on trial at " + server
+	}
+	return "degraded at " + server + ": " + cmp.Or(b.Reason, "no reason given")
 }

@@ -47,7 +47,7 @@ func (tp *topology) LinksDown() int {
 	n := 0
 	for _, r := range tp.links.Table().All() {
 		for _, k := range r.Connectors {
-			if k.Down {
+			if k.IsDown() {
 				n++
 			}
 		}

@@ -139,7 +139,7 @@ func EncodeRecord(r *linkstate.Record) *linkstatev1.Record {
 		c := &r.Connectors[i]
 		out.Connectors[i] = &linkstatev1.ConnectorState{
 			Connector: c.Connector[:], Down: c.Down, SinceUnixMs: c.Since, Reason: c.Reason,
-			SuppressedUntilUnixMs: c.SuppressedUntil, MaxMessageSize: c.MaxSize,
+			SuppressedUntilUnixMs: c.SuppressedUntil, MaxMessageSize: c.MaxSize, Degraded: linkstatev1.Degradation(c.Degraded),
 		}
 		out.Connectors[i].ProtoReflect().SetUnknown(protoreflect.RawFields(c.Unknown))
 	}
@@ -182,10 +182,14 @@ func DecodeRecord(p *linkstatev1.Record) (*linkstate.Record, error) {
 		if err := bounded("reason", len(c.GetReason())); err != nil {
 			return nil, err
 		}
+		degraded, err := small("degraded", int32(c.GetDegraded()))
+		if err != nil {
+			return nil, err
+		}
 		r.Connectors = append(r.Connectors, linkstate.ConnectorState{
 			Connector: connector, Down: c.GetDown(), Since: c.GetSinceUnixMs(), Reason: c.GetReason(),
 			SuppressedUntil: c.GetSuppressedUntilUnixMs(), MaxSize: c.GetMaxMessageSize(),
-			Unknown: c.ProtoReflect().GetUnknown(),
+			Degraded: linkstate.Degradation(degraded), Unknown: c.ProtoReflect().GetUnknown(),
 		})
 	}
 	return r, nil

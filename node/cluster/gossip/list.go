@@ -56,7 +56,7 @@ func (r *Runner) addWholeReasons(e *linkstatev1.TableEntry, own *linkstate.Recor
 		if brief := linkstate.Brief(latest); !strings.HasSuffix(brief, "…") {
 			latest = brief
 		}
-		if ok && c.Down && latest != c.Reason {
+		if ok && c.IsDown() && latest != c.Reason {
 			e.Connectors[i].WholeReason = &latest
 		}
 	}
@@ -70,10 +70,14 @@ func entry(r *linkstate.Record, changed, now time.Time, n Names) *linkstatev1.Ta
 		AgeMs:  max(now.Sub(changed).Milliseconds(), 0),
 	}
 	for _, c := range r.Connectors {
-		e.Connectors = append(e.Connectors, &linkstatev1.ConnectorEntry{
-			Connector: n.Connector(mail.GUID(c.Connector)), Up: !c.Down, SinceUnixMs: c.Since, Reason: c.Reason,
-			SuppressedUntilUnixMs: c.SuppressedUntil,
-		})
+		k := &linkstatev1.ConnectorEntry{
+			Connector: n.Connector(mail.GUID(c.Connector)), Up: !c.IsDown(), SinceUnixMs: c.Since, Reason: c.Reason,
+			Degraded: linkstatev1.Degradation(c.Degraded), Avoided: c.Down && !c.IsDown(),
+		}
+		if c.IsDown() {
+			k.SuppressedUntilUnixMs = c.SuppressedUntil
+		}
+		e.Connectors = append(e.Connectors, k)
 	}
 	return e
 }

@@ -90,9 +90,9 @@ func (r *Runner) logChanges(before, after *linkstate.Table) {
 			r.log.Info("server_takes_mail", r.server("server", a.Server))
 		}
 		for _, c := range a.Connectors {
-			if was, _ := b.Connector(c.Connector); was.Down != c.Down {
+			if was, _ := b.Connector(c.Connector); was.IsDown() != c.IsDown() {
 				event := "connector_up"
-				if c.Down {
+				if c.IsDown() {
 					event = "connector_down"
 				}
 				r.log.Info(event, r.connector(c.Connector), r.server("bridgehead", a.Server), zap.String("reason", c.Reason))

@@ -21,6 +21,7 @@ func encodePatch(p *linkstate.Patch) *linkstatev1.Patch {
 		c := &linkstatev1.PatchedConnector{
 			Index: uint32(p.Connectors[i].Index),
 			Down:  s.Down, SinceUnixMs: s.Since, Reason: s.Reason, SuppressedUntilUnixMs: s.SuppressedUntil, MaxMessageSize: s.MaxSize,
+			Degraded: linkstatev1.Degradation(s.Degraded),
 		}
 		c.ProtoReflect().SetUnknown(protoreflect.RawFields(s.Unknown))
 		out.Connectors = append(out.Connectors, c)
@@ -58,10 +59,14 @@ func decodePatch(p *linkstatev1.Patch) (*linkstate.Patch, error) {
 		if err := bounded("reason", len(c.GetReason())); err != nil {
 			return nil, err
 		}
+		degraded, err := small("degraded", int32(c.GetDegraded()))
+		if err != nil {
+			return nil, err
+		}
 		out.Connectors = append(out.Connectors, linkstate.PatchedConnector{
 			Index: int(c.GetIndex()),
 			State: linkstate.ConnectorState{
-				Down: c.GetDown(), Since: c.GetSinceUnixMs(), Reason: c.GetReason(),
+				Down: c.GetDown(), Since: c.GetSinceUnixMs(), Reason: c.GetReason(), Degraded: linkstate.Degradation(degraded),
 				SuppressedUntil: c.GetSuppressedUntilUnixMs(), MaxSize: c.GetMaxMessageSize(), Unknown: c.ProtoReflect().GetUnknown(),
 			},
 		})

@@ -240,7 +240,7 @@ func (r *Runner) report(connector mail.GUID, ok bool, reason string, as result) 
 // isDown: this server says so; mu is held.
 func (r *Runner) isDown(connector mail.GUID) bool {
 	s, _ := r.machine.Table().Get(linkstate.GUID(r.conf.Self)).Connector(linkstate.GUID(connector))
-	return s.Down
+	return s.IsDown()
 }
 
 // SetWaiting names the connectors that wait now, for their schedule to open or for
@@ -258,6 +258,13 @@ func (r *Runner) SetWaiting(connectors []mail.GUID) {
 func (r *Runner) SetMaxSize(connector mail.GUID, size int64) {
 	r.step(func(m *linkstate.Machine, now time.Time) []linkstate.Effect {
 		return m.SetMaxSize(linkstate.GUID(connector), size, now)
+	})
+}
+
+// SetDegraded publishes this server's verdict on the link of a connector.
+func (r *Runner) SetDegraded(connector mail.GUID, cause linkstate.Degradation, reason string) {
+	r.step(func(m *linkstate.Machine, now time.Time) []linkstate.Effect {
+		return m.SetDegraded(linkstate.GUID(connector), cause, reason, now)
 	})
 }
 

@@ -24,18 +24,25 @@ func Members(conf *directory.Configuration, self mail.GUID) (linkstate.Members, 
 	for _, c := range conf.RoutingGroupConnectors() {
 		s := c.Spec
 		info := ends.connector(c.GUID, s.GetSourceGroup(), s.GetLocalBridgeheads(), directory.GroupDetection(s.GetDetection()))
+		info.Holds = holds(s)
 		info.Remote = ends.servers(s.GetRemoteBridgeheads(), s.GetTargetGroup())
 		m.Connectors = append(m.Connectors, info)
 	}
 	for _, c := range conf.SMTPConnectors() {
-		m.Connectors = append(m.Connectors,
-			ends.connector(c.GUID, c.Spec.GetRoutingGroup(), c.Spec.GetLocalBridgeheads(), directory.Detection(c.Spec.GetDetection())))
+		info := ends.connector(c.GUID, c.Spec.GetRoutingGroup(), c.Spec.GetLocalBridgeheads(), directory.Detection(c.Spec.GetDetection()))
+		info.Holds = holds(c.Spec)
+		m.Connectors = append(m.Connectors, info)
 	}
 	for _, c := range conf.ForeignConnectors() {
-		m.Connectors = append(m.Connectors,
-			ends.connector(c.GUID, c.Spec.GetRoutingGroup(), c.Spec.GetLocalBridgeheads(), directory.Detection(c.Spec.GetDetection())))
+		info := ends.connector(c.GUID, c.Spec.GetRoutingGroup(), c.Spec.GetLocalBridgeheads(), directory.Detection(c.Spec.GetDetection()))
+		info.Holds = holds(c.Spec)
+		m.Connectors = append(m.Connectors, info)
 	}
 	return m, timings(conf.Organization().Spec), addresses
+}
+
+func holds(s connectorSpec) bool {
+	return s.GetOnLinkDown() == directoryv1.OnLinkDown_ON_LINK_DOWN_HOLD
 }
 
 type ends struct {

@@ -215,6 +215,7 @@ func TestMembers(t *testing.T) {
 		GUID: guid("paris-oslo"), Group: guid("paris"),
 		Local:  []linkstate.GUID{guid("paris-1"), guid("paris-2")},
 		Remote: []linkstate.GUID{guid("oslo-1")},
+		Holds:  true,
 		Detection: linkstate.Detection{
 			GlitchRetries: 0, GlitchInterval: 5 * time.Second, ProbeInterval: linkstate.DefaultProbeInterval,
 			IdleProbe:            5 * time.Minute,

@@ -145,13 +145,32 @@ func (b *builder) bridgehead(connector, server directory.GUID) routing.Bridgehea
 	h := routing.Bridgehead{Server: routing.GUID(server), Up: true}
 	if r := b.table.Get(linkstate.GUID(server)); r != nil {
 		if st, ok := r.Connector(linkstate.GUID(connector)); ok {
-			h.Up = !st.Down
-			h.Reason = LinkReason(st.Reason, st.SuppressedUntil)
-			h.SinceMS = st.Since
-			h.Damped = st.Down && st.SuppressedUntil != 0
+			h.Up, h.Reason, h.SinceMS, h.Degraded = !st.IsDown(), st.Reason, st.Since, degraded(st)
+			if !h.Up {
+				h.Reason = LinkReason(st.Reason, st.SuppressedUntil)
+				h.Damped = st.SuppressedUntil != 0
+			}
+			if r.Status >= linkstate.Down { // the verdict of a server that has stopped must not keep the others from the connector
+				h.Degraded = min(h.Degraded, routing.DegradedHere)
+			}
 		}
 	}
 	return h
+}
+
+// degraded says how far mail keeps away from a link. Each bridgehead would lose a message to a host that hangs, so one speaks for all.
+func degraded(st linkstate.ConnectorState) routing.Degraded {
+	switch {
+	case st.Degraded == linkstate.Sound:
+		return routing.NotDegraded
+	case st.Degraded == linkstate.OnTrial:
+		return routing.DegradedOnTrial
+	case !st.Down:
+		return routing.DegradedReported
+	case st.Degraded == linkstate.Hanging:
+		return routing.DegradedHost
+	}
+	return routing.DegradedHere
 }
 
 // ServerState is "up", "suspect", "down", or "unknown" without a record.

@@ -234,6 +234,9 @@ func (a *Agent) serveDialog(ctx context.Context, hop mail.Hop, feed mail.Feed) e
 	var ended error // how the session with the host that is being left has ended
 	for {
 		left, began := hostToLeave(carry), time.Now()
+		if len(carry) > 0 && carry[0].t.Watcher != nil {
+			carry[0].t.Watcher.Progressed(mail.TransferProgress{Message: carry[0].t.Envelope.ID, Connecting: true})
+		}
 		p, err := a.openInstead(ctx, hop, left, zap.InfoLevel)
 		for _, d := range carry {
 			if t := d.t.Transfer; t != nil {

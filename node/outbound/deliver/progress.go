@@ -1,6 +1,7 @@
 package deliver
 
 import (
+	"sync"
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
@@ -14,8 +15,12 @@ const progressEvery = 250 * time.Millisecond
 type gauge struct {
 	timer   *time.Timer
 	running bool
+	looks   sync.WaitGroup // the looks that have found mail in flight
 	flow    flow
 	at      time.Time // of flow; zero before the first look of a run
+	// told is the flow at the last report of the line, which was at toldAt.
+	told   flow
+	toldAt time.Time
 }
 
 // gaugeSoon makes sure that a look is due. mu is held.
@@ -42,10 +47,33 @@ func (s *session) reportProgress() {
 	f := s.flights[0]
 	p := s.progressOf(f, time.Now())
 	s.gaugeSoon()
+	s.gauge.looks.Add(1)
+	defer s.gauge.looks.Done()
 	s.mu.Unlock()
-	if w := f.d.t.Watcher; w != nil {
-		w.Progressed(p)
+	if w := f.d.t.Watcher; w != nil && w.Progressed(p) {
+		s.giveUp("the transfer makes no progress, and the mail has a better way")
 	}
+}
+
+// giveUp breaks the connection. It is this node's own decision, so the status is "no answer", and no message is blamed.
+func (s *session) giveUp(why string) {
+	s.mu.Lock()
+	first := s.end(mail.Defer(mail.StatusNoAnswer, "the connection was given up: "+why))
+	s.mu.Unlock()
+	if first {
+		abort(s.peer.socket)
+		s.report()
+	}
+}
+
+// line returns what TCP has seen since the last call. mu is held.
+func (g *gauge) line(now flow, at time.Time) mail.Line {
+	l := now.since(g.told)
+	if l.Sent > 0 {
+		g.told = now
+	}
+	g.toldAt = at
+	return l
 }
 
 // progressOf measures the oldest flight. Without TCP, as over a Unix socket, all that was written counts as acknowledged. mu is held.
@@ -55,7 +83,7 @@ func (s *session) progressOf(f *flight, now time.Time) mail.TransferProgress {
 	flow, _ := s.agent.flowOf(s.peer.socket)
 	arrived := written - flow.queued
 	acked := arrived - f.start
-	p := mail.TransferProgress{Message: f.d.t.Envelope.ID, Size: f.size}
+	p := mail.TransferProgress{Message: f.d.t.Envelope.ID, Size: f.size, Unacked: flow.inFlight, Line: g.line(flow, now)}
 	if !g.at.IsZero() && flow.acked > g.flow.acked {
 		more := int64(flow.acked - g.flow.acked)
 		if f.looked {
@@ -66,12 +94,12 @@ func (s *session) progressOf(f *flight, now time.Time) mail.TransferProgress {
 		}
 	}
 	g.flow, g.at = flow, now
-	p.Moved = acked > f.acked
+	p.Moved = acked > f.acked || s.paced && !flow.inFlight
 	f.acked, f.looked = max(f.acked, acked), true
 	p.Acked = min(f.acked, f.size)
 	switch {
 	case f.end != 0 && arrived >= f.end:
-		p.Awaits = stepEnd.String()
+		p.Awaits, p.Ended, p.Unacked = stepEnd.String(), true, false
 	case !f.inContent && len(s.pending) > 0:
 		p.Awaits = s.pending[0].step.String()
 	case f.end != 0 && f.size > writeBuffer:
@@ -107,6 +135,10 @@ func (s *session) noteTimes(f *flight) {
 		t.Sent = f.began
 	} else if f.sent.After(f.answeredAt) {
 		t.Sent = f.answeredAt
+	}
+	if f.answeredAt.Sub(s.gauge.toldAt) >= progressEvery {
+		flow, _ := s.agent.flowOf(s.peer.socket)
+		t.Line = s.gauge.line(flow, f.answeredAt)
 	}
 	t.RoundTrip, t.Depth, t.Node = s.peer.roundTrip, s.depth(), s.peer.node
 }

@@ -20,10 +20,11 @@ type reports struct {
 
 func (r *reports) Stalled(string) {}
 
-func (r *reports) Progressed(p mail.TransferProgress) {
+func (r *reports) Progressed(p mail.TransferProgress) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.list = append(r.list, p)
+	return false
 }
 
 // thinLine reads 100,000 octets in a second.

@@ -91,8 +91,7 @@ func (a *Agent) runSession(ctx context.Context, p *peer, feed mail.Feed, first [
 	told := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		defer close(told)
-		// We have ended the connection ourselves, so the status is "no answer", not "dropped".
-		s.fail(mail.Defer(mail.StatusNoAnswer, "the connection was given up: "+context.Cause(ctx).Error()))
+		s.giveUp(context.Cause(ctx).Error())
 	})
 
 	var others sync.WaitGroup
@@ -108,6 +107,7 @@ func (a *Agent) runSession(ctx context.Context, p *peer, feed mail.Feed, first [
 		s.gauge.timer.Stop()
 	}
 	s.mu.Unlock()
+	s.gauge.looks.Wait() // a look that has given up may still be reporting the mail
 	if !stop() {
 		<-told // it may still be reporting what it decided
 	}

@@ -7,8 +7,11 @@ import (
 	"net"
 	"os"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/postroad/postroad/node/mail"
 )
 
 // flow is what the kernel knows of the progress of a connection.
@@ -16,7 +19,12 @@ type flow struct {
 	acked     uint64 // octets that the host has acknowledged
 	queued    int64  // octets that the kernel has taken, and that the host has not acknowledged
 	repeating bool   // a packet timed out, was sent again, and is still not acknowledged
-	gaps      bool   // packets of the host have arrived while earlier ones were missing
+	// inFlight says that packets are on their way. sent counts all packets with data, and lost those that were needed again.
+	inFlight   bool
+	sent, lost int
+	// delay is the present round trip, and leastDelay the shortest of the connection.
+	delay, leastDelay time.Duration
+	gaps              bool // packets of the host have arrived while earlier ones were missing
 }
 
 // tcpFlow asks the kernel; ok is false if conn is no open TCP connection.
@@ -39,7 +47,21 @@ func tcpFlow(conn net.Conn) (f flow, ok bool) {
 	if closed != nil || err != nil {
 		return f, false
 	}
-	return flow{acked: info.Bytes_acked, queued: int64(queued), repeating: info.Unacked > 0 && info.Retransmits > 0, gaps: info.Rcv_ooopack > 0}, true
+	return flow{
+		acked: info.Bytes_acked, queued: int64(queued), repeating: info.Unacked > 0 && info.Retransmits > 0, gaps: info.Rcv_ooopack > 0,
+		inFlight: info.Unacked > 0, sent: int(info.Data_segs_out), lost: int(info.Total_retrans) - int(info.Dsack_dups),
+		delay: time.Duration(info.Rtt) * time.Microsecond, leastDelay: time.Duration(info.Min_rtt) * time.Microsecond,
+	}, true
+}
+
+// leastQueue is how much longer than its shortest a round trip may be on a line that is not full. Delayed acknowledgements and a
+// busy processor add that much.
+const leastQueue = 15 * time.Millisecond
+
+// since returns what has happened on the line after an earlier look.
+func (f flow) since(before flow) mail.Line {
+	queues := f.delay-f.leastDelay > max(f.leastDelay/4, leastQueue)
+	return mail.Line{Sent: max(f.sent-before.sent, 0), Lost: max(f.lost-before.lost, 0), Delay: f.delay, Full: queues}
 }
 
 // smallSegment is the TCP segment size that every path must carry (RFC 9293 section 3.7.1).

@@ -26,7 +26,7 @@ type simulatedPath struct {
 	notices []string
 }
 
-func (*simulatedPath) Progressed(mail.TransferProgress) {}
+func (*simulatedPath) Progressed(mail.TransferProgress) bool { return false }
 
 func (p *simulatedPath) Stalled(reason string) { p.notices = append(p.notices, reason) }
 

@@ -85,7 +85,7 @@ func (s *Scheduler) ClockStep(by, now int64) {
 	}
 	for _, c := range s.conns {
 		for _, at := range []*int64{&c.answeredAt, &c.alive, &c.began, &c.pacedUntil, &c.seen.life, &c.seen.since, &c.seen.broke,
-			&c.dialledAt, &c.movedAt} {
+			&c.dialledAt, &c.movedAt, &c.lookAt} {
 			shift(at)
 		}
 		for i := range c.underway {
@@ -109,6 +109,10 @@ func (s *Scheduler) ClockStep(by, now int64) {
 		case l.timer.at != 0:
 			s.timers.set(&l.timer, now) // the link must check its schedule again
 		}
+	}
+	for _, j := range s.judges {
+		j.Shift(by)
+		s.timers.set(&j.timer, j.Next())
 	}
 	shift(&s.began)
 	shift(&s.resumed)

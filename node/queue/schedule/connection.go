@@ -19,7 +19,7 @@ type conn struct {
 	worked       bool   // the peer has replied to a message
 	answeredAt   int64  // when the peer last answered, or was dialled (Unix ms)
 	askedAt      int64  // when it first took a message after answeredAt (Unix ms), or 0
-	told         int64  // start of the silence that EffectSilent last reported
+	told         int64  // start of the stall that was last reported
 	doubt        string // why link state believes that the peer is down, or ""
 	stall        string // why the transfer makes no progress, or ""
 	broken       bool   // EffectBreak was emitted
@@ -36,6 +36,8 @@ type conn struct {
 	bulk      int64         // the sum of their octets that are left
 	dialledAt int64         // Unix ms
 	movedAt   int64         // when it last opened, was woken or got a reply (Unix ms)
+	lookAt    int64         // when checkStall is due (Unix ms)
+	lostEnd   bool          // it has broken after the end of its first message
 	measured  bool          // a transaction has told its round trip
 
 	lookup     bool  // it is only a DNS lookup; see EffectLookUp
@@ -155,6 +157,7 @@ func (s *Scheduler) Closed(id ConnID, end Ending, now int64) {
 	}
 	s.serveWaitLists(c.countedIn, now) // waiting links come before the connection's own link
 	s.connect(l, now)
+	s.resumeAfterTrial(l, now)
 	if len(l.conns) == 0 && !stillForced {
 		s.endTrigger(l, now)
 	}
@@ -183,6 +186,10 @@ func (cs *connections) conclude(c *conn, end Ending, now int64) {
 		l.concurrency.refused(l.setbackOf(end.Refusal), len(l.conns), now)
 	default:
 		end.Err = cmp.Or(end.Err, "the connection ended without taking mail")
+		if j := l.judged; j != nil && !c.lostEnd && l.setbackOf(end.Refusal) == ownTrouble {
+			j.Failed(reasonOf(end.Refusal), now)
+			cs.publish(j)
+		}
 		cs.fail(l, end, now)
 	}
 }
@@ -208,32 +215,12 @@ func (cs *connections) Doubt(gone func(mail.Hop) string, now int64) {
 	}
 }
 
-// listen records that a connection took a message, and starts its silence timer if the peer is another node. Nodes reply at
-// once, so silence may mean that the SMTP port is cut off although link state still hears the node.
+// listen records that a connection took a message.
 func (cs *connections) listen(c *conn, now int64) {
 	if c.askedAt == 0 {
 		c.askedAt = now
 	}
-	if c.timer.at == 0 && c.link.hop.Kind == mail.HopNode {
-		cs.timers.set(&c.timer, now+silenceLimit)
-	}
-}
-
-// checkSilence emits EffectSilent if another node has not replied within silenceLimit, once for each silence.
-func (cs *connections) checkSilence(c *conn, now int64) {
-	if c.opened && len(c.underway) == 0 || c.link.hop.Kind != mail.HopNode {
-		return // Take starts the timer again
-	}
-	since := max(c.answeredAt, c.askedAt, c.pacedUntil)
-	due := since + silenceLimit
-	if due <= now {
-		if c.told != since {
-			c.told = since
-			cs.effect(Effect{Kind: EffectSilent, Hop: c.link.hop})
-		}
-		due = now + silenceLimit
-	}
-	cs.timers.set(&c.timer, due)
+	cs.watchStall(c, now)
 }
 
 // checkDoubt breaks a silent connection to a host that is down, or sets the timer for the next check.
@@ -244,7 +231,7 @@ func (cs *connections) checkDoubt(c *conn, now int64) {
 	}
 	if c.doubt == "" {
 		if c.timer.at == 0 {
-			cs.checkSilence(c, now)
+			cs.checkStall(c, now)
 		}
 		return
 	}

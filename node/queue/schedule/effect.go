@@ -36,7 +36,7 @@ const (
 	EffectVoid
 	// EffectLink: a connection over Hop was opened (OK), or failed for Reason; tell link state.
 	EffectLink
-	// EffectSilent: the node of Hop has not replied in time; check whether it is reachable.
+	// EffectSilent: a connection over Hop has stalled; check whether its host is reachable.
 	EffectSilent
 	// EffectLookUp: find the names of the hosts of Hop, then call Closed for Conn with them.
 	EffectLookUp
@@ -44,6 +44,10 @@ const (
 	EffectSpeed
 	// EffectAlarm: Alarm was raised, or has ended (OK); tell the operator.
 	EffectAlarm
+	// EffectVerdict: the connector of Hop is now in the state Cause, for Reason; tell link state.
+	EffectVerdict
+	// EffectTrial: make Trial over the connector of Hop, then call Tried.
+	EffectTrial
 )
 
 // Effect is an instruction to the caller. The scheduler assumes that every effect is performed.
@@ -55,6 +59,8 @@ type Effect struct {
 	Verdict *mail.Outcome
 	Site    *SiteInfo
 	Alarm   *Alarm
+	Trial   *mail.Trial
+	Cause   mail.Degradation
 
 	Queue string
 	After Position

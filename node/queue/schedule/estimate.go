@@ -57,14 +57,20 @@ type estimate struct {
 	work, alone average
 	quickest    floor // the reply to a small message
 	perMegabyte average
-	depth       int // how many transactions the host's extensions allow under way
-	node        bool
+	// slowest is the longest recent reply of a foreign host, and delay the longest recent round trip of TCP. Both fade.
+	slowest, delay time.Duration
+	depth          int // how many transactions the host's extensions allow under way
+	node           bool
 }
 
 // learn takes the measures of an answered transaction. first says that it is the first of its connection.
 func (e *estimate) learn(t *mail.Transfer, size int64, first bool) {
 	e.depth, e.node = t.Depth, t.Node
 	e.roundTrip.add(t.RoundTrip, first)
+	e.noteDelay(t.Line)
+	if reply := t.Answered.Sub(t.Sent); !t.Node && size <= smallMessage && reply <= slowestStandard {
+		e.slowest = max(reply, e.slowest-e.slowest/32)
+	}
 	if t.Split {
 		return
 	}
@@ -82,6 +88,13 @@ func (e *estimate) learn(t *mail.Transfer, size int64, first bool) {
 		e.work.add(busy)
 	} else {
 		e.perMegabyte.add(time.Duration(float64(busy-e.work.Duration) * 1e6 / float64(size)))
+	}
+}
+
+// noteDelay learns how long a full line can keep a packet. A round trip that losses have inflated does not count.
+func (e *estimate) noteDelay(l mail.Line) {
+	if l.Sent > 0 && l.Lost == 0 {
+		e.delay = max(min(l.Delay, leastLineLimit), e.delay-e.delay/8)
 	}
 }
 

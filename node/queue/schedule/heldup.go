@@ -37,8 +37,10 @@ func (c *conn) activity(now int64) (text string, since int64) {
 	switch {
 	case p.Awaits != "":
 		return fmt.Sprintf("the reply to %s, for %s", p.Awaits, still), since
+	case p.Connecting:
+		return "a further connection, for " + still, since
 	case p.Size == 0:
-		return "a filter or a further connection, for " + still, since
+		return "a filter, for " + still, since
 	case now-since >= turnShownAfter:
 		text = ", and nothing for " + still
 	}

@@ -98,9 +98,10 @@ type connections struct {
 	conns        map[ConnID]*conn
 	nextID       ConnID
 	estimates    estimates
-	node         connLimit // the limit for all connections to other hosts
-	arrivals     uint64    // links that ever joined a wait list
-	waitingLinks int       // links on a wait list now
+	judges       map[mail.GUID]*judged // by connector
+	node         connLimit             // the limit for all connections to other hosts
+	arrivals     uint64                // links that ever joined a wait list
+	waitingLinks int                   // links on a wait list now
 }
 
 // Connections counts the connections to other hosts.

@@ -44,6 +44,7 @@ type link struct {
 	earlyAt    int64
 	earlyTries int
 	ailment    ailment
+	judged     *judged // nil if its connector is not judged
 
 	lastErr  string
 	lastTry  int64
@@ -89,6 +90,9 @@ func (s *Scheduler) link(q *queue) *link {
 	l.timer = timer{index: -1, link: l}
 	l.concurrency = newConcurrency(l.perLink())
 	l.estimate = s.estimates.of(hop)
+	if l.judged = s.judgeOf(hop); l.judged != nil {
+		l.judged.links[l] = struct{}{}
+	}
 	l.line = s.lines[hop.Connector]
 	l.account = s.accountFor(hop)
 	s.links[key] = l
@@ -109,6 +113,9 @@ func (cs *connections) forget(l *link, now int64) {
 		return
 	}
 	delete(cs.links, l.key)
+	if l.judged != nil {
+		delete(l.judged.links, l)
+	}
 	cs.timers.set(&l.timer, 0)
 	cs.leaveWaitList(l)
 }
@@ -174,7 +181,8 @@ func (s *Scheduler) connect(l *link, now int64) {
 		}
 		return
 	}
-	if l.bulk > 0 && l.due(1, now) == 0 { // only large messages wait, and they have all the connections that they may have
+	onlyLarge := l.bulk > 0 && l.due(1, now) == 0 // they have all the connections that they may have
+	if onlyLarge || l.awaitsTrial(now) {
 		s.leaveWaitList(l)
 		return
 	}
@@ -219,6 +227,10 @@ func (s *Scheduler) dial(l *link, now int64) {
 	}
 	c.paid = s.pay(l, now)
 	l.lastTry = now
+	if l.judged != nil {
+		l.judged.setPause(l)
+	}
+	s.watchStall(c, now)
 	s.effect(Effect{Kind: EffectDial, Conn: c.id, Hop: l.hop, Verdict: verdict})
 }
 

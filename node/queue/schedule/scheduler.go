@@ -32,7 +32,7 @@ func NewScheduler(all Senders) *Scheduler {
 			spareUntil: map[string]int64{}, heardUntil: map[string]int64{}, streaks: map[string]*Streak{},
 		}},
 		freezes:     freezes{frozenQueues: map[string]Note{}},
-		connections: connections{effects: out, node: connLimit{max: all.Connections}, links: map[string]*link{}, conns: map[ConnID]*conn{}},
+		connections: connections{effects: out, node: connLimit{max: all.Connections}, links: map[string]*link{}, conns: map[ConnID]*conn{}, judges: map[mail.GUID]*judged{}},
 		entries:     entries{effects: out, queues: queues{}, limits: all.Default.Limits, least: leastWindow, multi: map[mail.ID][]*entry{}},
 	}
 	s.setLines()
@@ -56,6 +56,9 @@ func (s *Scheduler) Tick(now int64) {
 			s.refresh(tm.queue, now)
 		case tm.conn != nil:
 			s.checkDoubt(tm.conn, now)
+			s.resumeAfterTrial(tm.conn.link, now)
+		case tm.judged != nil:
+			s.tickJudge(tm.judged, now)
 		case tm.site != nil:
 			s.resume(tm.site, now)
 		default:
@@ -155,6 +158,12 @@ func (s *Scheduler) Retry(names []string, dry bool, now int64) (links int, waite
 	}
 	if dry {
 		return links, waited
+	}
+	for _, connector := range sortedGUIDs(s.judges) {
+		if j := s.judges[connector]; names == nil {
+			j.Hurry(now)
+			s.publish(j)
+		}
 	}
 	for _, q := range list {
 		if names != nil {

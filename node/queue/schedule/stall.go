@@ -1,5 +1,196 @@
 package schedule
 
+import (
+	"time"
+
+	"github.com/postroad/postroad/node/mail"
+)
+
+// A connection has stalled if nothing has moved on it for too long by the standard of its own next hop. That tells the judge of
+// its connector, and has link state probe the link. Breaking a transfer needs more, because it wastes what was sent and may
+// deliver the message twice: the message must also have a better way.
+
+const (
+	// These limits hold for the quickest lines and hosts.
+	leastLineLimit  = 3500 * time.Millisecond
+	leastReplyLimit = 4500 * time.Millisecond
+	// warnedLimit is for a trial after another bridgehead has found a fault.
+	warnedLimit = 2500 * time.Millisecond
+	// The first connection to a next hop gets more time. A foreign host may delay its greeting on purpose, as postscreen does for 6 s.
+	firstNodeLimit, firstHostLimit = 5 * time.Second, 7 * time.Second
+	// scannedPerSecond is how many octets of a message a slow scanner reads in a second.
+	scannedPerSecond = 256 << 10
+	// slowestStandard is the longest reply that still counts as a habit of the host, and not as a fault.
+	slowestStandard = 20 * time.Second
+	// stallsEvery is how often (ms) a connection that is near its limit is looked at.
+	stallsEvery = 500
+)
+
+// openingLimit is how long a connection may take to open.
+func (e *estimate) openingLimit(h mail.Hop, warned bool) time.Duration {
+	switch own := 2*e.opening.Duration + 8*e.delay; {
+	case warned:
+		return warnedLimit + own
+	case e.opening.known:
+		return leastLineLimit + own
+	case h.Kind == mail.HopNode:
+		return firstNodeLimit
+	}
+	return firstHostLimit
+}
+
+// lineLimit is how long packets may stay unacknowledged.
+func (e *estimate) lineLimit() time.Duration {
+	return leastLineLimit + 4*max(e.roundTrip.Duration, e.delay)
+}
+
+// replyLimit is how long the host may take for a reply once it has all of a message of this size.
+func (e *estimate) replyLimit(h mail.Hop, size int64) time.Duration {
+	least := leastReplyLimit
+	if !e.alone.known && h.Kind != mail.HopNode {
+		least = firstHostLimit
+	}
+	return max(least, e.slowest*3/2) + 4*max(e.roundTrip.Duration, e.delay) + time.Duration(size/scannedPerSecond)*time.Second
+}
+
+// wait is what a connection waits for.
+type wait uint8
+
+const (
+	forNothing    wait = iota // or for this server itself
+	forConnection             // to open
+	forLine                   // to acknowledge packets
+	forHost                   // to read, or to reply to a command
+	forEnd                    // the reply to the end of a message
+)
+
+// waits returns what a connection waits for, since when (Unix ms), and how long (ms) that may take.
+func (c *conn) waits() (what wait, since, limit int64) {
+	known, hop := c.link.estimate, c.link.hop
+	if !c.opened {
+		return forConnection, c.dialledAt, known.openingLimit(hop, false).Milliseconds()
+	}
+	if len(c.underway) == 0 {
+		return forNothing, 0, 0
+	}
+	t := &c.underway[0]
+	since = max(t.movedAt, c.movedAt, c.pacedUntil)
+	switch p := &t.progress; {
+	case p.Connecting:
+		return forConnection, since, known.openingLimit(hop, false).Milliseconds()
+	case p.Unacked:
+		return forLine, since, known.lineLimit().Milliseconds()
+	case p.Message.IsZero() && hop.Kind != mail.HopNode: // a milter has it
+		return forNothing, since, 0
+	case p.Ended && hop.Kind != mail.HopNode:
+		what = forEnd
+	default:
+		what = forHost
+	}
+	return what, since, known.replyLimit(hop, t.entry.Size).Milliseconds()
+}
+
+// watched reports whether the stalls of a connection matter to link state.
+func (c *conn) watched() bool {
+	l := c.link
+	return (l.judged != nil || l.hop.Kind == mail.HopNode) && l.timed() && !c.lookup && !c.handedOver
+}
+
+// watchStall starts the timer of a connection that has begun to wait.
+func (cs *connections) watchStall(c *conn, now int64) {
+	if c.timer.at == 0 && c.watched() {
+		c.lookAt = now + leastLineLimit.Milliseconds()
+		cs.timers.set(&c.timer, c.lookAt)
+	}
+}
+
+// checkStall reports a connection that has stalled, and sets the timer for the next look.
+func (cs *connections) checkStall(c *conn, now int64) {
+	if !c.watched() || c.opened && len(c.underway) == 0 {
+		return // Take starts the timer again
+	}
+	// A timer that fires late shows that this server is slow itself, and may only have missed the progress.
+	ourFault := c.lookAt != 0 && now-c.lookAt > stallsEvery
+	what, since, limit := c.waits()
+	c.lookAt = max(since+leastLineLimit.Milliseconds(), now+stallsEvery)
+	if left := since + limit - now; left > 0 && left < stallsEvery {
+		c.lookAt = since + limit
+	}
+	cs.timers.set(&c.timer, c.lookAt)
+	if what != forNothing && now >= since+limit && !ourFault {
+		cs.stalled(c, what, since, now)
+	}
+}
+
+func (cs *connections) stalled(c *conn, what wait, since, now int64) {
+	l := c.link
+	node := l.hop.Kind == mail.HopNode
+	news := c.told != since
+	if j := l.judged; j != nil {
+		switch {
+		case what == forConnection:
+			j.Stalled("takes no connection in time", leastLineLimit.Milliseconds(), now)
+		case what == forLine || node:
+			j.Stalled("mail makes no progress", leastLineLimit.Milliseconds(), now)
+		case what == forEnd && c.mayProveHang(now):
+			j.Hangs(c.underway[0].takenAt, now)
+		case what == forHost && news:
+			j.Slow(now)
+		}
+		cs.publish(j)
+	}
+	c.told = since
+	if news && (node || what == forLine) {
+		cs.effect(Effect{Kind: EffectSilent, Hop: l.hop})
+	}
+	if what == forConnection && cs.mayDoBetter(c, now) {
+		c.broken = true
+		cs.effect(Effect{Kind: EffectBreak, Conn: c.id, Hop: l.hop, Reason: "it does not open in time, and the mail has another way"})
+	}
+}
+
+// mayProveHang reports whether a missing reply may be held against the host. One message can hang every scanner that it meets, so
+// a message that has failed before or comes from another exit needs a second one beside it.
+func (c *conn) mayProveHang(now int64) bool {
+	if !c.underway[0].entry.tried() && c.link.hop.Around.IsZero() {
+		return true
+	}
+	for other := range c.link.judged.conns {
+		if what, since, limit := other.waits(); other != c && what == forEnd && now >= since+limit {
+			return true
+		}
+	}
+	return false
+}
+
+// mayDoBetter reports whether mail waits for a connection that does not open, although it could go elsewhere: over another
+// connector, or to the next smart host, which a new connection tries first.
+func (cs *connections) mayDoBetter(c *conn, now int64) bool {
+	l := c.link
+	if c.opened {
+		return c.hasBetterWay(now)
+	}
+	return l.judged != nil && l.judged.Avoided() && l.hop.Kind == mail.HopSmartHost && len(l.hop.Hosts) > 1 && l.failures == 0
+}
+
+// hasBetterWay reports whether routing has moved the queue of a connection's oldest message away from a degraded link.
+func (c *conn) hasBetterWay(now int64) bool {
+	j, to := c.link.judged, c.underway[0].entry.queue.link
+	return j != nil && j.Avoided() && to.judged != j && to.serving(now) && to.hop.Kind != mail.HopFail
+}
+
+// givesUp reports whether a transfer should be broken for its better way. A foreign host that has acknowledged the end of the
+// message may deliver it, so its reply is awaited.
+func (c *conn) givesUp(now int64) bool {
+	t := &c.underway[0]
+	if !c.hasBetterWay(now) || t.progress.Ended && c.link.hop.Kind != mail.HopNode {
+		return false
+	}
+	limit := c.link.estimate.lineLimit().Milliseconds()
+	_, since, _ := c.waits()
+	return now-since >= limit || t.entry.Size <= smallMessage && now-t.takenAt >= limit
+}
+
 // Stalled records why the transfer on a connection makes no progress. An empty reason, or the peer's next reply to a
 // message, ends the stall.
 func (cs *connections) Stalled(id ConnID, reason string) {

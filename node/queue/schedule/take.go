@@ -31,7 +31,7 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 	if s.closed || c.unsound() || !l.serving(now) {
 		return nil
 	}
-	if s.leaves(c, now) || c.paused() || !c.hasRoom(now) {
+	if s.leaves(c, now) || c.paused() || !c.hasRoom(now) || l.awaitsTrial(now) {
 		return nil
 	}
 	paid := c.paid || c.handedOver

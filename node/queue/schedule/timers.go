@@ -2,14 +2,15 @@ package schedule
 
 import "container/heap"
 
-// timer belongs to exactly one queue, link, connection or site. at is in Unix ms, and 0 while the timer is stopped.
+// timer belongs to exactly one queue, link, connection, site or judge. at is in Unix ms, and 0 while the timer is stopped.
 type timer struct {
-	at    int64
-	index int // in the heap, -1 when not set
-	queue *queue
-	link  *link
-	conn  *conn
-	site  *site
+	at     int64
+	index  int // in the heap, -1 when not set
+	queue  *queue
+	link   *link
+	conn   *conn
+	site   *site
+	judged *judged
 }
 
 // timers is a heap, the earliest first.

@@ -60,6 +60,7 @@ func (s *Scheduler) land(e *entry, now int64) {
 	c.movedAt = now
 	s.reconsider(c, now)
 	s.connect(c.link, now)
+	s.resumeAfterTrial(c.link, now)
 }
 
 // Ended records the end of a transaction that began with an entry, so that its connection may take the next. t has its
@@ -83,25 +84,40 @@ func (s *Scheduler) Ended(queue string, message mail.ID, t *mail.Transfer, now i
 	s.land(e, now)
 }
 
-// Progressed records how far the oldest transaction of a connection has come.
-func (s *Scheduler) Progressed(id ConnID, p mail.TransferProgress, now int64) {
+// Progressed records how far the oldest transaction of a connection has come. It returns true if the transfer should be broken.
+func (s *Scheduler) Progressed(id ConnID, p mail.TransferProgress, now int64) (giveUp bool) {
 	c := s.conns[id]
 	if c == nil {
-		return
+		return false
 	}
 	t := c.transactionOf(p.Message)
 	if t == nil {
-		return
+		return false
+	}
+	c.link.estimate.noteDelay(p.Line)
+	if j := c.link.judged; j != nil {
+		if p.Moved {
+			j.Moved(now)
+		}
+		j.Measured(p.Line, now)
+		s.publish(j)
 	}
 	t.progress = p
-	if p.Moved {
+	if p.Connecting {
+		t.movedAt = now
+	} else if p.Moved {
 		t.movedAt = now
 		c.setLeft(t, min(t.left, p.Size-p.Acked))
 	}
 	if p.Rate > 0 {
 		c.link.estimate.perMegabyte.add(1e6 * time.Second / time.Duration(p.Rate))
 	}
+	if t == &c.underway[0] && !p.Connecting && c.givesUp(now) {
+		c.broken = true
+		return true
+	}
 	s.connect(c.link, now)
+	return false
 }
 
 // Sized supplies the size of an entry that a connection has just taken from disk. It returns false if the message turns out to

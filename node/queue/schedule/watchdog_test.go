@@ -208,9 +208,10 @@ func TestSilentNode(t *testing.T) {
 		"has nothing more to do meanwhile": {mail.HopNode, func(s *Scheduler, id ConnID) { s.Take(id, epoch); s.Idle(id, epoch) }, 1},
 		"answers":                          {mail.HopNode, func(s *Scheduler, id ConnID) { takeAndAnswer(s, id, epoch); s.Worked(id, epoch+1) }, 0},
 		"answers slowly": {mail.HopNode, func(s *Scheduler, id ConnID) {
+			gap := leastReplyLimit.Milliseconds() - 1
 			for i := range int64(3) {
-				taken := s.Take(id, epoch+i*(silenceLimit-1))
-				at := epoch + (i+1)*(silenceLimit-1)
+				taken := s.Take(id, epoch+i*gap)
+				at := epoch + (i+1)*gap
 				s.Tick(at)
 				s.Worked(id, at)
 				s.Ended(taken[0].Queue, taken[0].Ref.ID, nil, at)
@@ -218,7 +219,7 @@ func TestSilentNode(t *testing.T) {
 		}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := NewScheduler(alone(Limits{}, testPolicy))
+			s := NewScheduler(alone(Limits{PerLink: 1}, testPolicy))
 			for i := range byte(3) {
 				put(s, keyFor(1), mail.Hop{Kind: c.kind, Name: "n"}, i+1, epoch)
 			}

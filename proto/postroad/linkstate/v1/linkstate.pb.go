@@ -133,6 +133,75 @@ func (Drain) EnumDescriptor() ([]byte, []int) {
 	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{1}
 }
 
+// Degradation says in which way a link half works.
+type Degradation int32
+
+const (
+	// The link is sound, or it is down.
+	Degradation_DEGRADATION_UNSPECIFIED Degradation = 0
+	// Connections fail.
+	Degradation_DEGRADATION_REFUSING Degradation = 1
+	// Connections or transfers make no progress.
+	Degradation_DEGRADATION_SILENT Degradation = 2
+	// The line loses packets.
+	Degradation_DEGRADATION_LOSSY Degradation = 3
+	// The host defers mail for a trouble of its own.
+	Degradation_DEGRADATION_DEFERRING Degradation = 4
+	// The host does not reply to the end of a message.
+	Degradation_DEGRADATION_HANGING Degradation = 5
+	// The link takes mail again, but none of high priority, until a message has passed.
+	Degradation_DEGRADATION_ON_TRIAL Degradation = 6
+)
+
+// Enum value maps for Degradation.
+var (
+	Degradation_name = map[int32]string{
+		0: "DEGRADATION_UNSPECIFIED",
+		1: "DEGRADATION_REFUSING",
+		2: "DEGRADATION_SILENT",
+		3: "DEGRADATION_LOSSY",
+		4: "DEGRADATION_DEFERRING",
+		5: "DEGRADATION_HANGING",
+		6: "DEGRADATION_ON_TRIAL",
+	}
+	Degradation_value = map[string]int32{
+		"DEGRADATION_UNSPECIFIED": 0,
+		"DEGRADATION_REFUSING":    1,
+		"DEGRADATION_SILENT":      2,
+		"DEGRADATION_LOSSY":       3,
+		"DEGRADATION_DEFERRING":   4,
+		"DEGRADATION_HANGING":     5,
+		"DEGRADATION_ON_TRIAL":    6,
+	}
+)
+
+func (x Degradation) Enum() *Degradation {
+	p := new(Degradation)
+	*p = x
+	return p
+}
+
+func (x Degradation) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Degradation) Descriptor() protoreflect.EnumDescriptor {
+	return file_postroad_linkstate_v1_linkstate_proto_enumTypes[2].Descriptor()
+}
+
+func (Degradation) Type() protoreflect.EnumType {
+	return &file_postroad_linkstate_v1_linkstate_proto_enumTypes[2]
+}
+
+func (x Degradation) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Degradation.Descriptor instead.
+func (Degradation) EnumDescriptor() ([]byte, []int) {
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{2}
+}
+
 // CheckResult says whether a check has passed.
 type CheckResult int32
 
@@ -170,11 +239,11 @@ func (x CheckResult) String() string {
 }
 
 func (CheckResult) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_linkstate_v1_linkstate_proto_enumTypes[2].Descriptor()
+	return file_postroad_linkstate_v1_linkstate_proto_enumTypes[3].Descriptor()
 }
 
 func (CheckResult) Type() protoreflect.EnumType {
-	return &file_postroad_linkstate_v1_linkstate_proto_enumTypes[2]
+	return &file_postroad_linkstate_v1_linkstate_proto_enumTypes[3]
 }
 
 func (x CheckResult) Number() protoreflect.EnumNumber {
@@ -183,7 +252,7 @@ func (x CheckResult) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CheckResult.Descriptor instead.
 func (CheckResult) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{2}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{3}
 }
 
 // Record is the link state that one server announces. A node keeps and forwards fields that it does
@@ -351,8 +420,11 @@ type ConnectorState struct {
 	SuppressedUntilUnixMs int64 `protobuf:"varint,5,opt,name=suppressed_until_unix_ms,json=suppressedUntilUnixMs,proto3" json:"suppressed_until_unix_ms,omitempty"`
 	// The size limit that the connector's smart hosts announce, in bytes. With 0, no limit is known.
 	MaxMessageSize int64 `protobuf:"varint,6,opt,name=max_message_size,json=maxMessageSize,proto3" json:"max_message_size,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Set if the link half works, and reason then has the measure. If mail should go round the link,
+	// down and suppressed_until_unix_ms are set too, so that older nodes use it as their last resort.
+	Degraded      Degradation `protobuf:"varint,7,opt,name=degraded,proto3,enum=postroad.linkstate.v1.Degradation" json:"degraded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ConnectorState) Reset() {
@@ -425,6 +497,13 @@ func (x *ConnectorState) GetMaxMessageSize() int64 {
 		return x.MaxMessageSize
 	}
 	return 0
+}
+
+func (x *ConnectorState) GetDegraded() Degradation {
+	if x != nil {
+		return x.Degraded
+	}
+	return Degradation_DEGRADATION_UNSPECIFIED
 }
 
 // Frame is the unit on a stream, in both directions.
@@ -1175,12 +1254,13 @@ func (x *Patch) GetConnectors() []*PatchedConnector {
 type PatchedConnector struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Place in the list of the base record, from 0; stands for the connector's GUID.
-	Index                 uint32 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
-	Down                  bool   `protobuf:"varint,2,opt,name=down,proto3" json:"down,omitempty"`
-	SinceUnixMs           int64  `protobuf:"varint,3,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`
-	Reason                string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
-	SuppressedUntilUnixMs int64  `protobuf:"varint,5,opt,name=suppressed_until_unix_ms,json=suppressedUntilUnixMs,proto3" json:"suppressed_until_unix_ms,omitempty"`
-	MaxMessageSize        int64  `protobuf:"varint,6,opt,name=max_message_size,json=maxMessageSize,proto3" json:"max_message_size,omitempty"`
+	Index                 uint32      `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Down                  bool        `protobuf:"varint,2,opt,name=down,proto3" json:"down,omitempty"`
+	SinceUnixMs           int64       `protobuf:"varint,3,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`
+	Reason                string      `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	SuppressedUntilUnixMs int64       `protobuf:"varint,5,opt,name=suppressed_until_unix_ms,json=suppressedUntilUnixMs,proto3" json:"suppressed_until_unix_ms,omitempty"`
+	MaxMessageSize        int64       `protobuf:"varint,6,opt,name=max_message_size,json=maxMessageSize,proto3" json:"max_message_size,omitempty"`
+	Degraded              Degradation `protobuf:"varint,7,opt,name=degraded,proto3,enum=postroad.linkstate.v1.Degradation" json:"degraded,omitempty"`
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -1255,6 +1335,13 @@ func (x *PatchedConnector) GetMaxMessageSize() int64 {
 		return x.MaxMessageSize
 	}
 	return 0
+}
+
+func (x *PatchedConnector) GetDegraded() Degradation {
+	if x != nil {
+		return x.Degraded
+	}
+	return Degradation_DEGRADATION_UNSPECIFIED
 }
 
 // Keepalive carries what changes often; it goes to direct neighbours only.
@@ -2807,14 +2894,18 @@ type ConnectorEntry struct {
 	Up bool `protobuf:"varint,2,opt,name=up,proto3" json:"up,omitempty"`
 	// The time of the last change, in milliseconds since 1970.
 	SinceUnixMs int64 `protobuf:"varint,3,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`
-	// Why the connector is down. A long reason is shortened.
+	// Why the connector is down or degraded. A long reason is shortened.
 	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	// A connector that has flapped stays down until this time, in milliseconds since 1970. With 0, it
 	// may return at once.
 	SuppressedUntilUnixMs int64 `protobuf:"varint,5,opt,name=suppressed_until_unix_ms,json=suppressedUntilUnixMs,proto3" json:"suppressed_until_unix_ms,omitempty"`
 	// This is the reason of the latest failure, if link state has an earlier reason or had no room
 	// for this one. Only the bridgehead itself has it. List with all_nodes puts it into reason.
-	WholeReason   *string `protobuf:"bytes,6,opt,name=whole_reason,json=wholeReason,proto3,oneof" json:"whole_reason,omitempty"`
+	WholeReason *string `protobuf:"bytes,6,opt,name=whole_reason,json=wholeReason,proto3,oneof" json:"whole_reason,omitempty"`
+	// Set if the link is up but half works. The field reason then has the measure.
+	Degraded Degradation `protobuf:"varint,7,opt,name=degraded,proto3,enum=postroad.linkstate.v1.Degradation" json:"degraded,omitempty"`
+	// True if mail goes round the degraded link where it has a sound way.
+	Avoided       bool `protobuf:"varint,8,opt,name=avoided,proto3" json:"avoided,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2889,6 +2980,20 @@ func (x *ConnectorEntry) GetWholeReason() string {
 		return *x.WholeReason
 	}
 	return ""
+}
+
+func (x *ConnectorEntry) GetDegraded() Degradation {
+	if x != nil {
+		return x.Degraded
+	}
+	return Degradation_DEGRADATION_UNSPECIFIED
+}
+
+func (x *ConnectorEntry) GetAvoided() bool {
+	if x != nil {
+		return x.Avoided
+	}
+	return false
 }
 
 // NodeDigest sums up what one node knows, so that nodes can be compared.
@@ -3133,14 +3238,15 @@ const file_postroad_linkstate_v1_linkstate_proto_rawDesc = "" +
 	"\arefusal\x18\n" +
 	" \x01(\tR\arefusal\x12\x14\n" +
 	"\x05holds\x18\v \x03(\fR\x05holds\x12\x1b\n" +
-	"\tslow_disk\x18\f \x01(\bR\bslowDisk\"\xe1\x01\n" +
+	"\tslow_disk\x18\f \x01(\bR\bslowDisk\"\xa1\x02\n" +
 	"\x0eConnectorState\x12\x1c\n" +
 	"\tconnector\x18\x01 \x01(\fR\tconnector\x12\x12\n" +
 	"\x04down\x18\x02 \x01(\bR\x04down\x12\"\n" +
 	"\rsince_unix_ms\x18\x03 \x01(\x03R\vsinceUnixMs\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x127\n" +
 	"\x18suppressed_until_unix_ms\x18\x05 \x01(\x03R\x15suppressedUntilUnixMs\x12(\n" +
-	"\x10max_message_size\x18\x06 \x01(\x03R\x0emaxMessageSize\"\xaf\x02\n" +
+	"\x10max_message_size\x18\x06 \x01(\x03R\x0emaxMessageSize\x12>\n" +
+	"\bdegraded\x18\a \x01(\x0e2\".postroad.linkstate.v1.DegradationR\bdegraded\"\xaf\x02\n" +
 	"\x05Frame\x124\n" +
 	"\x05hello\x18\x01 \x01(\v2\x1c.postroad.linkstate.v1.HelloH\x00R\x05hello\x127\n" +
 	"\x06digest\x18\x02 \x01(\v2\x1d.postroad.linkstate.v1.DigestH\x00R\x06digest\x12:\n" +
@@ -3196,14 +3302,15 @@ const file_postroad_linkstate_v1_linkstate_proto_rawDesc = "" +
 	"\n" +
 	"connectors\x18\n" +
 	" \x03(\v2'.postroad.linkstate.v1.PatchedConnectorR\n" +
-	"connectors\"\xdb\x01\n" +
+	"connectors\"\x9b\x02\n" +
 	"\x10PatchedConnector\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x12\n" +
 	"\x04down\x18\x02 \x01(\bR\x04down\x12\"\n" +
 	"\rsince_unix_ms\x18\x03 \x01(\x03R\vsinceUnixMs\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x127\n" +
 	"\x18suppressed_until_unix_ms\x18\x05 \x01(\x03R\x15suppressedUntilUnixMs\x12(\n" +
-	"\x10max_message_size\x18\x06 \x01(\x03R\x0emaxMessageSize\"\xac\x05\n" +
+	"\x10max_message_size\x18\x06 \x01(\x03R\x0emaxMessageSize\x12>\n" +
+	"\bdegraded\x18\a \x01(\x0e2\".postroad.linkstate.v1.DegradationR\bdegraded\"\xac\x05\n" +
 	"\tKeepalive\x12-\n" +
 	"\x12directory_revision\x18\x01 \x01(\x03R\x11directoryRevision\x12\x1d\n" +
 	"\n" +
@@ -3323,14 +3430,16 @@ const file_postroad_linkstate_v1_linkstate_proto_rawDesc = "" +
 	"\x06age_ms\x18\x04 \x01(\x03R\x05ageMs\x12E\n" +
 	"\n" +
 	"connectors\x18\x05 \x03(\v2%.postroad.linkstate.v1.ConnectorEntryR\n" +
-	"connectors\"\xec\x01\n" +
+	"connectors\"\xc6\x02\n" +
 	"\x0eConnectorEntry\x12\x1c\n" +
 	"\tconnector\x18\x01 \x01(\tR\tconnector\x12\x0e\n" +
 	"\x02up\x18\x02 \x01(\bR\x02up\x12\"\n" +
 	"\rsince_unix_ms\x18\x03 \x01(\x03R\vsinceUnixMs\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x127\n" +
 	"\x18suppressed_until_unix_ms\x18\x05 \x01(\x03R\x15suppressedUntilUnixMs\x12&\n" +
-	"\fwhole_reason\x18\x06 \x01(\tH\x00R\vwholeReason\x88\x01\x01B\x0f\n" +
+	"\fwhole_reason\x18\x06 \x01(\tH\x00R\vwholeReason\x88\x01\x01\x12>\n" +
+	"\bdegraded\x18\a \x01(\x0e2\".postroad.linkstate.v1.DegradationR\bdegraded\x12\x18\n" +
+	"\aavoided\x18\b \x01(\bR\aavoidedB\x0f\n" +
 	"\r_whole_reason\"\xc2\x02\n" +
 	"\n" +
 	"NodeDigest\x12\x12\n" +
@@ -3362,7 +3471,15 @@ const file_postroad_linkstate_v1_linkstate_proto_rawDesc = "" +
 	"\n" +
 	"DRAIN_SOFT\x10\x01\x12\x0e\n" +
 	"\n" +
-	"DRAIN_HARD\x10\x02*Y\n" +
+	"DRAIN_HARD\x10\x02*\xc1\x01\n" +
+	"\vDegradation\x12\x1b\n" +
+	"\x17DEGRADATION_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14DEGRADATION_REFUSING\x10\x01\x12\x16\n" +
+	"\x12DEGRADATION_SILENT\x10\x02\x12\x15\n" +
+	"\x11DEGRADATION_LOSSY\x10\x03\x12\x19\n" +
+	"\x15DEGRADATION_DEFERRING\x10\x04\x12\x17\n" +
+	"\x13DEGRADATION_HANGING\x10\x05\x12\x18\n" +
+	"\x14DEGRADATION_ON_TRIAL\x10\x06*Y\n" +
 	"\vCheckResult\x12\x1c\n" +
 	"\x18CHECK_RESULT_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11CHECK_RESULT_PASS\x10\x01\x12\x15\n" +
@@ -3388,108 +3505,112 @@ func file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP() []byte {
 	return file_postroad_linkstate_v1_linkstate_proto_rawDescData
 }
 
-var file_postroad_linkstate_v1_linkstate_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_postroad_linkstate_v1_linkstate_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
 var file_postroad_linkstate_v1_linkstate_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_postroad_linkstate_v1_linkstate_proto_goTypes = []any{
 	(Status)(0),              // 0: postroad.linkstate.v1.Status
 	(Drain)(0),               // 1: postroad.linkstate.v1.Drain
-	(CheckResult)(0),         // 2: postroad.linkstate.v1.CheckResult
-	(*Record)(nil),           // 3: postroad.linkstate.v1.Record
-	(*ConnectorState)(nil),   // 4: postroad.linkstate.v1.ConnectorState
-	(*Frame)(nil),            // 5: postroad.linkstate.v1.Frame
-	(*Hello)(nil),            // 6: postroad.linkstate.v1.Hello
-	(*Digest)(nil),           // 7: postroad.linkstate.v1.Digest
-	(*DigestEntry)(nil),      // 8: postroad.linkstate.v1.DigestEntry
-	(*Want)(nil),             // 9: postroad.linkstate.v1.Want
-	(*Records)(nil),          // 10: postroad.linkstate.v1.Records
-	(*WaitingMail)(nil),      // 11: postroad.linkstate.v1.WaitingMail
-	(*Checkpoint)(nil),       // 12: postroad.linkstate.v1.Checkpoint
-	(*Patch)(nil),            // 13: postroad.linkstate.v1.Patch
-	(*PatchedConnector)(nil), // 14: postroad.linkstate.v1.PatchedConnector
-	(*Keepalive)(nil),        // 15: postroad.linkstate.v1.Keepalive
-	(*Clone)(nil),            // 16: postroad.linkstate.v1.Clone
-	(*Process)(nil),          // 17: postroad.linkstate.v1.Process
-	(*AccountCount)(nil),     // 18: postroad.linkstate.v1.AccountCount
-	(*AccountUsage)(nil),     // 19: postroad.linkstate.v1.AccountUsage
-	(*AccountUse)(nil),       // 20: postroad.linkstate.v1.AccountUse
-	(*ExchangeRequest)(nil),  // 21: postroad.linkstate.v1.ExchangeRequest
-	(*ExchangeResponse)(nil), // 22: postroad.linkstate.v1.ExchangeResponse
-	(*WatchRequest)(nil),     // 23: postroad.linkstate.v1.WatchRequest
-	(*WatchResponse)(nil),    // 24: postroad.linkstate.v1.WatchResponse
-	(*LinkChange)(nil),       // 25: postroad.linkstate.v1.LinkChange
-	(*GetRequest)(nil),       // 26: postroad.linkstate.v1.GetRequest
-	(*GetResponse)(nil),      // 27: postroad.linkstate.v1.GetResponse
-	(*DiffRequest)(nil),      // 28: postroad.linkstate.v1.DiffRequest
-	(*DiffResponse)(nil),     // 29: postroad.linkstate.v1.DiffResponse
-	(*Difference)(nil),       // 30: postroad.linkstate.v1.Difference
-	(*ValidateRequest)(nil),  // 31: postroad.linkstate.v1.ValidateRequest
-	(*ValidateResponse)(nil), // 32: postroad.linkstate.v1.ValidateResponse
-	(*Check)(nil),            // 33: postroad.linkstate.v1.Check
-	(*ListRequest)(nil),      // 34: postroad.linkstate.v1.ListRequest
-	(*ListResponse)(nil),     // 35: postroad.linkstate.v1.ListResponse
-	(*TableEntry)(nil),       // 36: postroad.linkstate.v1.TableEntry
-	(*ConnectorEntry)(nil),   // 37: postroad.linkstate.v1.ConnectorEntry
-	(*NodeDigest)(nil),       // 38: postroad.linkstate.v1.NodeDigest
-	(*Neighbour)(nil),        // 39: postroad.linkstate.v1.Neighbour
+	(Degradation)(0),         // 2: postroad.linkstate.v1.Degradation
+	(CheckResult)(0),         // 3: postroad.linkstate.v1.CheckResult
+	(*Record)(nil),           // 4: postroad.linkstate.v1.Record
+	(*ConnectorState)(nil),   // 5: postroad.linkstate.v1.ConnectorState
+	(*Frame)(nil),            // 6: postroad.linkstate.v1.Frame
+	(*Hello)(nil),            // 7: postroad.linkstate.v1.Hello
+	(*Digest)(nil),           // 8: postroad.linkstate.v1.Digest
+	(*DigestEntry)(nil),      // 9: postroad.linkstate.v1.DigestEntry
+	(*Want)(nil),             // 10: postroad.linkstate.v1.Want
+	(*Records)(nil),          // 11: postroad.linkstate.v1.Records
+	(*WaitingMail)(nil),      // 12: postroad.linkstate.v1.WaitingMail
+	(*Checkpoint)(nil),       // 13: postroad.linkstate.v1.Checkpoint
+	(*Patch)(nil),            // 14: postroad.linkstate.v1.Patch
+	(*PatchedConnector)(nil), // 15: postroad.linkstate.v1.PatchedConnector
+	(*Keepalive)(nil),        // 16: postroad.linkstate.v1.Keepalive
+	(*Clone)(nil),            // 17: postroad.linkstate.v1.Clone
+	(*Process)(nil),          // 18: postroad.linkstate.v1.Process
+	(*AccountCount)(nil),     // 19: postroad.linkstate.v1.AccountCount
+	(*AccountUsage)(nil),     // 20: postroad.linkstate.v1.AccountUsage
+	(*AccountUse)(nil),       // 21: postroad.linkstate.v1.AccountUse
+	(*ExchangeRequest)(nil),  // 22: postroad.linkstate.v1.ExchangeRequest
+	(*ExchangeResponse)(nil), // 23: postroad.linkstate.v1.ExchangeResponse
+	(*WatchRequest)(nil),     // 24: postroad.linkstate.v1.WatchRequest
+	(*WatchResponse)(nil),    // 25: postroad.linkstate.v1.WatchResponse
+	(*LinkChange)(nil),       // 26: postroad.linkstate.v1.LinkChange
+	(*GetRequest)(nil),       // 27: postroad.linkstate.v1.GetRequest
+	(*GetResponse)(nil),      // 28: postroad.linkstate.v1.GetResponse
+	(*DiffRequest)(nil),      // 29: postroad.linkstate.v1.DiffRequest
+	(*DiffResponse)(nil),     // 30: postroad.linkstate.v1.DiffResponse
+	(*Difference)(nil),       // 31: postroad.linkstate.v1.Difference
+	(*ValidateRequest)(nil),  // 32: postroad.linkstate.v1.ValidateRequest
+	(*ValidateResponse)(nil), // 33: postroad.linkstate.v1.ValidateResponse
+	(*Check)(nil),            // 34: postroad.linkstate.v1.Check
+	(*ListRequest)(nil),      // 35: postroad.linkstate.v1.ListRequest
+	(*ListResponse)(nil),     // 36: postroad.linkstate.v1.ListResponse
+	(*TableEntry)(nil),       // 37: postroad.linkstate.v1.TableEntry
+	(*ConnectorEntry)(nil),   // 38: postroad.linkstate.v1.ConnectorEntry
+	(*NodeDigest)(nil),       // 39: postroad.linkstate.v1.NodeDigest
+	(*Neighbour)(nil),        // 40: postroad.linkstate.v1.Neighbour
 }
 var file_postroad_linkstate_v1_linkstate_proto_depIdxs = []int32{
 	0,  // 0: postroad.linkstate.v1.Record.status:type_name -> postroad.linkstate.v1.Status
-	4,  // 1: postroad.linkstate.v1.Record.connectors:type_name -> postroad.linkstate.v1.ConnectorState
+	5,  // 1: postroad.linkstate.v1.Record.connectors:type_name -> postroad.linkstate.v1.ConnectorState
 	1,  // 2: postroad.linkstate.v1.Record.drain:type_name -> postroad.linkstate.v1.Drain
-	6,  // 3: postroad.linkstate.v1.Frame.hello:type_name -> postroad.linkstate.v1.Hello
-	7,  // 4: postroad.linkstate.v1.Frame.digest:type_name -> postroad.linkstate.v1.Digest
-	10, // 5: postroad.linkstate.v1.Frame.records:type_name -> postroad.linkstate.v1.Records
-	15, // 6: postroad.linkstate.v1.Frame.keepalive:type_name -> postroad.linkstate.v1.Keepalive
-	9,  // 7: postroad.linkstate.v1.Frame.want:type_name -> postroad.linkstate.v1.Want
-	8,  // 8: postroad.linkstate.v1.Digest.entries:type_name -> postroad.linkstate.v1.DigestEntry
-	0,  // 9: postroad.linkstate.v1.DigestEntry.status:type_name -> postroad.linkstate.v1.Status
-	3,  // 10: postroad.linkstate.v1.Records.records:type_name -> postroad.linkstate.v1.Record
-	13, // 11: postroad.linkstate.v1.Records.patches:type_name -> postroad.linkstate.v1.Patch
-	11, // 12: postroad.linkstate.v1.Records.waiting:type_name -> postroad.linkstate.v1.WaitingMail
-	12, // 13: postroad.linkstate.v1.Records.checkpoints:type_name -> postroad.linkstate.v1.Checkpoint
-	0,  // 14: postroad.linkstate.v1.Patch.status:type_name -> postroad.linkstate.v1.Status
-	1,  // 15: postroad.linkstate.v1.Patch.drain:type_name -> postroad.linkstate.v1.Drain
-	14, // 16: postroad.linkstate.v1.Patch.connectors:type_name -> postroad.linkstate.v1.PatchedConnector
-	11, // 17: postroad.linkstate.v1.Keepalive.remembered:type_name -> postroad.linkstate.v1.WaitingMail
-	19, // 18: postroad.linkstate.v1.Keepalive.accounts:type_name -> postroad.linkstate.v1.AccountUsage
-	18, // 19: postroad.linkstate.v1.Keepalive.counts:type_name -> postroad.linkstate.v1.AccountCount
-	16, // 20: postroad.linkstate.v1.Keepalive.clone:type_name -> postroad.linkstate.v1.Clone
-	12, // 21: postroad.linkstate.v1.Keepalive.checkpoint:type_name -> postroad.linkstate.v1.Checkpoint
-	12, // 22: postroad.linkstate.v1.Keepalive.remembered_checkpoints:type_name -> postroad.linkstate.v1.Checkpoint
-	17, // 23: postroad.linkstate.v1.Clone.older:type_name -> postroad.linkstate.v1.Process
-	17, // 24: postroad.linkstate.v1.Clone.newer:type_name -> postroad.linkstate.v1.Process
-	20, // 25: postroad.linkstate.v1.AccountCount.day:type_name -> postroad.linkstate.v1.AccountUse
-	20, // 26: postroad.linkstate.v1.AccountUsage.minute:type_name -> postroad.linkstate.v1.AccountUse
-	20, // 27: postroad.linkstate.v1.AccountUsage.day:type_name -> postroad.linkstate.v1.AccountUse
-	5,  // 28: postroad.linkstate.v1.ExchangeRequest.frame:type_name -> postroad.linkstate.v1.Frame
-	5,  // 29: postroad.linkstate.v1.ExchangeResponse.frame:type_name -> postroad.linkstate.v1.Frame
-	25, // 30: postroad.linkstate.v1.WatchResponse.changes:type_name -> postroad.linkstate.v1.LinkChange
-	36, // 31: postroad.linkstate.v1.GetResponse.entry:type_name -> postroad.linkstate.v1.TableEntry
-	30, // 32: postroad.linkstate.v1.DiffResponse.differences:type_name -> postroad.linkstate.v1.Difference
-	33, // 33: postroad.linkstate.v1.ValidateResponse.checks:type_name -> postroad.linkstate.v1.Check
-	2,  // 34: postroad.linkstate.v1.Check.result:type_name -> postroad.linkstate.v1.CheckResult
-	36, // 35: postroad.linkstate.v1.ListResponse.entries:type_name -> postroad.linkstate.v1.TableEntry
-	38, // 36: postroad.linkstate.v1.ListResponse.nodes:type_name -> postroad.linkstate.v1.NodeDigest
-	39, // 37: postroad.linkstate.v1.ListResponse.neighbours:type_name -> postroad.linkstate.v1.Neighbour
-	3,  // 38: postroad.linkstate.v1.TableEntry.record:type_name -> postroad.linkstate.v1.Record
-	37, // 39: postroad.linkstate.v1.TableEntry.connectors:type_name -> postroad.linkstate.v1.ConnectorEntry
-	21, // 40: postroad.linkstate.v1.GossipService.Exchange:input_type -> postroad.linkstate.v1.ExchangeRequest
-	34, // 41: postroad.linkstate.v1.LinkStateService.List:input_type -> postroad.linkstate.v1.ListRequest
-	26, // 42: postroad.linkstate.v1.LinkStateService.Get:input_type -> postroad.linkstate.v1.GetRequest
-	28, // 43: postroad.linkstate.v1.LinkStateService.Diff:input_type -> postroad.linkstate.v1.DiffRequest
-	31, // 44: postroad.linkstate.v1.LinkStateService.Validate:input_type -> postroad.linkstate.v1.ValidateRequest
-	23, // 45: postroad.linkstate.v1.LinkStateService.Watch:input_type -> postroad.linkstate.v1.WatchRequest
-	22, // 46: postroad.linkstate.v1.GossipService.Exchange:output_type -> postroad.linkstate.v1.ExchangeResponse
-	35, // 47: postroad.linkstate.v1.LinkStateService.List:output_type -> postroad.linkstate.v1.ListResponse
-	27, // 48: postroad.linkstate.v1.LinkStateService.Get:output_type -> postroad.linkstate.v1.GetResponse
-	29, // 49: postroad.linkstate.v1.LinkStateService.Diff:output_type -> postroad.linkstate.v1.DiffResponse
-	32, // 50: postroad.linkstate.v1.LinkStateService.Validate:output_type -> postroad.linkstate.v1.ValidateResponse
-	24, // 51: postroad.linkstate.v1.LinkStateService.Watch:output_type -> postroad.linkstate.v1.WatchResponse
-	46, // [46:52] is the sub-list for method output_type
-	40, // [40:46] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	2,  // 3: postroad.linkstate.v1.ConnectorState.degraded:type_name -> postroad.linkstate.v1.Degradation
+	7,  // 4: postroad.linkstate.v1.Frame.hello:type_name -> postroad.linkstate.v1.Hello
+	8,  // 5: postroad.linkstate.v1.Frame.digest:type_name -> postroad.linkstate.v1.Digest
+	11, // 6: postroad.linkstate.v1.Frame.records:type_name -> postroad.linkstate.v1.Records
+	16, // 7: postroad.linkstate.v1.Frame.keepalive:type_name -> postroad.linkstate.v1.Keepalive
+	10, // 8: postroad.linkstate.v1.Frame.want:type_name -> postroad.linkstate.v1.Want
+	9,  // 9: postroad.linkstate.v1.Digest.entries:type_name -> postroad.linkstate.v1.DigestEntry
+	0,  // 10: postroad.linkstate.v1.DigestEntry.status:type_name -> postroad.linkstate.v1.Status
+	4,  // 11: postroad.linkstate.v1.Records.records:type_name -> postroad.linkstate.v1.Record
+	14, // 12: postroad.linkstate.v1.Records.patches:type_name -> postroad.linkstate.v1.Patch
+	12, // 13: postroad.linkstate.v1.Records.waiting:type_name -> postroad.linkstate.v1.WaitingMail
+	13, // 14: postroad.linkstate.v1.Records.checkpoints:type_name -> postroad.linkstate.v1.Checkpoint
+	0,  // 15: postroad.linkstate.v1.Patch.status:type_name -> postroad.linkstate.v1.Status
+	1,  // 16: postroad.linkstate.v1.Patch.drain:type_name -> postroad.linkstate.v1.Drain
+	15, // 17: postroad.linkstate.v1.Patch.connectors:type_name -> postroad.linkstate.v1.PatchedConnector
+	2,  // 18: postroad.linkstate.v1.PatchedConnector.degraded:type_name -> postroad.linkstate.v1.Degradation
+	12, // 19: postroad.linkstate.v1.Keepalive.remembered:type_name -> postroad.linkstate.v1.WaitingMail
+	20, // 20: postroad.linkstate.v1.Keepalive.accounts:type_name -> postroad.linkstate.v1.AccountUsage
+	19, // 21: postroad.linkstate.v1.Keepalive.counts:type_name -> postroad.linkstate.v1.AccountCount
+	17, // 22: postroad.linkstate.v1.Keepalive.clone:type_name -> postroad.linkstate.v1.Clone
+	13, // 23: postroad.linkstate.v1.Keepalive.checkpoint:type_name -> postroad.linkstate.v1.Checkpoint
+	13, // 24: postroad.linkstate.v1.Keepalive.remembered_checkpoints:type_name -> postroad.linkstate.v1.Checkpoint
+	18, // 25: postroad.linkstate.v1.Clone.older:type_name -> postroad.linkstate.v1.Process
+	18, // 26: postroad.linkstate.v1.Clone.newer:type_name -> postroad.linkstate.v1.Process
+	21, // 27: postroad.linkstate.v1.AccountCount.day:type_name -> postroad.linkstate.v1.AccountUse
+	21, // 28: postroad.linkstate.v1.AccountUsage.minute:type_name -> postroad.linkstate.v1.AccountUse
+	21, // 29: postroad.linkstate.v1.AccountUsage.day:type_name -> postroad.linkstate.v1.AccountUse
+	6,  // 30: postroad.linkstate.v1.ExchangeRequest.frame:type_name -> postroad.linkstate.v1.Frame
+	6,  // 31: postroad.linkstate.v1.ExchangeResponse.frame:type_name -> postroad.linkstate.v1.Frame
+	26, // 32: postroad.linkstate.v1.WatchResponse.changes:type_name -> postroad.linkstate.v1.LinkChange
+	37, // 33: postroad.linkstate.v1.GetResponse.entry:type_name -> postroad.linkstate.v1.TableEntry
+	31, // 34: postroad.linkstate.v1.DiffResponse.differences:type_name -> postroad.linkstate.v1.Difference
+	34, // 35: postroad.linkstate.v1.ValidateResponse.checks:type_name -> postroad.linkstate.v1.Check
+	3,  // 36: postroad.linkstate.v1.Check.result:type_name -> postroad.linkstate.v1.CheckResult
+	37, // 37: postroad.linkstate.v1.ListResponse.entries:type_name -> postroad.linkstate.v1.TableEntry
+	39, // 38: postroad.linkstate.v1.ListResponse.nodes:type_name -> postroad.linkstate.v1.NodeDigest
+	40, // 39: postroad.linkstate.v1.ListResponse.neighbours:type_name -> postroad.linkstate.v1.Neighbour
+	4,  // 40: postroad.linkstate.v1.TableEntry.record:type_name -> postroad.linkstate.v1.Record
+	38, // 41: postroad.linkstate.v1.TableEntry.connectors:type_name -> postroad.linkstate.v1.ConnectorEntry
+	2,  // 42: postroad.linkstate.v1.ConnectorEntry.degraded:type_name -> postroad.linkstate.v1.Degradation
+	22, // 43: postroad.linkstate.v1.GossipService.Exchange:input_type -> postroad.linkstate.v1.ExchangeRequest
+	35, // 44: postroad.linkstate.v1.LinkStateService.List:input_type -> postroad.linkstate.v1.ListRequest
+	27, // 45: postroad.linkstate.v1.LinkStateService.Get:input_type -> postroad.linkstate.v1.GetRequest
+	29, // 46: postroad.linkstate.v1.LinkStateService.Diff:input_type -> postroad.linkstate.v1.DiffRequest
+	32, // 47: postroad.linkstate.v1.LinkStateService.Validate:input_type -> postroad.linkstate.v1.ValidateRequest
+	24, // 48: postroad.linkstate.v1.LinkStateService.Watch:input_type -> postroad.linkstate.v1.WatchRequest
+	23, // 49: postroad.linkstate.v1.GossipService.Exchange:output_type -> postroad.linkstate.v1.ExchangeResponse
+	36, // 50: postroad.linkstate.v1.LinkStateService.List:output_type -> postroad.linkstate.v1.ListResponse
+	28, // 51: postroad.linkstate.v1.LinkStateService.Get:output_type -> postroad.linkstate.v1.GetResponse
+	30, // 52: postroad.linkstate.v1.LinkStateService.Diff:output_type -> postroad.linkstate.v1.DiffResponse
+	33, // 53: postroad.linkstate.v1.LinkStateService.Validate:output_type -> postroad.linkstate.v1.ValidateResponse
+	25, // 54: postroad.linkstate.v1.LinkStateService.Watch:output_type -> postroad.linkstate.v1.WatchResponse
+	49, // [49:55] is the sub-list for method output_type
+	43, // [43:49] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_postroad_linkstate_v1_linkstate_proto_init() }
@@ -3510,7 +3631,7 @@ func file_postroad_linkstate_v1_linkstate_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_linkstate_v1_linkstate_proto_rawDesc), len(file_postroad_linkstate_v1_linkstate_proto_rawDesc)),
-			NumEnums:      3,
+			NumEnums:      4,
 			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   2,

@@ -1,0 +1,49 @@
+package mail
+
+import "time"
+
+// Degradation says in which way a link half works. The numbers are those of link state.
+type Degradation uint8
+
+// Kinds of degradation.
+const (
+	Sound     Degradation = iota
+	Refusing              // connections fail
+	Silent                // connections or transfers make no progress
+	Lossy                 // the line loses packets
+	Deferring             // the host defers mail for a trouble of its own
+	Hanging               // the host does not reply to the end of a message
+	// OnTrial follows a fault that only a real message can show. The link takes mail again, but none of high priority.
+	OnTrial
+)
+
+// Line is what TCP has seen of a line since the last such report.
+type Line struct {
+	Sent, Lost int           // packets; those that were sent again count in both
+	Delay      time.Duration // the round trip, with any queue in it
+	// Full says that packets wait in a queue on the way, so that losses may come from too much traffic.
+	Full bool
+}
+
+// Trial is a session without a message that tests a link.
+type Trial struct {
+	// Within bounds the opening of the connection, and each later step.
+	Within time.Duration
+	// From and To are offered with MAIL and RCPT, unless To is empty. The first recipient that meets no trouble ends the offer.
+	From Address
+	To   []Address
+	// Padded asks for further packets, to measure losses.
+	Padded bool
+}
+
+// TrialResult is how a trial has ended.
+type TrialResult struct {
+	// Failure is the failed connection or the deferral. It is nil if there was none.
+	Failure *Outcome
+	// Late says that the time of a step has run out.
+	Late bool
+	Line Line
+}
+
+// NoDetour stands among the visited groups of a message that a spare exit has refused. It does not go round a degraded link again.
+func NoDetour() GUID { return GUID{0: 0xff, 15: 0xde} }

@@ -1,0 +1,110 @@
+package queue
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/schedule"
+)
+
+// A spare exit is seldom used, and may refuse our address, the sender or the size. A detour must not turn a delay into a bounce, so
+// mail that the spare refuses goes back to the degraded exit, which alone may bounce it. Mail that the spare defers goes back when
+// that exit is well again.
+
+// onDetour reports whether a connection hands mail to a spare exit in place of a degraded one.
+func (f *connection) onDetour() bool {
+	h := &f.hop
+	return !h.Around.IsZero() && h.Around != mail.NoDetour() && h.Kind != mail.HopNode
+}
+
+// turnBack marks the entries of a transaction that go back to their own exit, and defers their failed recipients.
+func (se *settler) turnBack(d *delivery, outcomes []mail.Outcome, hop mail.Hop) {
+	for n := range d.parts {
+		p := &d.parts[n]
+		for i := p.from; i < p.to; i++ {
+			o := &outcomes[i]
+			switch {
+			case o.Quarantine || o.Discarded || o.Result == mail.Delivered:
+			case o.Result == mail.Failed:
+				se.dispatcher.spares.refused(hop, o, se.log)
+				o.Result, o.Status = mail.Deferred, statusHeld
+				p.goesBack = true
+			case o.Reply != nil && !p.goesBack:
+				key, err := schedule.ParseName(p.queue)
+				p.goesBack = err == nil && se.c.hop(key).AroundIsWell
+			}
+		}
+	}
+	if reached(outcomes) {
+		se.dispatcher.spares.took(hop)
+	}
+}
+
+// goBack moves an entry to a queue that leads to the exit which it was to go round, and that takes no detour. The result is nil
+// if the entry was quarantined instead.
+func (se *settler) goBack(s *settled, p part, hop mail.Hop, now time.Time) *settled {
+	if s == nil || s.next == nil || s.to != "" {
+		return s
+	}
+	key, err := schedule.ParseName(p.queue)
+	t, tagErr := schedule.DecodeTag(s.next.Tag, true)
+	if err != nil || tagErr != nil {
+		return s
+	}
+	key.Destination.Connector = hop.Around
+	key.Visited = schedule.KeyOf(key.Destination, key.Class, append(slices.Clip(key.Visited), mail.NoDetour())).Visited
+	t.Failed = 0 // the wait was meant for the spare
+	return se.moveInstead(s, p, key, t, now.UnixMilli())
+}
+
+// RefusingSpare is an exit that has refused mail which was going round a degraded connector.
+type RefusingSpare struct {
+	Connector string // empty for mail that leaves without a connector
+	NextHop   string
+	Around    mail.GUID // the degraded connector
+	Reply     string    // the latest refusal
+	Refused   int       // recipients since the spare last took such mail
+	At        time.Time
+}
+
+// refusingSpares remembers those exits until they take such mail, or for spareMemory.
+type refusingSpares struct {
+	mu   sync.Mutex
+	list []RefusingSpare
+}
+
+const spareMemory = 24 * time.Hour
+
+func (r *refusingSpares) refused(hop mail.Hop, o *mail.Outcome, log *zap.Logger) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	i := slices.IndexFunc(r.list, func(s RefusingSpare) bool { return s.Connector == hop.ConnectorName })
+	if i < 0 {
+		i = len(r.list)
+		r.list = append(r.list, RefusingSpare{Connector: hop.ConnectorName})
+		log.Warn("spare_refused", zap.String("connector", hop.ConnectorName), zap.String("next_hop", hop.Name), zap.String("reason", o.Text))
+	}
+	s := &r.list[i]
+	s.NextHop, s.Around, s.Reply, s.At = hop.Name, hop.Around, o.Text, o.At
+	s.Refused++
+}
+
+func (r *refusingSpares) took(hop mail.Hop) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	// One refusal may be about a size or a sender, so other mail that passes does not clear it for an hour.
+	r.list = slices.DeleteFunc(r.list, func(s RefusingSpare) bool { return s.Connector == hop.ConnectorName && time.Since(s.At) > time.Hour })
+}
+
+// RefusingSpares lists the exits of this server that have lately refused mail on a detour.
+func (d *dispatcher) RefusingSpares() []RefusingSpare {
+	r := &d.spares
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.list = slices.DeleteFunc(r.list, func(s RefusingSpare) bool { return d.c.Now().Sub(s.At) > spareMemory })
+	return slices.Clone(r.list)
+}

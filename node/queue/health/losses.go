@@ -1,0 +1,108 @@
+package health
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/postroad/postroad/node/mail"
+)
+
+// TCP loses packets whenever it fills a line, and many at once when it first finds the limit. So only the losses of a line that
+// is not full count, and only if they go on.
+const (
+	// tolerated is the share of packets that a sound line may lose.
+	tolerated = 0.05
+	// A sample has at least samplePackets, and lasts for a second and sampleTrips round trips.
+	samplePackets, sampleTrips = 8, 4
+	// Of the last keptSamples, at least lossySamples and at least half must be lossy.
+	keptSamples, lossySamples = 12, 4
+	// forgetAfter is the pause (ms) after which earlier samples say nothing about the line.
+	forgetAfter = 10 * minute
+
+	// A link needs so many clean packets to return: leastPackets after a stall, and lossyPackets after losses.
+	leastPackets, lossyPackets = 30, 100
+)
+
+// count is a number of packets, and how many of them were lost.
+type count struct{ sent, lost int }
+
+func (c *count) add(l mail.Line) { c.sent, c.lost = c.sent+l.Sent, c.lost+l.Lost }
+
+func (c count) share() float64 { return float64(c.lost) / float64(max(c.sent, 1)) }
+
+// tooMany reports whether the losses are above the tolerated share by more than chance explains, which is 2.5 standard deviations.
+func (c count) tooMany() bool {
+	n := float64(c.sent)
+	return float64(c.lost) > tolerated*n+2.5*math.Sqrt(tolerated*(1-tolerated)*n)
+}
+
+// text is rounded to five percent, because the measure is no better.
+func (c count) text() string {
+	return fmt.Sprintf("loses %.0f %% of packets", 5*max(math.Round(20*min(c.share(), 1)), 1))
+}
+
+// losses has the latest samples of a sound link.
+type losses struct {
+	samples   [keptSamples]count
+	taken     int
+	open      count
+	began, at int64 // of the open sample, and of the last report
+}
+
+// add takes a report, and says whether the line keeps losing packets.
+func (s *losses) add(l mail.Line, now int64) bool {
+	if now-s.at > forgetAfter {
+		*s = losses{began: now}
+	}
+	s.at = now
+	s.open.add(l)
+	if s.open.sent < samplePackets || now-s.began < second+sampleTrips*l.Delay.Milliseconds() {
+		return false
+	}
+	s.samples[s.taken%keptSamples] = s.open
+	s.taken++
+	s.open, s.began = count{}, now
+	// A short run of recent samples can decide as well as all of them, so a long clean past does not hide a fault.
+	var run count
+	lossy := 0
+	for n := 1; n <= min(s.taken, keptSamples); n++ {
+		c := s.samples[(s.taken-n)%keptSamples]
+		run = count{run.sent + c.sent, run.lost + c.lost}
+		if c.share() > tolerated {
+			lossy++
+		}
+		if lossy >= lossySamples && 2*lossy >= n && run.tooMany() {
+			s.open = run
+			return true
+		}
+	}
+	return false
+}
+
+// total is the run of samples that has just decided.
+func (s *losses) total() count { return s.open }
+
+// packetsNeeded is how many clean packets show that the line of a degraded link is well again.
+func (j *Judge) packetsNeeded() int {
+	switch j.verdict.Cause {
+	case mail.Lossy:
+		return lossyPackets
+	case mail.Silent:
+		return leastPackets
+	}
+	return 0
+}
+
+// weigh counts packets of a degraded link, and reports whether they speak for its return.
+func (j *Judge) weigh(l mail.Line) bool {
+	j.all.add(l)
+	j.clean.add(l)
+	if j.packetsNeeded() == 0 || float64(j.clean.lost) <= 1+tolerated/2*float64(j.clean.sent) {
+		return true
+	}
+	if j.verdict.Cause == mail.Silent && j.all.sent >= leastPackets && j.all.tooMany() {
+		j.verdict = Verdict{mail.Lossy, j.all.text()} // now the cause of the stall is known
+	}
+	j.passes, j.clean = 0, count{}
+	return false
+}

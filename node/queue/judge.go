@@ -1,0 +1,45 @@
+package queue
+
+import (
+	"go.uber.org/zap"
+
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/schedule"
+)
+
+// try performs an EffectTrial.
+func (d *dispatcher) try(e schedule.Effect) {
+	var r *mail.TrialResult
+	if d.c.Trial != nil {
+		r = d.c.Trial(d.draining, e.Hop.Connector, *e.Trial)
+	}
+	if d.draining.Err() == nil {
+		d.do(func(now int64) { d.sched.Tried(e.Hop.Connector, r, now) })
+	}
+}
+
+// announce performs an EffectVerdict.
+func (d *dispatcher) announce(e schedule.Effect) {
+	connector := zap.String("connector", e.Hop.ConnectorName)
+	switch e.Cause {
+	case mail.Sound:
+		d.log.Info("link_no_longer_degraded", connector)
+	case mail.OnTrial:
+		d.log.Info("link_on_trial", connector)
+	default:
+		d.log.Warn("link_degraded", connector, zap.String("next_hop", e.Hop.Name), zap.String("reason", e.Reason))
+	}
+	if d.c.Degraded != nil {
+		d.c.Degraded(e.Hop.Connector, e.Cause, e.Reason)
+	}
+}
+
+// LinkDown records that link state has found a connector down at this server, or up again. That overrides a degradation.
+func (d *dispatcher) LinkDown(connector mail.GUID) {
+	d.do(func(now int64) { d.sched.LinkDown(connector, now) })
+}
+
+// Warn records that another bridgehead has just found the connector of a hop degraded.
+func (d *dispatcher) Warn(h mail.Hop) {
+	d.do(func(now int64) { d.sched.Warn(h, now) })
+}
