@@ -100,8 +100,13 @@ func (t *Table) moves(d Decision, group int32, m *Message) bool {
 	if d.Kind != ToNode && d.Kind != Outbound {
 		return false
 	}
+	if group == t.group {
+		return true
+	}
+	// A report may have a decision without a path of its own, if it uses a connector that is limited to listed senders.
 	q := t.ask(m, nil)
-	return group == t.group || t.heldOn(q.tree(group), group).IsZero()
+	way := q.tree(group)
+	return way.dist[group] != noPath && t.heldOn(way, group).IsZero()
 }
 
 // around completes a decision of a table without degraded links: it names the exit that the message would otherwise take.

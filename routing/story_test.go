@@ -267,6 +267,10 @@ func (s *story) set(name string, o options) error {
 					b.SinceMS = 1000
 				}
 			}
+			if slices.Contains(o.list("degraded"), s.names[b.Server]) {
+				how := map[string]Degraded{"": DegradedHere, "host": DegradedHost, "trial": DegradedOnTrial, "reported": DegradedReported}
+				b.Degraded, b.Reason, b.SinceMS = how[o["how"]], "loses 30 % of packets", 1000
+			}
 			if o.has("up") {
 				*b = Bridgehead{Server: b.Server, Up: true}
 			}
@@ -323,6 +327,7 @@ func (s *story) ask(line string, w []string) {
 		top.Self = guid(o["from"])
 	}
 	m := &Message{SizeBound: o.number("size"), Priority: int8(o.number("priority")), System: o.has("system"), Connector: guid(o["connector"]), Sender: NewSenderSet(senderIDs(o.list("sender"))...), Bucket: uint8(o.number("bucket"))}
+	m.NoDetour = o.has("nodetour")
 	for _, v := range o.list("visited") {
 		m.Visited = append(m.Visited, guid(v))
 	}

@@ -1,0 +1,160 @@
+package queue
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/schedule"
+)
+
+// twoExits routes by the verdict on the host "relay", with the host "spare" beside it.
+type twoExits struct {
+	*rig
+	Router
+	began time.Time
+
+	lock     sync.Mutex
+	cause    mail.Degradation
+	verdicts []string          // the second and the reason of each
+	replies  map[string]string // by host, or by host and recipient
+}
+
+func (x *twoExits) Hop(_ mail.Destination, _ mail.Class, visited []mail.GUID) mail.Hop {
+	x.lock.Lock()
+	defer x.lock.Unlock()
+	if x.cause == mail.Sound || x.cause == mail.OnTrial || slices.Contains(visited, mail.NoDetour()) {
+		return relayHost
+	}
+	return mail.Hop{Kind: mail.HopSmartHost, Name: "spare", Connector: mail.GUID{8}, ConnectorName: "spare", Around: relayHost.Connector}
+}
+
+func (x *twoExits) says(who, text string) {
+	x.lock.Lock()
+	defer x.lock.Unlock()
+	x.replies[who] = text
+}
+
+func (x *twoExits) answer(host string, to mail.Address) mail.Outcome {
+	x.lock.Lock()
+	defer x.lock.Unlock()
+	for _, who := range []string{host + " " + to.String(), host} {
+		if text := x.replies[who]; text != "" {
+			o := replied(text)
+			o.Command = mail.CommandRcpt
+			return o
+		}
+	}
+	return delivered
+}
+
+func (x *twoExits) told() []string {
+	x.lock.Lock()
+	defer x.lock.Unlock()
+	return slices.Clone(x.verdicts)
+}
+
+func startTwoExits(replies map[string]string) *twoExits {
+	g := newRig()
+	x := &twoExits{rig: g, Router: g.router, began: time.Now(), replies: replies}
+	g.agent.answer = func(h mail.Hop, _ *mail.Transaction, to mail.Target) mail.Outcome {
+		return x.answer(h.Name, to.Address)
+	}
+	g.start(func(c *Config) {
+		c.Router, c.Retry = x, schedule.DefaultRetryPolicy()
+		c.Trial = func(_ context.Context, _ mail.GUID, t mail.Trial) *mail.TrialResult {
+			var r mail.TrialResult
+			for _, to := range t.To {
+				if r.Failure = new(x.answer("relay", to)); r.Failure.Result == mail.Delivered {
+					return &mail.TrialResult{}
+				}
+			}
+			return &r
+		}
+		c.Degraded = func(connector mail.GUID, cause mail.Degradation, reason string) {
+			x.lock.Lock()
+			if connector == relayHost.Connector {
+				x.cause = cause
+			}
+			x.verdicts = append(x.verdicts, strings.TrimSpace(fmt.Sprintf("%d %s", int(time.Since(x.began).Seconds()), reason)))
+			x.lock.Unlock()
+			g.router.changed()
+		}
+	})
+	return x
+}
+
+const localError = "451 4.3.0 local error"
+
+func TestTheFirstDeferredMessageFindsTheSpareExit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := startTwoExits(map[string]string{"relay": localError})
+		defer x.stop()
+		x.send(1, "a@x")
+		pass(2 * time.Second)
+		equal(t, "delivered", x.agent.got(), []string{"spare a@x"})
+		pass(time.Hour)
+		equal(t, "verdicts while the fault lasts", x.told(), []string{"0 " + localError})
+
+		x.says("relay", "")
+		pass(70 * time.Second)
+		x.send(2, "b@x")
+		pass(time.Second)
+		equal(t, "delivered after the cure", x.agent.got(), []string{"relay b@x", "spare a@x"})
+	})
+}
+
+func TestRepliesAboutOneRecipientDegradeNothing(t *testing.T) {
+	for name, replies := range map[string]map[string]string{
+		"greylisting":        {"relay": "450 4.2.0 Greylisted"},
+		"a full mailbox":     {"relay a@x": "452 4.2.2 mailbox full", "relay b@y": "452 4.2.2 mailbox full"},
+		"one bad domain":     {"relay a@x": "451 4.3.0 lookup failure"},
+		"a provider's limit": {"relay": "451 4.3.2 rate limit"},
+		"unknown users":      {"relay": "550 5.1.1 no such user"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				x := startTwoExits(replies)
+				defer x.stop()
+				for n := range 20 {
+					x.send(n+1, []string{"a@x", "b@y"}[n%2])
+					pass(5 * time.Second)
+				}
+				pass(time.Hour)
+				equal(t, "verdicts", x.told(), nil)
+			})
+		})
+	}
+}
+
+func TestASpareExitBouncesNothing(t *testing.T) {
+	for _, refusal := range []string{"554 5.7.1 relay access denied", "552 5.3.4 too large", "553 5.7.1 sender not yours"} {
+		t.Run(refusal, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				x := startTwoExits(map[string]string{"relay": localError, "spare": refusal})
+				defer x.stop()
+				x.send(1, "a@x", "nosuch@x")
+				pass(5 * time.Minute)
+				equal(t, "reports during the fault", x.reporter.got(), nil)
+				if s := x.RefusingSpares(); len(s) != 1 || s[0].Connector != "spare" || !strings.Contains(s[0].Reply, refusal) || s[0].Refused != 2 {
+					t.Errorf("the refusing spares are %+v", s)
+				}
+
+				// The message's own exit may still refuse a recipient.
+				x.says("relay", "")
+				x.says("relay nosuch@x", "550 5.1.1 no such user")
+				pass(15 * time.Minute)
+				equal(t, "the report and the message", x.agent.got(), []string{"relay a@here", "relay a@x"})
+				if got := x.reporter.got(); len(got) != 1 || !strings.Contains(got[0], "nosuch@x") {
+					t.Errorf("the reports are %q", got)
+				}
+			})
+		})
+	}
+}
