@@ -209,8 +209,8 @@ image: build ## a container image of the static binary; needs a container engine
 	install -m 644 $(ROOTS) $(BIN)/image/ca-certificates.crt
 	docker build -f deploy/docker/Dockerfile -t $(IMAGE) $(BIN)/image
 
-bench: build peers ## Postroad beside Postfix, in one run, with ratios, and its growth; about half an hour, see docs/benchmarks.md
-	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 60m ./test/bench
+bench: build peers ## Postroad beside Postfix, in one run, with ratios, and its growth; about an hour, see docs/benchmarks.md
+	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 120m ./test/bench
 
 cover: ## statement coverage of the unit tests
 	$(GO) test -coverprofile $(BIN)/cover.out $(UNIT)
