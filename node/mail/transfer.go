@@ -37,7 +37,7 @@ type TransferProgress struct {
 	Rate int64
 	// Awaits names the command whose reply is missing, such as "RCPT". It is empty while the content is being sent.
 	Awaits string
-	// Unacked says that packets are on their way, and Ended that the host has acknowledged all of the message.
+	// Unacked says that packets are on their way, and Ended that the host may have all of the message.
 	Unacked, Ended bool
 	// Connecting says that a further connection is being opened for the transaction. No report follows until it is open.
 	Connecting bool

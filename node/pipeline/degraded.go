@@ -10,40 +10,30 @@ import (
 	"github.com/postroad/postroad/node/mail"
 )
 
-// trial tests the link of a connector for the queues. One remote bridgehead that passes is enough. The result is nil if the
-// connector is gone or down, or waits for its schedule.
-func (p *Pipeline) trial(ctx context.Context, connector mail.GUID, t mail.Trial) (result *mail.TrialResult) {
+// trial tests the link of a connector for the queues. last is the hop that has had its mail. The result is nil if the connector
+// is gone, down or switched off, or waits for its schedule.
+func (p *Pipeline) trial(ctx context.Context, last mail.Hop, t mail.Trial) *mail.TrialResult {
 	now := time.Now()
-	own, ours := p.Links.Table().Get(linkstate.GUID(p.member.guid())).Connector(linkstate.GUID(connector))
-	if !ours || own.IsDown() || slices.Contains(p.Table.Waiting(func(week *mail.Timetable) bool { return week.IsOpen(now) }), connector) {
+	own, ours := p.Links.Table().Get(linkstate.GUID(p.member.guid())).Connector(linkstate.GUID(last.Connector))
+	waits := slices.Contains(p.Table.Waiting(func(week *mail.Timetable) bool { return week.IsOpen(now) }), last.Connector)
+	hop, inUse := p.Table.TrialHop(last.Connector, last.Server)
+	if !ours || own.IsDown() || waits || !inUse {
 		return nil
 	}
-	hops := p.Table.Probes(connector, mail.GUID{})
-	results := make(chan mail.TrialResult, len(hops))
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	for _, hop := range hops[:min(len(hops), mostTrials)] {
-		go func() { results <- p.Agent.Try(ctx, hop, t) }()
-	}
-	for range min(len(hops), mostTrials) {
-		if result = new(<-results); result.Failure == nil {
-			break
-		}
-	}
-	return result
+	return new(p.Agent.Try(ctx, hop, t))
 }
-
-// mostTrials is how many remote bridgeheads a trial asks at once. Those that are known to live come first.
-const mostTrials = 2
 
 func (p *Pipeline) degraded(connector mail.GUID, cause mail.Degradation, reason string) {
 	p.Links.SetDegraded(connector, linkstate.Degradation(cause), reason)
 }
 
-// followVerdicts tells the queues when a connector of this server goes down or up here, or is degraded at another bridgehead.
+// followVerdicts tells the queues when a connector of this server goes down or up here, gets other hosts, or is degraded at another
+// bridgehead.
 func (p *Pipeline) followVerdicts(ctx context.Context) {
 	changed := make(chan struct{}, 1)
 	defer p.Links.Subscribe(func() { pace.Wake(changed) })()
+	p.Table.Subscribe(func() { pace.Wake(changed) })
+	hosts := map[linkstate.GUID][]string{}
 	self := linkstate.GUID(p.member.guid())
 	var before *linkstate.Table
 	for {
@@ -59,7 +49,7 @@ func (p *Pipeline) followVerdicts(ctx context.Context) {
 				p.noteVerdicts(old, r, own)
 			}
 		}
-		before = table
+		before, hosts = table, p.noteHosts(own, hosts)
 		pace.Sleep(ctx, verdictsEvery)
 	}
 }
@@ -76,11 +66,34 @@ func (p *Pipeline) noteVerdicts(old, r, own *linkstate.Record) {
 		newlyAvoided := is.Down && is.Degraded != linkstate.Sound && !was.Down
 		switch {
 		case r == own && is.IsDown() != was.IsDown():
-			p.Queues.LinkDown(connector)
+			p.Queues.DropVerdict(connector)
 		case r != own && ours && newlyAvoided && is.Degraded != linkstate.Hanging:
 			if hops := p.Table.Probes(connector, mail.GUID{}); len(hops) > 0 {
 				p.Queues.Warn(hops[0])
 			}
 		}
 	}
+}
+
+// noteHosts returns the smart hosts of this server's degraded connectors. A verdict ends if they differ from those before, so
+// that an administrator's cure need not wait for the end of a rest.
+func (p *Pipeline) noteHosts(own *linkstate.Record, before map[linkstate.GUID][]string) map[linkstate.GUID][]string {
+	if own == nil {
+		return nil
+	}
+	hosts := map[linkstate.GUID][]string{}
+	for _, c := range own.Connectors {
+		if c.Degraded == linkstate.Sound {
+			continue
+		}
+		hop, _ := p.Table.TrialHop(mail.GUID(c.Connector), mail.GUID{})
+		if hop.Kind == mail.HopNode {
+			continue
+		}
+		hosts[c.Connector] = slices.Sorted(slices.Values(hop.Hosts))
+		if was, known := before[c.Connector]; known && !slices.Equal(was, hosts[c.Connector]) {
+			p.Queues.DropVerdict(mail.GUID(c.Connector))
+		}
+	}
+	return hosts
 }

@@ -166,8 +166,10 @@ type Config struct {
 	Silent func(hop mail.Hop)
 	// Degraded is told of each new verdict on a connector. It may be nil, and must not block.
 	Degraded func(connector mail.GUID, cause mail.Degradation, reason string)
-	// Trial tests the link of a connector, and returns nil if that is not in use now. It may be nil.
-	Trial func(ctx context.Context, connector mail.GUID, t mail.Trial) *mail.TrialResult
+	// Trial tests the link of the connector of a hop, and returns nil if that is not in use now. It may be nil.
+	Trial func(ctx context.Context, last mail.Hop, t mail.Trial) *mail.TrialResult
+	// spares is set by New. Routing needs it, because mail leaves a spare exit that takes no connections.
+	spares *refusingSpares
 
 	// Describe returns the display name of a destination, by default its String. It must be fast and must not call the runner.
 	Describe func(mail.Destination) string
@@ -216,7 +218,12 @@ func (c *Config) hop(k schedule.Key) mail.Hop {
 	case k.Via != "":
 		return c.Router.Via(k.Via, k.Class)
 	}
-	return c.Router.Hop(k.Destination, k.Class, k.Visited)
+	hop := c.Router.Hop(k.Destination, k.Class, k.Visited)
+	if hop.AroundIsWell && c.spares.failed(hop) {
+		k = backTo(k, hop.Around)
+		return c.Router.Hop(k.Destination, k.Class, k.Visited)
+	}
+	return hop
 }
 
 func (c *Config) now() int64 { return c.Now().UnixMilli() }

@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
@@ -100,6 +101,9 @@ func (f *connection) conclude(end schedule.Ending) {
 		return
 	}
 	f.reclaim(end.Err)
+	if end.Err != "" && f.onDetour() && f.c.spares.fails(f.hop) {
+		pace.Wake(f.dispatcher.rerouted)
+	}
 	f.dispatcher.do(func(now int64) {
 		delete(f.dispatcher.connections, f.id)
 		f.noteRefusal(&end, now)

@@ -12,8 +12,8 @@ import (
 )
 
 // A spare exit is seldom used, and may refuse our address, the sender or the size. A detour must not turn a delay into a bounce, so
-// mail that the spare refuses goes back to the degraded exit, which alone may bounce it. Mail that the spare defers goes back when
-// that exit is well again.
+// mail that the spare refuses goes back to the degraded exit, which alone may bounce it. Mail that the spare defers, or for which it
+// takes no connection, goes back when that exit is well again.
 
 // onDetour reports whether a connection hands mail to a spare exit in place of a degraded one.
 func (f *connection) onDetour() bool {
@@ -30,7 +30,7 @@ func (se *settler) turnBack(d *delivery, outcomes []mail.Outcome, hop mail.Hop) 
 			switch {
 			case o.Quarantine || o.Discarded || o.Result == mail.Delivered:
 			case o.Result == mail.Failed:
-				se.dispatcher.spares.refused(hop, o, se.log)
+				se.c.spares.refused(hop, o, se.log)
 				o.Result, o.Status = mail.Deferred, statusHeld
 				p.goesBack = true
 			case o.Reply != nil && !p.goesBack:
@@ -40,7 +40,7 @@ func (se *settler) turnBack(d *delivery, outcomes []mail.Outcome, hop mail.Hop) 
 		}
 	}
 	if reached(outcomes) {
-		se.dispatcher.spares.took(hop)
+		se.c.spares.took(hop)
 	}
 }
 
@@ -55,10 +55,17 @@ func (se *settler) goBack(s *settled, p part, hop mail.Hop, now time.Time) *sett
 	if err != nil || tagErr != nil {
 		return s
 	}
-	key.Destination.Connector = hop.Around
-	key.Visited = schedule.KeyOf(key.Destination, key.Class, append(slices.Clip(key.Visited), mail.NoDetour())).Visited
 	t.Failed = 0 // the wait was meant for the spare
-	return se.moveInstead(s, p, key, t, now.UnixMilli())
+	return se.moveInstead(s, p, backTo(key, hop.Around), t, now.UnixMilli())
+}
+
+// backTo returns the queue that leads to an exit without a detour.
+func backTo(k schedule.Key, exit mail.GUID) schedule.Key {
+	k.Destination.Connector = exit
+	if !slices.Contains(k.Visited, mail.NoDetour()) {
+		k.Visited = schedule.KeyOf(k.Destination, k.Class, append(slices.Clip(k.Visited), mail.NoDetour())).Visited
+	}
+	return k
 }
 
 // RefusingSpare is an exit that has refused mail which was going round a degraded connector.
@@ -75,6 +82,23 @@ type RefusingSpare struct {
 type refusingSpares struct {
 	mu   sync.Mutex
 	list []RefusingSpare
+	// failing has the connectors on which a connection with such mail has failed.
+	failing map[mail.GUID]bool
+}
+
+// fails records a failed connection, and reports whether that is news.
+func (r *refusingSpares) fails(hop mail.Hop) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	news := !r.failing[hop.Connector]
+	r.failing[hop.Connector] = true
+	return news
+}
+
+func (r *refusingSpares) failed(hop mail.Hop) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.failing[hop.Connector]
 }
 
 const spareMemory = 24 * time.Hour
@@ -96,13 +120,14 @@ func (r *refusingSpares) refused(hop mail.Hop, o *mail.Outcome, log *zap.Logger)
 func (r *refusingSpares) took(hop mail.Hop) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	delete(r.failing, hop.Connector)
 	// One refusal may be about a size or a sender, so other mail that passes does not clear it for an hour.
 	r.list = slices.DeleteFunc(r.list, func(s RefusingSpare) bool { return s.Connector == hop.ConnectorName && time.Since(s.At) > time.Hour })
 }
 
 // RefusingSpares lists the exits of this server that have lately refused mail on a detour.
 func (d *dispatcher) RefusingSpares() []RefusingSpare {
-	r := &d.spares
+	r := d.c.spares
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.list = slices.DeleteFunc(r.list, func(s RefusingSpare) bool { return d.c.Now().Sub(s.At) > spareMemory })

@@ -29,10 +29,11 @@ type twoExits struct {
 func (x *twoExits) Hop(_ mail.Destination, _ mail.Class, visited []mail.GUID) mail.Hop {
 	x.lock.Lock()
 	defer x.lock.Unlock()
-	if x.cause == mail.Sound || x.cause == mail.OnTrial || slices.Contains(visited, mail.NoDetour()) {
+	well, marked := x.cause == mail.Sound || x.cause == mail.OnTrial, slices.Contains(visited, relayHost.Connector)
+	if well && !marked || slices.Contains(visited, mail.NoDetour()) {
 		return relayHost
 	}
-	return mail.Hop{Kind: mail.HopSmartHost, Name: "spare", Connector: mail.GUID{8}, ConnectorName: "spare", Around: relayHost.Connector}
+	return mail.Hop{Kind: mail.HopMX, Name: "spare", Connector: mail.GUID{8}, ConnectorName: "spare", Around: relayHost.Connector, AroundIsWell: well}
 }
 
 func (x *twoExits) says(who, text string) {
@@ -68,7 +69,7 @@ func startTwoExits(replies map[string]string) *twoExits {
 	}
 	g.start(func(c *Config) {
 		c.Router, c.Retry = x, schedule.DefaultRetryPolicy()
-		c.Trial = func(_ context.Context, _ mail.GUID, t mail.Trial) *mail.TrialResult {
+		c.Trial = func(_ context.Context, _ mail.Hop, t mail.Trial) *mail.TrialResult {
 			var r mail.TrialResult
 			for _, to := range t.To {
 				if r.Failure = new(x.answer("relay", to)); r.Failure.Result == mail.Delivered {
@@ -99,7 +100,7 @@ func TestTheFirstDeferredMessageFindsTheSpareExit(t *testing.T) {
 		x.send(1, "a@x")
 		pass(2 * time.Second)
 		equal(t, "delivered", x.agent.got(), []string{"spare a@x"})
-		pass(time.Hour)
+		pass(25 * time.Minute)
 		equal(t, "verdicts while the fault lasts", x.told(), []string{"0 " + localError})
 
 		x.says("relay", "")
@@ -156,5 +157,41 @@ func TestASpareExitBouncesNothing(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// Mail from another site keeps the spare that was chosen for it, even if its own exit is well by the time that it arrives.
+func TestMailLeavesASpareThatDoesNotTakeIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		dial  error
+		reply string
+		want  string
+	}{
+		"the spare works":               {want: "spare a@x"},
+		"the spare defers":              {reply: "450 4.2.0 Greylisted", want: "relay a@x"},
+		"the spare takes no connection": {dial: failedDial{mail.Defer(mail.StatusNoAnswer, "i/o timeout")}, want: "relay a@x"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				x := startTwoExits(map[string]string{"spare": c.reply})
+				defer x.stop()
+				x.agent.dial = func(h mail.Hop) error { return map[string]error{"spare": c.dial}[h.Name] }
+				env := envelope(1, "a@x")
+				env.Visited = []mail.GUID{relayHost.Connector}
+				x.store.accept(env)
+				x.Enqueue(env.ID, env)
+				pass(2 * time.Second)
+				equal(t, "delivered", x.agent.got(), []string{c.want})
+			})
+		})
+	}
+}
+
+func TestARedirectEndsADetour(t *testing.T) {
+	redirect := Action{Verb: VerbRedirect}
+	redirect.To.Connector = mail.GUID{9}
+	to := redirect.to(schedule.KeyOf(mail.Destination{Place: mail.PlaceForeign}, mail.Class{}, []mail.GUID{relayHost.Connector}))
+	if !slices.Contains(to.Visited, mail.NoDetour()) || to.Destination.Connector != redirect.To.Connector {
+		t.Errorf("the mail could go back from %+v", to)
 	}
 }

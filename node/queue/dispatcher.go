@@ -38,9 +38,8 @@ type dispatcher struct {
 	slowdowns   int64 // see Throttling
 	paced       time.Duration
 
-	quiet  *sync.Cond // broadcast after each input; Drain waits for it
-	watch  watch
-	spares refusingSpares
+	quiet *sync.Cond // broadcast after each input; Drain waits for it
+	watch watch
 
 	// These channels wake clockLoop, tellLoop, rerouteLoop and sizesLoop. Each buffers one signal.
 	ring, told, rerouted, sized chan struct{}

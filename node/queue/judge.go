@@ -11,7 +11,7 @@ import (
 func (d *dispatcher) try(e schedule.Effect) {
 	var r *mail.TrialResult
 	if d.c.Trial != nil {
-		r = d.c.Trial(d.draining, e.Hop.Connector, *e.Trial)
+		r = d.c.Trial(d.draining, e.Hop, *e.Trial)
 	}
 	if d.draining.Err() == nil {
 		d.do(func(now int64) { d.sched.Tried(e.Hop.Connector, r, now) })
@@ -34,9 +34,9 @@ func (d *dispatcher) announce(e schedule.Effect) {
 	}
 }
 
-// LinkDown records that link state has found a connector down at this server, or up again. That overrides a degradation.
-func (d *dispatcher) LinkDown(connector mail.GUID) {
-	d.do(func(now int64) { d.sched.LinkDown(connector, now) })
+// DropVerdict forgets the degradation of a connector, because it has gone down or up at this server, or has other hosts.
+func (d *dispatcher) DropVerdict(connector mail.GUID) {
+	d.do(func(now int64) { d.sched.DropVerdict(connector, now) })
 }
 
 // Warn records that another bridgehead has just found the connector of a hop degraded.

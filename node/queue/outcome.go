@@ -70,7 +70,7 @@ func (se *settler) finish(d *delivery, outcomes []mail.Outcome, f *connection) {
 	}
 	se.dispatcher.do(func(now int64) {
 		s := se.dispatcher.sched
-		s.Judge(f.id, d.Envelope.From, d.Targets, outcomes, &d.transfer, now)
+		s.Judge(f.id, d.Envelope, d.Targets, outcomes, &d.transfer, now)
 		f.holdRefused(d, outcomes, now)
 		for i := range d.parts {
 			p := &d.parts[i]

@@ -33,6 +33,20 @@ func (s *snapshot) markDetour(hop mail.Hop, decision routing.Decision, visited [
 	return hop
 }
 
+// TrialHop returns the hop that a trial of a connector tests. That is the remote bridgehead which has had the mail, unless it is
+// unavailable, because a sound one beside it would pass in its place. ok is false for a connector that takes no mail.
+func (r *Route) TrialHop(connector, server mail.GUID) (hop mail.Hop, ok bool) {
+	s := r.current.Load()
+	if s.isUnavailable(routing.GUID(server)) {
+		server = mail.GUID{}
+	}
+	c, hops := s.findConnector(routing.GUID(connector)), r.Probes(connector, server)
+	if c == nil || !takesNewMail(c) || len(hops) == 0 {
+		return hop, false
+	}
+	return hops[0], true
+}
+
 func (s *snapshot) isExitConnector(guid mail.GUID) bool {
 	_, smtp := s.config.SMTPConnectorByGUID(directory.GUID(guid))
 	_, foreign := s.config.ForeignConnectorByGUID(directory.GUID(guid))

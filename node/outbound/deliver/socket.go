@@ -18,6 +18,7 @@ import (
 type flow struct {
 	acked     uint64 // octets that the host has acknowledged
 	queued    int64  // octets that the kernel has taken, and that the host has not acknowledged
+	unsent    int64  // the part of them that it has not sent yet
 	repeating bool   // a packet timed out, was sent again, and is still not acknowledged
 	// inFlight says that packets are on their way. sent counts all packets with data, and lost those that were needed again.
 	inFlight   bool
@@ -49,7 +50,7 @@ func tcpFlow(conn net.Conn) (f flow, ok bool) {
 	}
 	return flow{
 		acked: info.Bytes_acked, queued: int64(queued), repeating: info.Unacked > 0 && info.Retransmits > 0, gaps: info.Rcv_ooopack > 0,
-		inFlight: info.Unacked > 0, sent: int(info.Data_segs_out), lost: int(info.Total_retrans) - int(info.Dsack_dups),
+		unsent: int64(info.Notsent_bytes), inFlight: info.Unacked > 0, sent: int(info.Data_segs_out), lost: int(info.Total_retrans) - int(info.Dsack_dups),
 		delay: time.Duration(info.Rtt) * time.Microsecond, leastDelay: time.Duration(info.Min_rtt) * time.Microsecond,
 	}, true
 }

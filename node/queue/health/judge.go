@@ -39,8 +39,8 @@ const (
 	longestTrial = 10 * minute
 )
 
-// passesNeeded trials in a row must pass.
-const passesNeeded = 2
+// passesNeeded trials in a row must pass. After each lateTrials that run out of time, the host gets twice as long.
+const passesNeeded, lateTrials = 2, 2
 
 // Verdict is the state of a link. Reason has the measure behind it, and does not change with each measurement.
 type Verdict struct {
@@ -64,7 +64,8 @@ type Judge struct {
 
 	trialAt int64 // when the next trial or closer look is due, or 0
 	trying  bool
-	// from and recipients are addresses of real mail, for trials. witness is a recipient that the host has taken.
+	triedAt int64 // when the last one began
+	// These are addresses of real mail, for trials. witness is a recipient that the host has taken, and from is then its sender.
 	from, recipient, witness mail.Address
 }
 
@@ -83,6 +84,7 @@ type recovery struct {
 	restsUntil int64
 	pause      int64
 	passes     int
+	late       int // trials that have run out of time
 	// needsMail says that only a message can show the end of the fault, and tookMail that one has.
 	needsMail, tookMail bool
 	clean, all          count // packets since the last loss that was too much, and since the verdict
@@ -176,6 +178,7 @@ func (j *Judge) Failed(reason string, now int64) {
 
 // Deferral is a message that the host has not taken, for a trouble of its own.
 type Deferral struct {
+	Message  mail.ID
 	From, To mail.Address
 	Reason   string
 	// Late says that a trial cannot repeat it, because it came after the content or from a node.
@@ -185,10 +188,16 @@ type Deferral struct {
 // Deferred records such a message. One recipient or one domain may be the cause, so it takes an unrelated second one, or a closer look.
 func (j *Judge) Deferred(d Deferral, now int64) {
 	last := j.deferral
-	j.deferral, j.from, j.recipient, j.movedAt = d, d.From, d.To, now
+	j.deferral, j.recipient, j.movedAt = d, d.To, now
+	if j.witness.Domain == "" { // otherwise one bad sender would fail all trials
+		j.from = d.From
+	}
 	unrelated := mail.DomainKey(last.To.Domain) != mail.DomainKey(d.To.Domain) || d.Late && last.Late && last.To.Key() != d.To.Key()
+	if d.Late && d.Message == last.Message { // one message can upset every scanner that it meets
+		unrelated = false
+	}
 	switch {
-	case j.verdict.Cause == mail.OnTrial && d.Late, last.Reason != "" && unrelated:
+	case j.verdict.Cause == mail.OnTrial, last.Reason != "" && unrelated:
 		j.degrade(mail.Deferring, d.Reason, d.Late, now)
 	case !d.Late && now >= j.trustUntil:
 		j.look(now + lookAfterDeferral)
@@ -245,7 +254,7 @@ func (j *Judge) Hurry(now int64) {
 
 // Shift moves all times when the clock steps.
 func (j *Judge) Shift(by int64) {
-	for _, at := range []*int64{&j.movedAt, &j.tookAt, &j.failingSince, &j.trustUntil, &j.restsUntil, &j.soundSince, &j.trialAt} {
+	for _, at := range []*int64{&j.movedAt, &j.tookAt, &j.failingSince, &j.trustUntil, &j.restsUntil, &j.soundSince, &j.trialAt, &j.triedAt} {
 		if *at != 0 {
 			*at += by
 		}

@@ -54,7 +54,7 @@ func (c *court) pass(d time.Duration) {
 }
 
 func (c *court) defers(to string, late bool) {
-	c.Deferred(Deferral{From: address("scan@own.example"), To: address(to), Reason: "451 4.3.0 error", Late: late}, c.now)
+	c.Deferred(Deferral{Message: mail.ID{to[0]}, From: address("scan@own.example"), To: address(to), Reason: "451 4.3.0 error", Late: late}, c.now)
 }
 
 func (c *court) takes() { c.Took(address("scan@own.example"), address("b@good.example"), c.now) }
@@ -86,8 +86,21 @@ func TestVerdicts(t *testing.T) {
 			c.pass(time.Minute)
 			c.defers("c@x", false)
 		}, ""},
-		"one message, a closer look":  {func(c *court) { c.fault = trouble; c.defers("a@x", false); c.pass(time.Second); c.fault = nil }, "0.5 deferring, 10.5 sound"},
-		"one message after its end":   {func(c *court) { c.defers("a@x", true); c.pass(time.Second); c.defers("a@x", true) }, ""},
+		"one message, a closer look":    {func(c *court) { c.fault = trouble; c.defers("a@x", false); c.pass(time.Second); c.fault = nil }, "0.5 deferring, 10.5 sound"},
+		"one message after its end":     {func(c *court) { c.defers("a@x", true); c.pass(time.Second); c.defers("a@x", true) }, ""},
+		"two recipients of one message": {func(c *court) { c.defers("a@x", true); c.defers("a@y", true) }, ""},
+		"mail passes during a closer look": {func(c *court) {
+			c.Slow(c.now)
+			c.Tick(false, c.now)
+			c.takes()
+			c.Tried(&Verdict{mail.Silent, "late"}, mail.Line{}, c.now+4000)
+		}, ""},
+		"the only known addresses are bad": {func(c *court) {
+			c.fault = trouble
+			c.defers("a@x", false)
+			c.pass(35 * time.Minute)
+			c.takes()
+		}, "0.5 deferring, 1862.5 trial, 2100 sound"},
 		"two messages after the end":  {func(c *court) { c.defers("a@x", true); c.defers("b@x", true); c.pass(20 * time.Second); c.takes() }, "0 deferring, 10 trial, 20 sound"},
 		"a stall":                     {func(c *court) { c.Stalled("no progress", 3500, c.now) }, "0 silent, 10 sound"},
 		"a stall beside a scan":       {func(c *court) { c.Moved(c.now); c.pass(time.Second); c.Stalled("no progress", 3500, c.now) }, ""},

@@ -26,6 +26,8 @@ type Wanted struct {
 	mail.Trial
 	// Warned says that less patience than usual is in order.
 	Warned bool
+	// Late says how often the patience doubles, because trials keep running out of time.
+	Late int
 }
 
 // Tick does what is due. unanswered says that the host still owes the reply to the end of a message. ok says that a trial is wanted.
@@ -46,7 +48,7 @@ func (j *Judge) Tick(unanswered bool, now int64) (w Wanted, ok bool) {
 		j.trialAt = now + firstPause
 		j.restsUntil = now + min(hangingRest<<min(j.relapses-1, 10), longestRest)
 	case !j.Avoided() || !j.proven():
-		j.trying, j.trialAt = true, 0
+		j.trying, j.trialAt, j.triedAt = true, 0, now
 		return j.trial(), true
 	case j.needsMail && !j.tookMail:
 		j.verdict = Verdict{mail.OnTrial, "on trial"}
@@ -59,7 +61,7 @@ func (j *Judge) Tick(unanswered bool, now int64) (w Wanted, ok bool) {
 
 // trial offers a recipient of another domain first, so that one bad domain does not fail it.
 func (j *Judge) trial() Wanted {
-	w := Wanted{Trial: mail.Trial{From: j.from, Padded: j.packetsNeeded() > 0}, Warned: j.warned}
+	w := Wanted{Trial: mail.Trial{From: j.from, Padded: j.packetsNeeded() > 0}, Warned: j.warned, Late: min(j.late/lateTrials, 3)}
 	for _, to := range []mail.Address{j.witness, j.from, j.recipient} {
 		sameDomain := func(o mail.Address) bool { return mail.DomainKey(o.Domain) == mail.DomainKey(to.Domain) }
 		if to.Domain != "" && !slices.ContainsFunc(w.To, sameDomain) {
@@ -82,7 +84,7 @@ func (j *Judge) Tried(fault *Verdict, l mail.Line, now int64) {
 
 // looked takes the result of a closer look. It counts only if mail has not cleared the suspicion meanwhile.
 func (j *Judge) looked(fault *Verdict, now int64) {
-	if fault != nil && now-j.tookAt > second {
+	if fault != nil && j.tookAt < j.triedAt && now-j.tookAt > second {
 		j.degrade(fault.Cause, fault.Reason, false, now)
 		return
 	}
@@ -93,6 +95,15 @@ func (j *Judge) looked(fault *Verdict, now int64) {
 
 func (j *Judge) weighTrial(fault *Verdict, l mail.Line, now int64) {
 	good := fault == nil
+	switch {
+	case good:
+	case fault.Cause == mail.Silent:
+		j.late++
+	case fault.Cause == mail.Deferring && j.witness.Domain == "" && now-j.restsUntil >= longestRest:
+		// The host has never taken any of these addresses, so they may be the trouble. Only other mail can tell.
+		j.verdict, j.trialAt = Verdict{mail.OnTrial, "on trial"}, now+longestTrial
+		return
+	}
 	if good && l.Sent > 0 && !l.Full {
 		good = j.weigh(l)
 	} else if good {

@@ -57,7 +57,7 @@ type estimate struct {
 	work, alone average
 	quickest    floor // the reply to a small message
 	perMegabyte average
-	// slowest is the longest recent reply of a foreign host, and delay the longest recent round trip of TCP. Both fade.
+	// slowest is the longest recent reply, and delay the longest recent round trip of TCP. Both fade.
 	slowest, delay time.Duration
 	depth          int // how many transactions the host's extensions allow under way
 	node           bool
@@ -68,7 +68,7 @@ func (e *estimate) learn(t *mail.Transfer, size int64, first bool) {
 	e.depth, e.node = t.Depth, t.Node
 	e.roundTrip.add(t.RoundTrip, first)
 	e.noteDelay(t.Line)
-	if reply := t.Answered.Sub(t.Sent); !t.Node && size <= smallMessage && reply <= slowestStandard {
+	if reply := t.Answered.Sub(t.Sent); size <= smallMessage && reply <= slowestStandard {
 		e.slowest = max(reply, e.slowest-e.slowest/32)
 	}
 	if t.Split {

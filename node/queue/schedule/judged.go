@@ -89,6 +89,7 @@ func (s *Scheduler) tickJudge(j *judged, now int64) {
 	}
 	if w, ok := j.Tick(unanswered, now); ok {
 		w.Within = j.estimate.openingLimit(j.hop, w.Warned)
+		w.Within = max(w.Within, min(w.Within<<w.Late, slowestStandard)) // the host may have become slower for good
 		s.effect(Effect{Kind: EffectTrial, Hop: j.hop, Trial: &w.Trial})
 	}
 	s.publish(j)
@@ -116,6 +117,9 @@ func (s *Scheduler) Tried(connector mail.GUID, r *mail.TrialResult, now int64) {
 	default:
 		fault = &health.Verdict{Cause: mail.Refusing, Reason: reasonOf(r.Failure)}
 	}
+	if was := j.Verdict().Cause; fault != nil && fault.Cause <= mail.Silent && was > mail.Silent {
+		s.effect(Effect{Kind: EffectSilent, Hop: j.hop}) // without mail, link state would never learn that the link is down
+	}
 	j.Tried(fault, r.Line, now)
 	if r.Failure != nil {
 		return
@@ -137,7 +141,7 @@ func reasonOf(o *mail.Outcome) string {
 }
 
 // Judge tells the judge of a connection's connector how a transaction has ended. It must be called before Ended.
-func (s *Scheduler) Judge(id ConnID, from mail.Address, targets []mail.Target, outcomes []mail.Outcome, t *mail.Transfer, now int64) {
+func (s *Scheduler) Judge(id ConnID, env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, t *mail.Transfer, now int64) {
 	c := s.conns[id]
 	if c == nil || c.link.judged == nil {
 		return
@@ -146,18 +150,23 @@ func (s *Scheduler) Judge(id ConnID, from mail.Address, targets []mail.Target, o
 	defer s.publish(j)
 	j.Measured(t.Line, now)
 	if i := slices.IndexFunc(outcomes, func(o mail.Outcome) bool { return o.Result == mail.Delivered }); i >= 0 {
-		j.Took(from, targets[i].Address, now)
+		j.Took(env.From, targets[i].Address, now)
 		return
 	}
 	for i := range outcomes {
 		o := &outcomes[i]
+		d := health.Deferral{Message: env.ID, From: env.From, To: targets[i].Address}
 		switch trouble := l.setbackOf(o) == ownTrouble && o.Status != mail.StatusDirectory; {
 		case trouble && o.Unanswered && o.Status == mail.StatusDropped && !c.worked:
 			c.lostEnd = true // this one message may break the host, so the failed connection proves nothing
-			j.Deferred(health.Deferral{From: from, To: targets[i].Address, Reason: "breaks off after a message", Late: true}, now)
+			d.Reason, d.Late = "breaks off after a message", true
+			j.Deferred(d, now)
 		case trouble && o.Reply != nil:
-			late := l.hop.Kind == mail.HopNode || o.Command == 0 && o.Reply.Code != 421
-			j.Deferred(health.Deferral{From: from, To: targets[i].Address, Reason: reasonOf(o), Late: late}, now)
+			d.Reason, d.Late = reasonOf(o), l.hop.Kind == mail.HopNode || o.Command == 0 && o.Reply.Code != 421
+			j.Deferred(d, now)
+			if o.Command != mail.CommandRcpt { // one reply stands for all recipients
+				return
+			}
 		case o.Reply != nil && !trouble:
 			j.Answered(now)
 			return
@@ -165,8 +174,8 @@ func (s *Scheduler) Judge(id ConnID, from mail.Address, targets []mail.Target, o
 	}
 }
 
-// LinkDown records that link state has found a connector down at this server, which overrides a degradation.
-func (s *Scheduler) LinkDown(connector mail.GUID, now int64) {
+// DropVerdict forgets the degradation of a connector, for example because it is down.
+func (s *Scheduler) DropVerdict(connector mail.GUID, now int64) {
 	if j := s.judges[connector]; j != nil {
 		j.Drop(now)
 		s.publish(j)

@@ -179,15 +179,23 @@ func (c *conn) hasBetterWay(now int64) bool {
 	return j != nil && j.Avoided() && to.judged != j && to.serving(now) && to.hop.Kind != mail.HopFail
 }
 
-// givesUp reports whether a transfer should be broken for its better way. A foreign host that has acknowledged the end of the
+// givesUp reports whether a transfer should be broken for its better way. A foreign host that may have the end of the
 // message may deliver it, so its reply is awaited.
 func (c *conn) givesUp(now int64) bool {
 	t := &c.underway[0]
 	if !c.hasBetterWay(now) || t.progress.Ended && c.link.hop.Kind != mail.HopNode {
 		return false
 	}
-	limit := c.link.estimate.lineLimit().Milliseconds()
-	_, since, _ := c.waits()
+	known := c.link.estimate
+	what, since, limit := c.waits()
+	if t.progress.Ended && what == forHost {
+		// The node has the message, and may only be slow. It gets longer the next time, since a broken transfer teaches nothing.
+		if now-since >= limit {
+			known.slowest = min(max(known.slowest*3/2, leastReplyLimit), slowestStandard)
+		}
+		return now-since >= limit
+	}
+	limit = known.lineLimit().Milliseconds()
 	return now-since >= limit || t.entry.Size <= smallMessage && now-t.takenAt >= limit
 }
 

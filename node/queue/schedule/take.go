@@ -218,7 +218,7 @@ func (s *Scheduler) Return(name string, id mail.ID, broke bool, now int64) bool 
 		return true
 	}
 	s.land(e, now)
-	if broke {
+	if broke && e.hop == e.queue.hops { // a host that the queue has left says nothing about the message
 		if e.broken++; e.broken >= s.limits.ProblemAfter {
 			return false
 		}
