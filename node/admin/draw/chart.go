@@ -66,7 +66,7 @@ func ServerState(s *topologyv1.Server) string {
 	return s.GetState()
 }
 
-// state is "up", "down", "unknown", "disabled", or "drained" for one that is up.
+// state is "up", "down", "unknown", "disabled", or "drained" or "degraded" for one that is up.
 func (e *edge) state() string {
 	switch {
 	case e.connector.GetDisabled():
@@ -77,6 +77,8 @@ func (e *edge) state() string {
 		return "down"
 	case e.connector.GetDrain() != "":
 		return "drained"
+	case e.connector.GetDegraded():
+		return "degraded"
 	}
 	return "up"
 }

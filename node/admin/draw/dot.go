@@ -36,6 +36,8 @@ func dotStyle(state string) string {
 		return ", color=red, fontcolor=red, style=dashed"
 	case "disabled", "unknown":
 		return ", color=gray, fontcolor=gray, style=dotted"
+	case "degraded":
+		return ", color=orange, fontcolor=darkorange, style=bold"
 	case "drained":
 		return ", color=orange, fontcolor=darkorange, style=dashed"
 	}

@@ -29,7 +29,7 @@ func SVG(w io.Writer, m *topologyv1.ShowResponse) error {
 			`font-family="DejaVu Sans, Verdana, sans-serif" font-size="%[3]d">`+"\n",
 		p.width, p.height, fontSize)
 	b.WriteString(`<rect width="100%" height="100%" fill="#ffffff"/>` + "\n<defs>\n")
-	for _, s := range []string{"up", "down", "disabled", "drained"} {
+	for _, s := range []string{"up", "down", "disabled", "drained", "degraded"} {
 		fmt.Fprintf(&b,
 			`<marker id="%s" viewBox="0 0 10 10" refX="9" refY="5" markerWidth="8" markerHeight="8" orient="auto">`+
 				`<path d="M0,1 L10,5 L0,9 z" fill="%s"/></marker>`+"\n", s, colourOf(s))
@@ -60,7 +60,7 @@ func colourOf(state string) string {
 		return colourDown
 	case "disabled", "unknown":
 		return colourDisabled
-	case "drained":
+	case "drained", "degraded":
 		return colourSuspect
 	}
 	return colourUp
@@ -72,6 +72,8 @@ func dashes(state string) string {
 		return ` stroke-dasharray="7 4"`
 	case "disabled":
 		return ` stroke-dasharray="2 4"`
+	case "degraded":
+		return ` stroke-dasharray="10 3 2 3"`
 	case "drained":
 		return ` stroke-dasharray="12 3"`
 	}
@@ -156,7 +158,7 @@ type entry struct {
 }
 
 var legendWords = [...]entry{{"up", "up, with its cost", false}, {"up", "both ways", true},
-	{"down", "down", false}, {"disabled", "disabled or unknown", false}, {"drained", "drained", false}}
+	{"degraded", "degraded", false}, {"down", "down", false}, {"disabled", "disabled or unknown", false}, {"drained", "drained", false}}
 
 const legendLast = "outside the organisation"
 

@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 	"unicode/utf8"
 
+	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
@@ -110,6 +111,10 @@ func (d fates) carriers(k *topologyv1.Connector) string {
 				s += " LINK" // the server itself lives
 			}
 			s += " DOWN (" + b.GetReason() + ")"
+		} else if b.GetDegraded() == linkstatev1.Degradation_DEGRADATION_ON_TRIAL {
+			s += " (on trial)"
+		} else if b.GetDegraded() != linkstatev1.Degradation_DEGRADATION_UNSPECIFIED {
+			s += " DEGRADED (" + b.GetReason() + ")"
 		}
 		from = append(from, s)
 	}

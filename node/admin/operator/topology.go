@@ -9,11 +9,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/cluster/topo"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/outbound/resolve"
 	"github.com/postroad/postroad/node/pipeline"
+	"github.com/postroad/postroad/node/route"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
@@ -22,6 +24,7 @@ import (
 func (tp *topology) Topology() *topologyv1.ShowResponse {
 	table := tp.links.Table()
 	out := tp.table.Map(func(server mail.GUID) string { return topo.ServerState(table, server) })
+	tp.table.MarkDegraded(out, degradedIn(table))
 	out.Node = tp.node
 	out.DirectoryRevision = tp.catalog.Revision()
 	out.CatalogAgeMs = tp.CatalogAge()
@@ -35,9 +38,23 @@ func (tp *topology) TopologyAt(version uint64) (*topologyv1.ShowResponse, error)
 		return nil, err
 	}
 	out := then.Routes.Map(func(server mail.GUID) string { return topo.ServerState(then.Links, server) })
+	then.Routes.MarkDegraded(out, degradedIn(then.Links))
 	out.Node = tp.node
 	out.DirectoryRevision = then.Revision
 	return out, nil
+}
+
+// degradedIn lists the links that half work or are on trial.
+func degradedIn(table *linkstate.Table) (links []route.DegradedLink) {
+	for _, r := range table.All() {
+		for _, k := range r.Connectors {
+			if k.Degraded != linkstate.Sound {
+				links = append(links, route.DegradedLink{Connector: mail.GUID(k.Connector), Server: mail.GUID(r.Server),
+					Cause: linkstatev1.Degradation(k.Degraded), Avoided: k.Down, Reason: k.Reason, SinceMS: k.Since})
+			}
+		}
+	}
+	return links
 }
 
 func reversePath(text string) (mail.Address, error) {

@@ -72,10 +72,20 @@ func facts(l *linkstatev1.ListResponse) map[subject]fact {
 				link.bad = true
 			}
 			put(c.GetConnector(), "state", link)
+			// The state of a degraded link stays "up", because scripts know only that word and "down".
+			put(c.GetConnector(), "degradation", fact{value: DegradationWord(c.GetDegraded()), reason: degradedBy(c), bad: true})
 			if until := c.GetSuppressedUntilUnixMs(); until != 0 {
 				put(c.GetConnector(), "damping", fact{value: "until " + time.UnixMilli(until).UTC().Format(time.RFC3339)})
 			}
 		}
 	}
 	return all
+}
+
+// degradedBy returns the measure behind a degradation. A link on trial has none.
+func degradedBy(c *linkstatev1.ConnectorEntry) string {
+	if !IsDegraded(c.GetDegraded()) {
+		return ""
+	}
+	return c.GetReason()
 }

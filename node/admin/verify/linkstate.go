@@ -94,11 +94,12 @@ const (
 	state
 	reason
 	suppressedUntil
+	degradation
 )
 
 var fieldNames = [...]string{
 	status: "status", incarnation: "incarnation", sequence: "sequence", accuser: "accuser", drain: "drain", version: "version",
-	refusal: "refusal", since: "since", state: "state", reason: "reason", suppressedUntil: "suppressed until",
+	refusal: "refusal", since: "since", state: "state", reason: "reason", suppressedUntil: "suppressed until", degradation: "degradation",
 }
 
 type statement struct {
@@ -143,6 +144,7 @@ func statements(l *linkstatev1.ListResponse) map[statement]string {
 			put(c.GetConnector(), since, moment(c.GetSinceUnixMs()))
 			put(c.GetConnector(), reason, c.GetReason())
 			put(c.GetConnector(), suppressedUntil, moment(c.GetSuppressedUntilUnixMs()))
+			put(c.GetConnector(), degradation, DegradationWord(c.GetDegraded()))
 		}
 	}
 	return out

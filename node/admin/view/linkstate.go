@@ -150,6 +150,9 @@ func shortDigest(digest string) string { return digest[:min(len(digest), 16)] }
 // linkWord returns the state of a connector. If its bridgehead is down, that is the last known state.
 func linkWord(r *linkstatev1.Record, k *linkstatev1.ConnectorEntry) string {
 	word := upDown(k.GetUp())
+	if verify.IsDegraded(k.GetDegraded()) {
+		word = "DEGRADED"
+	}
 	if r.GetStatus() == linkstatev1.Status_STATUS_DOWN {
 		return "was " + word
 	}
@@ -165,8 +168,11 @@ func serverSince(e *linkstatev1.TableEntry, now time.Time) int64 {
 	return now.UnixMilli() - e.GetAgeMs()
 }
 
-// linkReason says why a connector is down, and when it may return if it flapped.
+// linkReason says why a connector is down or degraded, and when it may return if it flapped.
 func linkReason(k *linkstatev1.ConnectorEntry, now time.Time) string {
+	if verify.IsDegraded(k.GetDegraded()) && !k.GetAvoided() {
+		return k.GetReason() + "; its settings keep mail on it"
+	}
 	until := k.GetSuppressedUntilUnixMs()
 	if until <= now.UnixMilli() { // the connector is not, or no longer, held down for flapping
 		return k.GetReason()

@@ -2072,7 +2072,8 @@ type LinkChange struct {
 	Group string `protobuf:"bytes,62,opt,name=group,proto3" json:"group,omitempty"`
 	// The connector that has changed. It is empty if the change is about the server itself.
 	Connector string `protobuf:"bytes,63,opt,name=connector,proto3" json:"connector,omitempty"`
-	// The value that has changed: "state", "drain", "refusal", "version" or "damping".
+	// The value that has changed: "state", "drain", "refusal", "version", "damping" or
+	// "degradation". The state of a degraded link is "up".
 	What string `protobuf:"bytes,64,opt,name=what,proto3" json:"what,omitempty"`
 	// The old value. It is empty if there was none.
 	Was string `protobuf:"bytes,65,opt,name=was,proto3" json:"was,omitempty"`

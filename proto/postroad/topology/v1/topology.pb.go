@@ -9,8 +9,8 @@
 package topologyv1
 
 import (
-	v1 "github.com/postroad/postroad/proto/postroad/directory/v1"
-	v11 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
+	v11 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	v1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -383,7 +383,10 @@ type Connector struct {
 	// True if the connector's state depends on servers beyond a partition, and is therefore not known.
 	BeyondPartition bool `protobuf:"varint,24,opt,name=beyond_partition,json=beyondPartition,proto3" json:"beyond_partition,omitempty"`
 	// True if only the servers of the source group may use the connector's address spaces.
-	GroupScope    bool `protobuf:"varint,25,opt,name=group_scope,json=groupScope,proto3" json:"group_scope,omitempty"`
+	GroupScope bool `protobuf:"varint,25,opt,name=group_scope,json=groupScope,proto3" json:"group_scope,omitempty"`
+	// True if the connector is up, but its link half works at one of its bridgeheads or more. Those
+	// have the details. A link that is on trial does not count.
+	Degraded      bool `protobuf:"varint,26,opt,name=degraded,proto3" json:"degraded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -565,6 +568,13 @@ func (x *Connector) GetGroupScope() bool {
 	return false
 }
 
+func (x *Connector) GetDegraded() bool {
+	if x != nil {
+		return x.Degraded
+	}
+	return false
+}
+
 // Bridgehead is a server that sends over a connector.
 type Bridgehead struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -572,12 +582,16 @@ type Bridgehead struct {
 	Server string `protobuf:"bytes,1,opt,name=server,proto3" json:"server,omitempty"`
 	// True if the server can send over the connector.
 	Up bool `protobuf:"varint,2,opt,name=up,proto3" json:"up,omitempty"`
-	// Why the server cannot send over it.
+	// Why the server cannot send over it, or the measure behind a degradation.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The time of the last change, in milliseconds since 1970.
 	SinceUnixMs int64 `protobuf:"varint,4,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`
 	// The virtual server with whose settings it sends, if the connector names one.
 	VirtualServer string `protobuf:"bytes,5,opt,name=virtual_server,json=virtualServer,proto3" json:"virtual_server,omitempty"`
+	// Set if the link is up but half works.
+	Degraded v1.Degradation `protobuf:"varint,6,opt,name=degraded,proto3,enum=postroad.linkstate.v1.Degradation" json:"degraded,omitempty"`
+	// True if mail goes round the degraded link where it has a sound way.
+	Avoided       bool `protobuf:"varint,7,opt,name=avoided,proto3" json:"avoided,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -645,6 +659,20 @@ func (x *Bridgehead) GetVirtualServer() string {
 		return x.VirtualServer
 	}
 	return ""
+}
+
+func (x *Bridgehead) GetDegraded() v1.Degradation {
+	if x != nil {
+		return x.Degraded
+	}
+	return v1.Degradation(0)
+}
+
+func (x *Bridgehead) GetAvoided() bool {
+	if x != nil {
+		return x.Avoided
+	}
+	return false
 }
 
 // ExplainRequest is the request of the call Explain.
@@ -1828,7 +1856,7 @@ type WhatIfRequest struct {
 	// The servers and connectors that would be drained.
 	Drains []*NewDrain `protobuf:"bytes,3,rep,name=drains,proto3" json:"drains,omitempty"`
 	// Objects as `postroadctl apply` would write them. Recipients have no effect.
-	Objects []*v1.Object `protobuf:"bytes,4,rep,name=objects,proto3" json:"objects,omitempty"`
+	Objects []*v11.Object `protobuf:"bytes,4,rep,name=objects,proto3" json:"objects,omitempty"`
 	// The maximum number of changes of each kind. The default is 1000.
 	Limit int32 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	// The envelope sender of the message whose routes are meant, as in ExplainRequest.
@@ -1894,7 +1922,7 @@ func (x *WhatIfRequest) GetDrains() []*NewDrain {
 	return nil
 }
 
-func (x *WhatIfRequest) GetObjects() []*v1.Object {
+func (x *WhatIfRequest) GetObjects() []*v11.Object {
 	if x != nil {
 		return x.Objects
 	}
@@ -3567,11 +3595,11 @@ type HistoryStep struct {
 	// Unset in the first record, which holds everything that came before the rest.
 	Change *TableChange `protobuf:"bytes,1,opt,name=change,proto3" json:"change,omitempty"`
 	// Configuration objects that are new or changed, and "Kind/name" of those gone.
-	Objects     []*v1.Object `protobuf:"bytes,2,rep,name=objects,proto3" json:"objects,omitempty"`
-	ObjectsGone []string     `protobuf:"bytes,3,rep,name=objects_gone,json=objectsGone,proto3" json:"objects_gone,omitempty"`
+	Objects     []*v11.Object `protobuf:"bytes,2,rep,name=objects,proto3" json:"objects,omitempty"`
+	ObjectsGone []string      `protobuf:"bytes,3,rep,name=objects_gone,json=objectsGone,proto3" json:"objects_gone,omitempty"`
 	// Link state records that are new or changed, and servers whose record is gone.
-	Records     []*v11.Record `protobuf:"bytes,4,rep,name=records,proto3" json:"records,omitempty"`
-	RecordsGone [][]byte      `protobuf:"bytes,5,rep,name=records_gone,json=recordsGone,proto3" json:"records_gone,omitempty"`
+	Records     []*v1.Record `protobuf:"bytes,4,rep,name=records,proto3" json:"records,omitempty"`
+	RecordsGone [][]byte     `protobuf:"bytes,5,rep,name=records_gone,json=recordsGone,proto3" json:"records_gone,omitempty"`
 	// Versions up to this one may have been given out; 0: nothing is said of it. The
 	// last record that says something counts.
 	Reserved      uint64 `protobuf:"varint,6,opt,name=reserved,proto3" json:"reserved,omitempty"`
@@ -3616,7 +3644,7 @@ func (x *HistoryStep) GetChange() *TableChange {
 	return nil
 }
 
-func (x *HistoryStep) GetObjects() []*v1.Object {
+func (x *HistoryStep) GetObjects() []*v11.Object {
 	if x != nil {
 		return x.Objects
 	}
@@ -3630,7 +3658,7 @@ func (x *HistoryStep) GetObjectsGone() []string {
 	return nil
 }
 
-func (x *HistoryStep) GetRecords() []*v11.Record {
+func (x *HistoryStep) GetRecords() []*v1.Record {
 	if x != nil {
 		return x.Records
 	}
@@ -4144,7 +4172,7 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\x05drain\x18\x04 \x01(\tR\x05drain\x12\x18\n" +
 	"\arefusal\x18\x05 \x01(\tR\arefusal\x12)\n" +
 	"\x10beyond_partition\x18\x06 \x01(\bR\x0fbeyondPartition\x12\x1b\n" +
-	"\tslow_disk\x18\a \x01(\bR\bslowDisk\"\x82\x05\n" +
+	"\tslow_disk\x18\a \x01(\bR\bslowDisk\"\x9e\x05\n" +
 	"\tConnector\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12!\n" +
@@ -4169,14 +4197,17 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\asenders\x18\x17 \x03(\tR\asenders\x12)\n" +
 	"\x10beyond_partition\x18\x18 \x01(\bR\x0fbeyondPartition\x12\x1f\n" +
 	"\vgroup_scope\x18\x19 \x01(\bR\n" +
-	"groupScope\"\x97\x01\n" +
+	"groupScope\x12\x1a\n" +
+	"\bdegraded\x18\x1a \x01(\bR\bdegraded\"\xf1\x01\n" +
 	"\n" +
 	"Bridgehead\x12\x16\n" +
 	"\x06server\x18\x01 \x01(\tR\x06server\x12\x0e\n" +
 	"\x02up\x18\x02 \x01(\bR\x02up\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\"\n" +
 	"\rsince_unix_ms\x18\x04 \x01(\x03R\vsinceUnixMs\x12%\n" +
-	"\x0evirtual_server\x18\x05 \x01(\tR\rvirtualServer\"\xf9\x02\n" +
+	"\x0evirtual_server\x18\x05 \x01(\tR\rvirtualServer\x12>\n" +
+	"\bdegraded\x18\x06 \x01(\x0e2\".postroad.linkstate.v1.DegradationR\bdegraded\x12\x18\n" +
+	"\aavoided\x18\a \x01(\bR\aavoided\"\xf9\x02\n" +
 	"\x0eExplainRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x16\n" +
@@ -4542,8 +4573,9 @@ var file_postroad_topology_v1_topology_proto_goTypes = []any{
 	nil,                      // 44: postroad.topology.v1.ShowResponse.MissingEntry
 	nil,                      // 45: postroad.topology.v1.WhatIfResponse.MissingEntry
 	nil,                      // 46: postroad.topology.v1.TrafficResponse.QueuedEntry
-	(*v1.Object)(nil),        // 47: postroad.directory.v1.Object
-	(*v11.Record)(nil),       // 48: postroad.linkstate.v1.Record
+	(v1.Degradation)(0),      // 47: postroad.linkstate.v1.Degradation
+	(*v11.Object)(nil),       // 48: postroad.directory.v1.Object
+	(*v1.Record)(nil),        // 49: postroad.linkstate.v1.Record
 }
 var file_postroad_topology_v1_topology_proto_depIdxs = []int32{
 	2,  // 0: postroad.topology.v1.ShowResponse.groups:type_name -> postroad.topology.v1.Group
@@ -4551,62 +4583,63 @@ var file_postroad_topology_v1_topology_proto_depIdxs = []int32{
 	44, // 2: postroad.topology.v1.ShowResponse.missing:type_name -> postroad.topology.v1.ShowResponse.MissingEntry
 	3,  // 3: postroad.topology.v1.Group.servers:type_name -> postroad.topology.v1.Server
 	5,  // 4: postroad.topology.v1.Connector.bridgeheads:type_name -> postroad.topology.v1.Bridgehead
-	9,  // 5: postroad.topology.v1.ExplainResponse.routes:type_name -> postroad.topology.v1.Route
-	10, // 6: postroad.topology.v1.ExplainResponse.journals:type_name -> postroad.topology.v1.RuleEffect
-	11, // 7: postroad.topology.v1.ExplainResponse.rewritings:type_name -> postroad.topology.v1.Rewriting
-	8,  // 8: postroad.topology.v1.ExplainResponse.refusals:type_name -> postroad.topology.v1.Refusal
-	12, // 9: postroad.topology.v1.Route.candidates:type_name -> postroad.topology.v1.Candidate
-	13, // 10: postroad.topology.v1.Route.bridgeheads:type_name -> postroad.topology.v1.RankedBridgehead
-	10, // 11: postroad.topology.v1.Route.rules:type_name -> postroad.topology.v1.RuleEffect
-	9,  // 12: postroad.topology.v1.Route.spread:type_name -> postroad.topology.v1.Route
-	11, // 13: postroad.topology.v1.Route.rewritings:type_name -> postroad.topology.v1.Rewriting
-	16, // 14: postroad.topology.v1.HistoryResponse.changes:type_name -> postroad.topology.v1.TableChange
-	18, // 15: postroad.topology.v1.WhatIfRequest.costs:type_name -> postroad.topology.v1.NewCost
-	19, // 16: postroad.topology.v1.WhatIfRequest.drains:type_name -> postroad.topology.v1.NewDrain
-	47, // 17: postroad.topology.v1.WhatIfRequest.objects:type_name -> postroad.directory.v1.Object
-	26, // 18: postroad.topology.v1.WhatIfResponse.ways:type_name -> postroad.topology.v1.WayChange
-	28, // 19: postroad.topology.v1.WhatIfResponse.spaces:type_name -> postroad.topology.v1.SpaceChange
-	29, // 20: postroad.topology.v1.WhatIfResponse.cut_off:type_name -> postroad.topology.v1.CutOff
-	45, // 21: postroad.topology.v1.WhatIfResponse.missing:type_name -> postroad.topology.v1.WhatIfResponse.MissingEntry
-	24, // 22: postroad.topology.v1.WhatIfResponse.loads:type_name -> postroad.topology.v1.LoadChange
-	23, // 23: postroad.topology.v1.WhatIfResponse.takeovers:type_name -> postroad.topology.v1.Takeover
-	21, // 24: postroad.topology.v1.WhatIfResponse.sending:type_name -> postroad.topology.v1.SendingChange
-	20, // 25: postroad.topology.v1.WhatIfResponse.as_configured:type_name -> postroad.topology.v1.WhatIfResponse
-	22, // 26: postroad.topology.v1.SendingChange.settings:type_name -> postroad.topology.v1.SettingChange
-	25, // 27: postroad.topology.v1.WayChange.before:type_name -> postroad.topology.v1.Way
-	25, // 28: postroad.topology.v1.WayChange.after:type_name -> postroad.topology.v1.Way
-	27, // 29: postroad.topology.v1.SpaceChange.before:type_name -> postroad.topology.v1.Exit
-	27, // 30: postroad.topology.v1.SpaceChange.after:type_name -> postroad.topology.v1.Exit
-	32, // 31: postroad.topology.v1.TrafficResponse.flows:type_name -> postroad.topology.v1.Flow
-	46, // 32: postroad.topology.v1.TrafficResponse.queued:type_name -> postroad.topology.v1.TrafficResponse.QueuedEntry
-	20, // 33: postroad.topology.v1.DrainResponse.effects:type_name -> postroad.topology.v1.WhatIfResponse
-	36, // 34: postroad.topology.v1.LoadFile.series:type_name -> postroad.topology.v1.LoadSeries
-	37, // 35: postroad.topology.v1.LoadSeries.hours:type_name -> postroad.topology.v1.LoadHour
-	16, // 36: postroad.topology.v1.HistoryStep.change:type_name -> postroad.topology.v1.TableChange
-	47, // 37: postroad.topology.v1.HistoryStep.objects:type_name -> postroad.directory.v1.Object
-	48, // 38: postroad.topology.v1.HistoryStep.records:type_name -> postroad.linkstate.v1.Record
-	41, // 39: postroad.topology.v1.ResolveResponse.hosts:type_name -> postroad.topology.v1.ResolvedHost
-	43, // 40: postroad.topology.v1.ResolveResponse.questions:type_name -> postroad.topology.v1.DNSQuestion
-	42, // 41: postroad.topology.v1.ResolvedHost.proofs:type_name -> postroad.topology.v1.HostProof
-	0,  // 42: postroad.topology.v1.TopologyService.Show:input_type -> postroad.topology.v1.ShowRequest
-	6,  // 43: postroad.topology.v1.TopologyService.Explain:input_type -> postroad.topology.v1.ExplainRequest
-	39, // 44: postroad.topology.v1.TopologyService.Resolve:input_type -> postroad.topology.v1.ResolveRequest
-	14, // 45: postroad.topology.v1.TopologyService.History:input_type -> postroad.topology.v1.HistoryRequest
-	17, // 46: postroad.topology.v1.TopologyService.WhatIf:input_type -> postroad.topology.v1.WhatIfRequest
-	30, // 47: postroad.topology.v1.TopologyService.Traffic:input_type -> postroad.topology.v1.TrafficRequest
-	33, // 48: postroad.topology.v1.TopologyService.Drain:input_type -> postroad.topology.v1.DrainRequest
-	1,  // 49: postroad.topology.v1.TopologyService.Show:output_type -> postroad.topology.v1.ShowResponse
-	7,  // 50: postroad.topology.v1.TopologyService.Explain:output_type -> postroad.topology.v1.ExplainResponse
-	40, // 51: postroad.topology.v1.TopologyService.Resolve:output_type -> postroad.topology.v1.ResolveResponse
-	15, // 52: postroad.topology.v1.TopologyService.History:output_type -> postroad.topology.v1.HistoryResponse
-	20, // 53: postroad.topology.v1.TopologyService.WhatIf:output_type -> postroad.topology.v1.WhatIfResponse
-	31, // 54: postroad.topology.v1.TopologyService.Traffic:output_type -> postroad.topology.v1.TrafficResponse
-	34, // 55: postroad.topology.v1.TopologyService.Drain:output_type -> postroad.topology.v1.DrainResponse
-	49, // [49:56] is the sub-list for method output_type
-	42, // [42:49] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	47, // 5: postroad.topology.v1.Bridgehead.degraded:type_name -> postroad.linkstate.v1.Degradation
+	9,  // 6: postroad.topology.v1.ExplainResponse.routes:type_name -> postroad.topology.v1.Route
+	10, // 7: postroad.topology.v1.ExplainResponse.journals:type_name -> postroad.topology.v1.RuleEffect
+	11, // 8: postroad.topology.v1.ExplainResponse.rewritings:type_name -> postroad.topology.v1.Rewriting
+	8,  // 9: postroad.topology.v1.ExplainResponse.refusals:type_name -> postroad.topology.v1.Refusal
+	12, // 10: postroad.topology.v1.Route.candidates:type_name -> postroad.topology.v1.Candidate
+	13, // 11: postroad.topology.v1.Route.bridgeheads:type_name -> postroad.topology.v1.RankedBridgehead
+	10, // 12: postroad.topology.v1.Route.rules:type_name -> postroad.topology.v1.RuleEffect
+	9,  // 13: postroad.topology.v1.Route.spread:type_name -> postroad.topology.v1.Route
+	11, // 14: postroad.topology.v1.Route.rewritings:type_name -> postroad.topology.v1.Rewriting
+	16, // 15: postroad.topology.v1.HistoryResponse.changes:type_name -> postroad.topology.v1.TableChange
+	18, // 16: postroad.topology.v1.WhatIfRequest.costs:type_name -> postroad.topology.v1.NewCost
+	19, // 17: postroad.topology.v1.WhatIfRequest.drains:type_name -> postroad.topology.v1.NewDrain
+	48, // 18: postroad.topology.v1.WhatIfRequest.objects:type_name -> postroad.directory.v1.Object
+	26, // 19: postroad.topology.v1.WhatIfResponse.ways:type_name -> postroad.topology.v1.WayChange
+	28, // 20: postroad.topology.v1.WhatIfResponse.spaces:type_name -> postroad.topology.v1.SpaceChange
+	29, // 21: postroad.topology.v1.WhatIfResponse.cut_off:type_name -> postroad.topology.v1.CutOff
+	45, // 22: postroad.topology.v1.WhatIfResponse.missing:type_name -> postroad.topology.v1.WhatIfResponse.MissingEntry
+	24, // 23: postroad.topology.v1.WhatIfResponse.loads:type_name -> postroad.topology.v1.LoadChange
+	23, // 24: postroad.topology.v1.WhatIfResponse.takeovers:type_name -> postroad.topology.v1.Takeover
+	21, // 25: postroad.topology.v1.WhatIfResponse.sending:type_name -> postroad.topology.v1.SendingChange
+	20, // 26: postroad.topology.v1.WhatIfResponse.as_configured:type_name -> postroad.topology.v1.WhatIfResponse
+	22, // 27: postroad.topology.v1.SendingChange.settings:type_name -> postroad.topology.v1.SettingChange
+	25, // 28: postroad.topology.v1.WayChange.before:type_name -> postroad.topology.v1.Way
+	25, // 29: postroad.topology.v1.WayChange.after:type_name -> postroad.topology.v1.Way
+	27, // 30: postroad.topology.v1.SpaceChange.before:type_name -> postroad.topology.v1.Exit
+	27, // 31: postroad.topology.v1.SpaceChange.after:type_name -> postroad.topology.v1.Exit
+	32, // 32: postroad.topology.v1.TrafficResponse.flows:type_name -> postroad.topology.v1.Flow
+	46, // 33: postroad.topology.v1.TrafficResponse.queued:type_name -> postroad.topology.v1.TrafficResponse.QueuedEntry
+	20, // 34: postroad.topology.v1.DrainResponse.effects:type_name -> postroad.topology.v1.WhatIfResponse
+	36, // 35: postroad.topology.v1.LoadFile.series:type_name -> postroad.topology.v1.LoadSeries
+	37, // 36: postroad.topology.v1.LoadSeries.hours:type_name -> postroad.topology.v1.LoadHour
+	16, // 37: postroad.topology.v1.HistoryStep.change:type_name -> postroad.topology.v1.TableChange
+	48, // 38: postroad.topology.v1.HistoryStep.objects:type_name -> postroad.directory.v1.Object
+	49, // 39: postroad.topology.v1.HistoryStep.records:type_name -> postroad.linkstate.v1.Record
+	41, // 40: postroad.topology.v1.ResolveResponse.hosts:type_name -> postroad.topology.v1.ResolvedHost
+	43, // 41: postroad.topology.v1.ResolveResponse.questions:type_name -> postroad.topology.v1.DNSQuestion
+	42, // 42: postroad.topology.v1.ResolvedHost.proofs:type_name -> postroad.topology.v1.HostProof
+	0,  // 43: postroad.topology.v1.TopologyService.Show:input_type -> postroad.topology.v1.ShowRequest
+	6,  // 44: postroad.topology.v1.TopologyService.Explain:input_type -> postroad.topology.v1.ExplainRequest
+	39, // 45: postroad.topology.v1.TopologyService.Resolve:input_type -> postroad.topology.v1.ResolveRequest
+	14, // 46: postroad.topology.v1.TopologyService.History:input_type -> postroad.topology.v1.HistoryRequest
+	17, // 47: postroad.topology.v1.TopologyService.WhatIf:input_type -> postroad.topology.v1.WhatIfRequest
+	30, // 48: postroad.topology.v1.TopologyService.Traffic:input_type -> postroad.topology.v1.TrafficRequest
+	33, // 49: postroad.topology.v1.TopologyService.Drain:input_type -> postroad.topology.v1.DrainRequest
+	1,  // 50: postroad.topology.v1.TopologyService.Show:output_type -> postroad.topology.v1.ShowResponse
+	7,  // 51: postroad.topology.v1.TopologyService.Explain:output_type -> postroad.topology.v1.ExplainResponse
+	40, // 52: postroad.topology.v1.TopologyService.Resolve:output_type -> postroad.topology.v1.ResolveResponse
+	15, // 53: postroad.topology.v1.TopologyService.History:output_type -> postroad.topology.v1.HistoryResponse
+	20, // 54: postroad.topology.v1.TopologyService.WhatIf:output_type -> postroad.topology.v1.WhatIfResponse
+	31, // 55: postroad.topology.v1.TopologyService.Traffic:output_type -> postroad.topology.v1.TrafficResponse
+	34, // 56: postroad.topology.v1.TopologyService.Drain:output_type -> postroad.topology.v1.DrainResponse
+	50, // [50:57] is the sub-list for method output_type
+	43, // [43:50] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_postroad_topology_v1_topology_proto_init() }
