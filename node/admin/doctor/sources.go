@@ -52,7 +52,7 @@ func (s Source) readers() []string {
 	case Recipients:
 		return []string{AccountSenders, RuleAddress, Rewriting}
 	}
-	return []string{OutboundPort, ChannelFails, RateLimit, SmartHostSize}
+	return []string{OutboundPort, ChannelFails, RateLimit, SmartHostSize, LinkDegraded}
 }
 
 // Gap says that a source is missing, in whole or in part.

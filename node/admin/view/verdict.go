@@ -3,11 +3,13 @@ package view
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/admin/verify"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
@@ -43,10 +45,13 @@ type LinkHealth struct {
 	broken, resting                           []string // connectors that are down, and those that are drained
 	beyond                                    []string // connectors whose state a partition hides
 	up                                        []string // the other connectors
+	// degraded has the measure of each connector that is up, but half works.
+	degraded map[string]string
 }
 
 // LinkHealthOf reads the link state of one node.
 func LinkHealthOf(m *topologyv1.ShowResponse) (h LinkHealth) {
+	h.degraded = make(map[string]string)
 	for _, g := range m.GetGroups() {
 		for _, s := range g.GetServers() {
 			h.nodes++
@@ -72,6 +77,9 @@ func LinkHealthOf(m *topologyv1.ShowResponse) (h LinkHealth) {
 			h.broken = append(h.broken, c.GetName())
 		default:
 			h.up = append(h.up, c.GetName())
+			if c.GetDegraded() {
+				h.degraded[c.GetName()] = verify.DegradedReason(c)
+			}
 		}
 	}
 	return h
@@ -151,6 +159,25 @@ func (h LinkHealth) failing(w Waiting) []string {
 	})
 }
 
+// halfWorking words the connectors that are degraded. It leaves out those that are failing, because the verdict has named them.
+func (h LinkHealth) halfWorking(w Waiting) []Remark {
+	names := slices.DeleteFunc(slices.Collect(maps.Keys(h.degraded)), func(name string) bool {
+		_, fails := w.Failing[name]
+		return fails
+	})
+	switch len(names) {
+	case 0:
+		return nil
+	case 1:
+		text := "connector " + names[0] + " is degraded"
+		if reason := headline(h.degraded[names[0]]); reason != "" {
+			text += " (" + reason + ")"
+		}
+		return []Remark{{Warning, text, "/map"}}
+	}
+	return []Remark{{Warning, syntax.Count(len(names), "connector") + " are degraded", "/map"}}
+}
+
 func (h LinkHealth) connectorFigure(w Waiting) Figure {
 	failing := len(h.failing(w))
 	f := Figure{Name: "Connectors", Value: fmt.Sprintf("%d of %d", len(h.up)-failing, h.connectors), Level: Good, Detail: "all up", Link: "/map"}
@@ -165,6 +192,9 @@ func (h LinkHealth) connectorFigure(w Waiting) Figure {
 	case failing > 0:
 		f.Level = Warning
 		f.Detail = fmt.Sprint(failing, " failing, mail waits")
+	case len(h.degraded) > 0:
+		f.Level = Warning
+		f.Detail = fmt.Sprint(len(h.degraded), " degraded")
 	case len(h.beyond) > 0:
 		f.Level = Warning
 		f.Detail = fmt.Sprint(len(h.beyond), " unknown")
@@ -225,6 +255,7 @@ func (o Overview) Verdict() Verdict {
 		all = append(all, Remark{Warning, "there is no answer from " + cmp.Or(o.DoctorName, "doctor"), "#doctor"})
 	}
 	name(Warning, "/map", h.failing(w), "connector", "cannot hand over its mail", "cannot hand over their mail")
+	all = append(all, h.halfWorking(w)...)
 	level := Warning
 	if len(all) > 0 {
 		level = all[0].Level

@@ -1,0 +1,139 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/verify"
+	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
+)
+
+// Codes of the checks about links that half work.
+const (
+	LinkDegraded = "link-degraded"
+	SpareRefuses = "spare-refuses"
+)
+
+var linkDegradedCheck = Check{Code: LinkDegraded, Area: Cluster, Limit: localLimit, Cheap: true,
+	Causes: []string{NodeSilent, PortClosed, NodeRefusesMail, PathMTU, NodeTakesNoMail, DiskSlow, CertExpired, LinkDown,
+		SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin, LMTP, ProviderHold},
+	Passed: "No link is degraded.",
+	Impact: Endangers, Title: "a connector is degraded",
+	Explanation: "A connector is up, but mail makes poor progress over it at one bridgehead. The line loses packets, or the next host " +
+		"refuses connections, is silent, defers all mail or does not reply to the end of a message. The finding gives the measure. " +
+		"Mail takes a sound way if there is one, unless the connector has `onLinkDown: hold` or `suppressStateChanges`. The bridgehead " +
+		"tests the link, and puts it back into service by itself. While the link is on trial with real mail, the check is skipped."}
+
+var spareRefusesCheck = Check{Code: SpareRefuses, Area: Cluster, Limit: localLimit, Cheap: true,
+	Passed: "No spare exit has refused mail.",
+	Impact: Endangers, Title: "a spare exit refuses mail",
+	Explanation: "Mail went round a degraded connector, and the host behind the spare connector refused it. The mail went back to the " +
+		"degraded connector and was not bounced. The same refusal would bounce mail while the usual connector is down. The warning ends " +
+		"a day after the last refusal, or when the node restarts. It also ends if the spare takes such mail an hour or more after that refusal."}
+
+// DegradedLinks judges the connectors over which a node sends.
+func DegradedLinks(node string, m *topologyv1.ShowResponse) (found []Finding) {
+	for _, k := range m.GetConnectors() {
+		i := slices.IndexFunc(k.GetBridgeheads(), func(b *topologyv1.Bridgehead) bool {
+			return b.GetServer() == node && b.GetDegraded() != linkstatev1.Degradation_DEGRADATION_UNSPECIFIED
+		})
+		// The map lists a connector once for each routing group to which it leads.
+		if i < 0 || slices.ContainsFunc(found, func(f Finding) bool { return f.Object == connector(k) }) {
+			continue
+		}
+		b := k.GetBridgeheads()[i]
+		if !verify.IsDegraded(b.GetDegraded()) {
+			// The trial may still fail, so notices must not give the all-clear yet.
+			f := Undecided(LinkDegraded, fmt.Sprintf("The connector %s is on trial at %s. The next message shows whether it works again.", k.GetName(), node))
+			f.Object = connector(k)
+			found = append(found, f)
+			continue
+		}
+		f := Finding{Code: LinkDegraded, Result: Warn, Object: connector(k),
+			Text: fmt.Sprintf("The connector %s is degraded at %s: %s This began on %s. %s",
+				k.GetName(), node, sentence(b.GetReason()), date(time.UnixMilli(b.GetSinceUnixMs())), detour(m, k, b)),
+			Cure:  degradedCure(b.GetDegraded()) + " The bridgehead tests the link, and puts it back into service by itself.",
+			Paste: "postroadctl linkstate list", Remedy: remedy(ShowMap)}
+		for _, remote := range k.GetRemoteBridgeheads() {
+			f.DependsOn = append(f.DependsOn, server(remote))
+		}
+		found = append(found, f)
+	}
+	return found
+}
+
+// detour says what becomes of the mail for a degraded link.
+func detour(m *topologyv1.ShowResponse, k *topologyv1.Connector, b *topologyv1.Bridgehead) string {
+	switch {
+	case !b.GetAvoided():
+		return "Mail stays on the link, because the connector has onLinkDown: hold or suppressStateChanges."
+	case !mayHaveSoundWay(m, k):
+		return "No other connector or bridgehead offers a sound way, so mail still uses the link."
+	}
+	return "Mail goes round the link wherever it has a sound way."
+}
+
+// mayHaveSoundWay is false only if no other link could take the mail of a connector. Whether one does depends on the message.
+func mayHaveSoundWay(m *topologyv1.ShowResponse, k *topologyv1.Connector) bool {
+	sound := func(b *topologyv1.Bridgehead) bool { return b.GetUp() && !verify.IsDegraded(b.GetDegraded()) }
+	hangs := func(b *topologyv1.Bridgehead) bool { // Mail avoids a host that hangs at all bridgeheads.
+		return b.GetAvoided() && b.GetDegraded() == linkstatev1.Degradation_DEGRADATION_HANGING
+	}
+	return slices.ContainsFunc(m.GetConnectors(), func(other *topologyv1.Connector) bool {
+		beside := other.GetSourceGroup() == k.GetSourceGroup()
+		if k.GetTargetGroup() == "" {
+			beside = len(other.GetAddressSpaces()) > 0
+		}
+		return beside && other.GetUp() && slices.ContainsFunc(other.GetBridgeheads(), sound) && !slices.ContainsFunc(other.GetBridgeheads(), hangs)
+	})
+}
+
+func degradedCure(cause linkstatev1.Degradation) string {
+	switch cause {
+	case linkstatev1.Degradation_DEGRADATION_LOSSY:
+		return "Find where the line loses packets, for example with mtr from the bridgehead to the next host, and tell the operator of that line."
+	case linkstatev1.Degradation_DEGRADATION_REFUSING:
+		return "Check that the mail service of the next host runs, and that neither a firewall nor a connection limit turns the bridgehead away."
+	case linkstatev1.Degradation_DEGRADATION_DEFERRING:
+		return "The next host has a trouble of its own, such as a full disk or a broken filter. Read its log, or show its reply to its operator."
+	case linkstatev1.Degradation_DEGRADATION_HANGING:
+		return "The next host takes messages and does not confirm them. Check its content filter and its disk, or tell its operator."
+	}
+	return "Check that the next host is not overloaded, and that no firewall or tunnel on the way drops packets."
+}
+
+// RefusingSpare is an exit that has refused mail which was going round a degraded connector.
+type RefusingSpare struct {
+	// Connector is empty for mail that leaves without a connector, and Around if the degraded connector has been deleted.
+	Connector, Around string
+	NextHop           string
+	// Reply and At are those of the latest refusal, and Refused counts recipients.
+	Reply   string
+	At      time.Time
+	Refused int
+}
+
+// RefusingSpares judges the spare exits of a node. Their findings are no effects of the degraded link, because they need a cure of their own.
+func RefusingSpares(node string, spares []RefusingSpare, m *topologyv1.ShowResponse) (found []Finding) {
+	for _, s := range spares {
+		object, spare, usual := server(node), s.NextHop, "a degraded connector"
+		if s.Connector != "" {
+			spare = s.Connector + " (" + s.NextHop + ")"
+		}
+		if i := slices.IndexFunc(m.GetConnectors(), func(k *topologyv1.Connector) bool { return k.GetName() == s.Connector }); i >= 0 {
+			object = connector(m.GetConnectors()[i])
+		}
+		if s.Around != "" {
+			usual = "the degraded connector " + s.Around
+		}
+		found = append(found, Finding{Code: SpareRefuses, Result: Warn, Object: object,
+			Text: fmt.Sprintf("Mail was refused by the spare exit %s. The mail, for %s, was going round %s. It went back to that connector and was "+
+				"not bounced. The last refusal was on %s: %s", spare, syntax.Count(s.Refused, "recipient"), usual, date(s.At), sentence(s.Reply)),
+			Cure: fmt.Sprintf("Allow the IP address of %s, the sender and the size of such mail at the spare. Otherwise it bounces that mail "+
+				"when the usual connector is down. If the reply is only about an unknown recipient, nothing needs to change.", node)})
+	}
+	return found
+}

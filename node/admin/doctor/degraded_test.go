@@ -1,0 +1,124 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
+	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
+)
+
+var degradedAt = time.Date(2026, 3, 4, 5, 6, 0, 0, time.UTC)
+
+// exitAt returns a connector to the Internet whose only bridgehead is a.
+func exitAt(name string, cause linkstatev1.Degradation, reason string) *topologyv1.Connector {
+	return &topologyv1.Connector{Name: name, Kind: "SMTPConnector", SourceGroup: "g", Up: true, AddressSpaces: []string{"SMTP:*;1"},
+		Bridgeheads: []*topologyv1.Bridgehead{
+			{Server: "a", Up: true, Degraded: cause, Avoided: cause != 0, Reason: reason, SinceUnixMs: degradedAt.UnixMilli()}}}
+}
+
+func mapWith(connectors ...*topologyv1.Connector) *topologyv1.ShowResponse {
+	return &topologyv1.ShowResponse{Connectors: connectors}
+}
+
+func TestADegradedLinkHasItsMeasureAndACureThatFits(t *testing.T) {
+	for cause, cure := range map[linkstatev1.Degradation]string{
+		linkstatev1.Degradation_DEGRADATION_LOSSY:     "mtr",
+		linkstatev1.Degradation_DEGRADATION_SILENT:    "not overloaded",
+		linkstatev1.Degradation_DEGRADATION_REFUSING:  "connection limit",
+		linkstatev1.Degradation_DEGRADATION_DEFERRING: "a trouble of its own",
+		linkstatev1.Degradation_DEGRADATION_HANGING:   "does not confirm",
+		99: "not overloaded",
+	} {
+		out := exitAt("out", cause, "loses 30 % of packets")
+		m := mapWith(out, out, exitAt("spare", 0, ""))
+		found := DegradedLinks("a", m)
+		if got := foldedLines(found...); len(found) != 1 || got != "WARN link-degraded SMTPConnector/out" {
+			t.Fatalf("%v: %v", cause, found)
+		}
+		const text = "The connector out is degraded at a: loses 30 % of packets. This began on 2026-03-04 at 05:06 UTC. " +
+			"Mail goes round the link wherever it has a sound way."
+		if f := found[0]; f.Text != text || !strings.Contains(f.Cure, cure) {
+			t.Errorf("%v: %s\n%s", cause, f.Text, f.Cure)
+		}
+		if found := DegradedLinks("b", m); len(found) > 0 {
+			t.Errorf("another node tells the fault too: %v", found)
+		}
+	}
+}
+
+func TestADegradedLinkSaysWhereItsMailGoes(t *testing.T) {
+	const round, none, stays = "goes round", "No other connector or bridgehead", "onLinkDown: hold"
+	second := &topologyv1.Bridgehead{Server: "b", Up: true}
+	for name, c := range map[string]struct {
+		change func(out, spare *topologyv1.Connector)
+		want   string
+	}{
+		"a sound spare":     {func(_, _ *topologyv1.Connector) {}, round},
+		"only reported":     {func(out, _ *topologyv1.Connector) { out.Bridgeheads[0].Avoided = false }, stays},
+		"the spare is down": {func(_, spare *topologyv1.Connector) { spare.Up = false }, none},
+		"both are degraded": {func(out, spare *topologyv1.Connector) { spare.Bridgeheads = out.Bridgeheads }, none},
+		"a second bridgehead": {func(out, spare *topologyv1.Connector) {
+			spare.Up, out.Bridgeheads = false, append(out.Bridgeheads, second)
+		}, round},
+		"a second bridgehead to a host that hangs": {func(out, spare *topologyv1.Connector) {
+			spare.Up, out.Bridgeheads = false, append(out.Bridgeheads, second)
+			out.Bridgeheads[0].Degraded = linkstatev1.Degradation_DEGRADATION_HANGING
+		}, none},
+		"the only way out of a routing group": {func(out, spare *topologyv1.Connector) { out.TargetGroup, spare.SourceGroup = "h", "h" }, none},
+	} {
+		out, spare := exitAt("out", linkstatev1.Degradation_DEGRADATION_SILENT, "silent"), exitAt("spare", 0, "")
+		c.change(out, spare)
+		if got := DegradedLinks("a", mapWith(out, spare))[0].Text; !strings.Contains(got, c.want) {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
+
+func TestALinkOnTrialIsNeitherAFaultNorWell(t *testing.T) {
+	judge := func(cause linkstatev1.Degradation) []Finding {
+		return DegradedLinks("a", mapWith(exitAt("out", cause, "why")))
+	}
+	fault := Complete([]string{LinkDegraded}, judge(linkstatev1.Degradation_DEGRADATION_HANGING), "a")[0]
+	trial := Complete([]string{LinkDegraded}, judge(linkstatev1.Degradation_DEGRADATION_ON_TRIAL), "a")[0]
+	if trial.GetResult() != Skip || Unknown(trial) || !Hides(trial, fault) {
+		t.Error(trial)
+	}
+}
+
+func TestADegradedLinkIsToldOnce(t *testing.T) {
+	out := exitAt("out", linkstatev1.Degradation_DEGRADATION_DEFERRING, "451 4.3.0 disk full")
+	out.RemoteBridgeheads = []string{"b"}
+	m := mapWith(out)
+	stalled := Queues("a", []Queue{{Queue: &queuev1.Queue{Destination: "x", Connector: "out", Messages: 2, State: queuev1.State_STATE_RETRY,
+		LastError: "451 4.3.0 disk full", OldestAgeMs: 2 * time.Minute.Milliseconds()}}}, nil, m)[0]
+	spare := RefusingSpares("a", []RefusingSpare{{Connector: "spare", Around: "out"}}, mapWith(out, exitAt("spare", 0, "")))[0]
+	const degraded = "WARN link-degraded SMTPConnector/out"
+	for want, other := range map[string]Finding{
+		degraded + "\n> WARN mail-stalled queue x":            stalled,
+		degraded + "\nWARN spare-refuses SMTPConnector/spare": spare,
+		"FAIL smart-host SMTPConnector/out\n> " + degraded:    {Code: SmartHost, Result: Fail, Object: "SMTPConnector/out"},
+		"FAIL node-silent Server/b b\n> " + degraded:          {Code: NodeSilent, Result: Fail, Object: "Server/b", Nodes: []string{"b"}},
+	} {
+		if got := foldedLines(DegradedLinks("a", m)[0], other); got != want {
+			t.Errorf("got\n%s\nwant\n%s", got, want)
+		}
+	}
+}
+
+func TestASpareThatRefusesIsNamed(t *testing.T) {
+	for _, c := range []struct{ connector, around, object, begins string }{
+		{"spare", "out", "SMTPConnector/spare",
+			"Mail was refused by the spare exit spare (relay.example). The mail, for 2 recipients, was going round the degraded connector out."},
+		{"", "", "Server/a", "Mail was refused by the spare exit relay.example. The mail, for 2 recipients, was going round a degraded connector."},
+	} {
+		s := RefusingSpare{Connector: c.connector, Around: c.around, NextHop: "relay.example", Reply: "550 5.7.1 relay denied", At: degradedAt, Refused: 2}
+		f := RefusingSpares("a", []RefusingSpare{s}, mapWith(exitAt("spare", 0, "")))[0]
+		const ends = " It went back to that connector and was not bounced. The last refusal was on 2026-03-04 at 05:06 UTC: 550 5.7.1 relay denied."
+		if f.Result != Warn || f.Object != c.object || f.Text != c.begins+ends || !strings.HasPrefix(f.Cure, "Allow the IP address of a,") {
+			t.Errorf("%+v", f)
+		}
+	}
+}
