@@ -167,11 +167,15 @@ func (p *picture) addLines() {
 		for _, way := range l.Lanes {
 			k := connectors[[2]string{way.Connector, way.To}]
 			width := thin + (thick-thin)*math.Sqrt(float64(k.GetMessages())/busiest)
-			if !k.GetUp() || k.GetBeyondPartition() {
+			if !k.GetUp() || k.GetBeyondPartition() || k.GetDegraded() {
 				width = 2 // thick dashes would look like load
 			}
 			drawn.Lanes = append(drawn.Lanes, &lane{Lane: way, State: p.connectorState(k), Width: math.Round(width*4) / 4, facts: k})
-			drawn.Hint += fmt.Sprintf("%s: %s, %s in 24 hours\n", k.GetName(), p.connectorState(k).Word, view.Load(k.GetMessages(), k.GetBytes()))
+			word := p.connectorState(k).Word
+			if word == degradedWord {
+				word += " (" + verify.DegradedReason(k) + ")"
+			}
+			drawn.Hint += fmt.Sprintf("%s: %s, %s in 24 hours\n", k.GetName(), word, view.Load(k.GetMessages(), k.GetBytes()))
 		}
 		p.Lines = append(p.Lines, drawn)
 	}
@@ -283,9 +287,16 @@ func connectorState(k *topologyv1.Connector) state {
 		return state{bad, "down"}
 	case k.GetDrain() != "":
 		return state{idle, "drained"}
+	case k.GetDegraded():
+		return state{warning, degradedWord}
 	}
 	return state{good, "up"}
 }
+
+const degradedWord = "degraded"
+
+// Degraded reports whether the lane has the pattern of a link that half works, which other warnings do not share.
+func (l *lane) Degraded() bool { return l.State.Word == degradedWord }
 
 func mapServerState(s *topologyv1.Server) state {
 	switch {

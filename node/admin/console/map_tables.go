@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
@@ -61,14 +62,17 @@ func (k connectorFacts) Queues() string {
 	return link("/queues", "filter", "connector = "+strconv.Quote(k.GetName()))
 }
 
-// Why says why the connector is down, or which of its bridgeheads are.
+// Why says why the connector is down, or which of its bridgeheads are down or degraded.
 func (k connectorFacts) Why() string {
 	if k.GetBeyondPartition() {
 		return "No news arrives from beyond the network partition."
 	}
 	var reasons []string
 	for _, b := range k.GetBridgeheads() {
-		if !b.GetUp() {
+		switch {
+		case verify.IsDegraded(b.GetDegraded()) && !b.GetAvoided():
+			reasons = append(reasons, b.GetServer()+": "+b.GetReason()+" (its settings keep mail on it)")
+		case !b.GetUp(), verify.DegradationWord(b.GetDegraded()) != "":
 			reasons = append(reasons, b.GetServer()+": "+b.GetReason())
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
@@ -93,6 +94,8 @@ func (f relayFacts) providerState(k *topologyv1.Connector, object string) (s sta
 		return state{bad, "fails"}, firstSentence(fault.GetText())
 	case failing:
 		return state{warning, "mail waits"}, lastError
+	case k.GetDegraded():
+		return state{warning, degradedWord}, verify.DegradedReason(k)
 	case fault != nil:
 		return state{warning, "needs attention"}, firstSentence(fault.GetText())
 	case hour.GetMessages() == 0 && hour.GetFailed()+hour.GetDeferred() > 0:
