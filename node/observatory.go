@@ -165,6 +165,7 @@ func (o *observatory) watch(p *pipeline.Pipeline, op *operator.Operator, s *spoo
 		collectQueues(op, ch)
 		collectStopped(op, ch)
 		collectCopies(op, ch)
+		collectDegraded(op.DegradedLinks(), ch)
 	}))
 	for action := range op.Acted() {
 		o.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
@@ -230,6 +231,15 @@ func collectStopped(op *operator.Operator, ch chan<- prometheus.Metric) {
 	held := prometheus.NewDesc("postroad_frozen_messages", "Messages that are frozen individually, not as part of a frozen queue.", []string{"by"}, nil)
 	for by, n := range now.Messages {
 		ch <- prometheus.MustNewConstMetric(held, prometheus.GaugeValue, float64(n), by)
+	}
+}
+
+// collectDegraded reports only the node's own links, so that each has one series however many nodes are scraped.
+func collectDegraded(causes map[string]string, ch chan<- prometheus.Metric) {
+	degraded := prometheus.NewDesc("postroad_link_degraded",
+		"1 while a connector is degraded at this node. The cause is refusing, silent, lossy, deferring or hanging.", []string{"connector", "cause"}, nil)
+	for connector, cause := range causes {
+		ch <- prometheus.MustNewConstMetric(degraded, prometheus.GaugeValue, 1, connector, cause)
 	}
 }
 

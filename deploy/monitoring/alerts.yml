@@ -183,6 +183,15 @@ groups:
           description: '`postroadctl linkstate list` names the connector and the reason.'
           manual: /usr/share/doc/postroad/troubleshooting.md#a-site-cannot-be-reached
 
+      - alert: PostroadLinkDegraded
+        expr: max by (job, instance, connector) (postroad_link_degraded) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The connector {{ $labels.connector }} is degraded at {{ $labels.instance }}.'
+          description: 'Mail takes a sound way if there is one. `postroadctl doctor` prints the measure and the cure.'
+          manual: /usr/share/doc/postroad/reference/doctor.md#link-degraded
+
       - alert: PostroadDNSFails
         expr: |
           sum by (job, instance) (rate(postroad_dns_lookups_total{result="failed"}[10m]))

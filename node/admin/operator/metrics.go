@@ -4,8 +4,11 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/linkstate"
+	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/cluster/gossip"
 	"github.com/postroad/postroad/node/queue/schedule"
+	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // Totals sums up the queues of one kind.
@@ -53,6 +56,24 @@ func (tp *topology) LinksDown() int {
 		}
 	}
 	return n
+}
+
+// DegradedLinks gives the cause for each connector that is degraded at this server.
+func (tp *topology) DegradedLinks() map[string]string {
+	conf := tp.catalog.Config()
+	self, _ := conf.Server(tp.node)
+	own := tp.links.Table().Get(linkstate.GUID(self.GUID))
+	if own == nil {
+		return nil
+	}
+	causes := make(map[string]string)
+	for _, k := range own.Connectors {
+		cause := linkstatev1.Degradation(k.Degraded)
+		if name, known := conf.ConnectorName(directory.GUID(k.Connector)); known && verify.IsDegraded(cause) {
+			causes[name] = verify.DegradationWord(cause)
+		}
+	}
+	return causes
 }
 
 // ServersDown counts the servers that are not known to live.

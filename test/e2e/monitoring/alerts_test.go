@@ -80,6 +80,8 @@ var stories = map[string]struct {
 		`postroad_recipients_total{outcome="failed"} 0 2x30; postroad_recipients_total{outcome="sent"} 0x30`,
 	}},
 	"LinkDown": {16, `postroad_links_down 1x20`, []string{`postroad_links_down 1x5 0x20`}},
+	"LinkDegraded": {16, `postroad_link_degraded{connector="out",cause="lossy"} 1x20`,
+		[]string{`postroad_link_degraded{connector="out",cause="lossy"} 1x5 stale`}},
 	"DNSFails": {15, `postroad_dns_lookups_total{result="failed"} 0+9x20; postroad_dns_lookups_total{result="answered"} 0+1x20`, []string{
 		`postroad_dns_lookups_total{result="failed"} 0+9x20; postroad_dns_lookups_total{result="answered"} 0+90x20`,
 		`postroad_dns_lookups_total{result="failed"} 0+0.5x20; postroad_dns_lookups_total{result="answered"} 0x20`, // retries for one broken domain

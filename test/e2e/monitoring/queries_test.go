@@ -111,7 +111,7 @@ var (
 var withoutSeries = []string{
 	"postroad_rate_limit_exceeded",
 	"postroad_source_failed", "postroad_source_held", "postroad_tls_proof_failures_total", "postroad_sender_authentication_total",
-	"postroad_dkim_signing_total", "postroad_acme_failing", "postroad_provider_holds",
+	"postroad_dkim_signing_total", "postroad_acme_failing", "postroad_provider_holds", "postroad_link_degraded",
 }
 
 // passingValues are values of labels that exist only during a fault, or while mail waits.
