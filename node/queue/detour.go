@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
@@ -30,7 +31,9 @@ func (se *settler) turnBack(d *delivery, outcomes []mail.Outcome, hop mail.Hop) 
 			switch {
 			case o.Quarantine || o.Discarded || o.Result == mail.Delivered:
 			case o.Result == mail.Failed:
-				se.c.spares.refused(hop, o, se.log)
+				if !blamesTheRecipient(o) {
+					se.c.spares.refused(hop, o, se.log)
+				}
 				o.Result, o.Status = mail.Deferred, statusHeld
 				p.goesBack = true
 			case o.Reply != nil && !p.goesBack:
@@ -40,8 +43,16 @@ func (se *settler) turnBack(d *delivery, outcomes []mail.Outcome, hop mail.Hop) 
 		}
 	}
 	if reached(outcomes) {
-		se.c.spares.took(hop)
+		se.c.spares.took(hop, outcomes[0].At)
 	}
+}
+
+// blamesTheRecipient reports whether any exit would have met this refusal, so that it says nothing about the spare.
+func blamesTheRecipient(o *mail.Outcome) bool {
+	if o.Reply == nil {
+		return o.Status.Subject == 1 // DNS does not know the domain
+	}
+	return blamesTheMessage(o) && !codes.Read(*o.Reply, o.Command).Is(codes.TooLarge)
 }
 
 // goBack moves an entry to a queue that leads to the exit which it was to go round, and that takes no detour. The result is nil
@@ -117,12 +128,12 @@ func (r *refusingSpares) refused(hop mail.Hop, o *mail.Outcome, log *zap.Logger)
 	s.Refused++
 }
 
-func (r *refusingSpares) took(hop mail.Hop) {
+func (r *refusingSpares) took(hop mail.Hop, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.failing, hop.Connector)
 	// One refusal may be about a size or a sender, so other mail that passes does not clear it for an hour.
-	r.list = slices.DeleteFunc(r.list, func(s RefusingSpare) bool { return s.Connector == hop.ConnectorName && time.Since(s.At) > time.Hour })
+	r.list = slices.DeleteFunc(r.list, func(s RefusingSpare) bool { return s.Connector == hop.ConnectorName && now.Sub(s.At) > time.Hour })
 }
 
 // RefusingSpares lists the exits of this server that have lately refused mail on a detour.

@@ -138,12 +138,12 @@ func TestASpareExitBouncesNothing(t *testing.T) {
 	for _, refusal := range []string{"554 5.7.1 relay access denied", "552 5.3.4 too large", "553 5.7.1 sender not yours"} {
 		t.Run(refusal, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				x := startTwoExits(map[string]string{"relay": localError, "spare": refusal})
+				x := startTwoExits(map[string]string{"relay": localError, "spare": refusal, "spare nosuch@x": "550 5.1.1 no such user"})
 				defer x.stop()
 				x.send(1, "a@x", "nosuch@x")
 				pass(5 * time.Minute)
 				equal(t, "reports during the fault", x.reporter.got(), nil)
-				if s := x.RefusingSpares(); len(s) != 1 || s[0].Connector != "spare" || !strings.Contains(s[0].Reply, refusal) || s[0].Refused != 2 {
+				if s := x.RefusingSpares(); len(s) != 1 || s[0].Connector != "spare" || !strings.Contains(s[0].Reply, refusal) || s[0].Refused != 1 {
 					t.Errorf("the refusing spares are %+v", s)
 				}
 

@@ -20,14 +20,13 @@ func (d *dispatcher) try(e schedule.Effect) {
 
 // announce performs an EffectVerdict.
 func (d *dispatcher) announce(e schedule.Effect) {
-	connector := zap.String("connector", e.Hop.ConnectorName)
 	switch e.Cause {
 	case mail.Sound:
-		d.log.Info("link_no_longer_degraded", connector)
+		d.log.Info("link_no_longer_degraded", zap.String("connector", e.Hop.ConnectorName))
 	case mail.OnTrial:
-		d.log.Info("link_on_trial", connector)
+		d.log.Info("link_on_trial", zap.String("connector", e.Hop.ConnectorName))
 	default:
-		d.log.Warn("link_degraded", connector, zap.String("next_hop", e.Hop.Name), zap.String("reason", e.Reason))
+		d.log.Warn("link_degraded", zap.String("connector", e.Hop.ConnectorName), zap.String("next_hop", e.Hop.Name), zap.String("reason", e.Reason))
 	}
 	if d.c.Degraded != nil {
 		d.c.Degraded(e.Hop.Connector, e.Cause, e.Reason)

@@ -133,7 +133,7 @@ func RefusingSpares(node string, spares []RefusingSpare, m *topologyv1.ShowRespo
 			Text: fmt.Sprintf("Mail was refused by the spare exit %s. The mail, for %s, was going round %s. It went back to that connector and was "+
 				"not bounced. The last refusal was on %s: %s", spare, syntax.Count(s.Refused, "recipient"), usual, date(s.At), sentence(s.Reply)),
 			Cure: fmt.Sprintf("Allow the IP address of %s, the sender and the size of such mail at the spare. Otherwise it bounces that mail "+
-				"when the usual connector is down. If the reply is only about an unknown recipient, nothing needs to change.", node)})
+				"when the usual connector is down.", node)})
 	}
 	return found
 }

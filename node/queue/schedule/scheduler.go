@@ -159,10 +159,10 @@ func (s *Scheduler) Retry(names []string, dry bool, now int64) (links int, waite
 	if dry {
 		return links, waited
 	}
-	for _, connector := range sortedGUIDs(s.judges) {
-		if j := s.judges[connector]; names == nil {
-			j.Hurry(now)
-			s.publish(j)
+	if names == nil {
+		for _, connector := range sortedGUIDs(s.judges) {
+			s.judges[connector].Hurry(now)
+			s.publish(s.judges[connector])
 		}
 	}
 	for _, q := range list {

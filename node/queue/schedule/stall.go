@@ -28,7 +28,8 @@ const (
 
 // openingLimit is how long a connection may take to open.
 func (e *estimate) openingLimit(h mail.Hop, warned bool) time.Duration {
-	switch own := 2*e.opening.Duration + 8*e.delay; {
+	own := 2*e.opening.Duration + 8*e.delay
+	switch {
 	case warned:
 		return warnedLimit + own
 	case e.opening.known:
