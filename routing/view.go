@@ -36,5 +36,12 @@ func (t *Table) seenBy(server GUID) *Table {
 	v.paths = make([]atomic.Pointer[spf], v.classes.number())
 	v.trees = new(trees)
 	v.spreads = v.anySpread()
+	if t.sound != nil {
+		v.sound = t.sound.seenBy(server)
+	}
+	v.soundForHigh = v.sound
+	if t.soundForHigh != t.sound {
+		v.soundForHigh = t.soundForHigh.seenBy(server)
+	}
 	return &v
 }

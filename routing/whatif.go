@@ -40,8 +40,9 @@ type Cut struct {
 
 // WhatIf compares two maps for mail like m (nil: plain). It decides with the
 // code that routes mail, for each group as one server of it sees the map. Objects
-// that only one map has count as out of reach in the other. The time grows with
-// the groups and the size of the map; see the benchmark.
+// that only one map has count as out of reach in the other. Mail goes round the
+// degraded links of either map where it can. The time grows with the groups and
+// the size of the map; see the benchmark.
 func WhatIf(before, after Topology, m *Message) Effects {
 	return WhatIfSenders(before, after, m, nil)
 }
@@ -87,7 +88,7 @@ func WhatIfSenders(before, after Topology, m *Message, senders []SenderSet) Effe
 		}
 	}
 	e.CutOff = reach.cuts(groups)
-	e.Takeovers = takeovers(was, would)
+	e.Takeovers = takeovers(was, would, m)
 	return e
 }
 
@@ -182,6 +183,9 @@ func (t *Table) treeFrom(group GUID, m *Message) *spf {
 type groupWays struct {
 	t                            *Table
 	live, configured, lastResort *spf
+	// sound is the table without the degraded links, and around has its paths. Both are nil if the message avoids no link.
+	sound  *Table
+	around *spf
 }
 
 func (t *Table) waysFrom(group GUID, m *Message) groupWays {
@@ -190,10 +194,19 @@ func (t *Table) waysFrom(group GUID, m *Message) groupWays {
 		w.configured = t.search(&t.graph, t.groupIndex(group), filter{m: m, all: true})
 		w.lastResort = t.treeFrom(group, m.asLastResort())
 	}
+	if w.sound = t.soundFor(m); w.sound != nil {
+		w.around = w.sound.treeFrom(group, m)
+	}
 	return w
 }
 
+// to returns the path that mail takes. Like [Table.forServer], it prefers one without degraded links on which mail moves.
 func (w groupWays) to(group GUID) branch {
+	if w.around != nil {
+		if b := w.sound.branchTo(w.around, group); b.open() {
+			return b
+		}
+	}
 	if w.configured != nil && w.t.branchTo(w.configured, group).to < 0 {
 		return w.t.branchTo(w.lastResort, group)
 	}

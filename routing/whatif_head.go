@@ -13,7 +13,7 @@ type Takeover struct {
 }
 
 // takeovers compares the bridgeheads of two tables of nobody.
-func takeovers(was, would *Table) []Takeover {
+func takeovers(was, would *Table, m *Message) []Takeover {
 	var list []Takeover
 	for i := range was.top.Connectors {
 		j, ok := would.connAt.get(was.top.Connectors[i].GUID)
@@ -21,7 +21,7 @@ func takeovers(was, would *Table) []Takeover {
 			continue
 		}
 		for _, remote := range []bool{false, true} {
-			x := Takeover{Connector: was.top.Connectors[i].GUID, Remote: remote, Before: was.heads(i, remote), After: would.heads(int(j), remote)}
+			x := Takeover{Connector: was.top.Connectors[i].GUID, Remote: remote, Before: was.heads(i, remote, m), After: would.heads(int(j), remote, m)}
 			if len(x.Before) > 0 && len(x.After) > 0 && !slices.Equal(x.Before, x.After) {
 				list = append(list, x)
 			}
@@ -31,8 +31,11 @@ func takeovers(was, would *Table) []Takeover {
 }
 
 // heads are the bridgeheads of one side that carry mail: the drained ones only
-// where nothing else is left.
-func (t *Table) heads(conn int, remote bool) []GUID {
+// where nothing else is left, and likewise those whose link is degraded.
+func (t *Table) heads(conn int, remote bool, m *Message) []GUID {
+	if s := t.soundFor(m); s != nil && s.conns[conn].state == stateUp {
+		t = s
+	}
 	c := &t.top.Connectors[conn]
 	ranked := t.locals(c, nil)
 	if remote {

@@ -97,9 +97,10 @@ type departure struct {
 	held GUID
 }
 
-// leave decides for an address.
+// leave decides for an address. The path must come from the same table as the decision, which may be that without degraded links.
 func (t *Table) leave(typ, address string, m *Message) departure {
-	d := departure{Decision: t.ToAddress(typ, address, m), way: branch{t: t, to: -1}}
+	t = t.forAddress(typ, address, m)
+	d := departure{Decision: t.toAddress(typ, address, m, nil), way: branch{t: t, to: -1}}
 	conn, ok := t.connAt.get(d.Connector)
 	if !ok {
 		return d
