@@ -21,6 +21,8 @@ func (l layout) node(name string) string {
 	return filepath.Join(string(l), "nodes", name)
 }
 func (l layout) provider() string           { return filepath.Join(string(l), "provider") }
+func (l layout) providerTrouble() string    { return filepath.Join(string(l), "provider-trouble") }
+func (l layout) spare() string              { return filepath.Join(string(l), "spare") }
 func (l layout) maildir(name string) string { return filepath.Join(l.node(name), "maildir") }
 func (l layout) config(name string) string  { return filepath.Join(l.node(name), "node.yaml") }
 func (l layout) log(name string) string     { return filepath.Join(string(l), "log", name+".log") }

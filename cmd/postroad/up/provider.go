@@ -31,28 +31,52 @@ func (o *organization) providerAddress() string {
 	return ""
 }
 
-// serveProvider stands in for the demo's smart host until ctx ends, so that the demo has no fault.
+// The tour adds a second exit, whose smart host is at spareAddress. A demo whose first smart host has been moved from
+// usualAddress does without it, so that several demos can run side by side.
+const usualAddress, spareAddress = "127.0.0.1:2599", "127.0.0.1:2598"
+
+// serveProvider stands in for the demo's smart hosts until ctx ends, so that the demo has no fault.
 func (c *cluster) serveProvider(ctx context.Context) {
 	address := c.org.providerAddress()
 	if address == "" {
 		return
 	}
+	if c.standIn(ctx, address, "provider.example.net", providerSession{folder: c.at.provider(), trouble: c.at.providerTrouble()}) {
+		c.say("a stand-in for the smart host listens on %s, and keeps mail for outside domains in %s", address, c.at.provider())
+		if exists(c.at.providerTrouble()) {
+			c.say("the stand-in defers every recipient until you remove %s", c.at.providerTrouble())
+		}
+	}
+	if address == usualAddress {
+		c.standIn(ctx, spareAddress, "spare.example.net", providerSession{folder: c.at.spare()})
+	}
+}
+
+// standIn serves SMTP at an address, and reports whether it can. Each session begins as a copy of the given one.
+func (c *cluster) standIn(ctx context.Context, address, hostname string, session providerSession) bool {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		c.say("no stand-in for the smart host: %v", err) // people run a server of their own there
-		return
+		return false
 	}
-	s := smtpd.New(smtpd.Config{Hostname: "provider.example.net"}, smtpd.BackendFunc(func(*smtpd.Conn) (smtpd.Session, error) {
-		return &providerSession{folder: c.at.provider()}, nil
+	s := smtpd.New(smtpd.Config{Hostname: hostname}, smtpd.BackendFunc(func(*smtpd.Conn) (smtpd.Session, error) {
+		return new(session), nil
 	}), nil)
 	context.AfterFunc(ctx, func() { _ = s.Close() })
 	c.wg.Go(func() { _ = s.Serve(l) }) // doctor reports a smart host that has stopped
-	c.say("a stand-in for the smart host listens on %s, and keeps mail for outside domains in %s", address, c.at.provider())
+	return true
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }
 
 // providerSession writes each message into a file, below its envelope.
 type providerSession struct {
 	folder, envelope string
+	// trouble names a file. While it exists, the host half works: it takes connections, but defers every recipient.
+	trouble string
 }
 
 func (s *providerSession) Mail(from string, _ *smtp.MailOptions) error {
@@ -61,6 +85,9 @@ func (s *providerSession) Mail(from string, _ *smtp.MailOptions) error {
 }
 
 func (s *providerSession) Rcpt(to string, _ *smtp.RcptOptions) error {
+	if exists(s.trouble) {
+		return &smtp.SMTPError{Code: 451, EnhancedCode: smtp.EnhancedCode{4, 3, 0}, Message: "Temporary server error"}
+	}
 	s.envelope += fmt.Sprintf("Delivered-To: %s\r\n", to)
 	return nil
 }

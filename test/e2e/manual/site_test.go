@@ -1,4 +1,4 @@
-// Package manual builds the manual's website and reads it with Chromium, and runs the commands of the page on gRPC.
+// Package manual builds the manual's website and reads it with Chromium, and runs commands of the page on gRPC and of the tour.
 package manual
 
 import (
