@@ -20,20 +20,24 @@ import (
 )
 
 func topologyWhatIf(c *cli) *cobra.Command {
-	var down, costs, drains, files []string
+	var down, degraded, costs, drains, files []string
 	var size string
 	var meant topologyv1.WhatIfRequest
 	cmd := &cobra.Command{
 		Use:   "whatif",
 		Short: "Show how a failure or a change would reroute mail, without changing anything",
-		Long: `Show how mail would be routed if connectors were down or had other costs, if servers or
-connectors were drained, or if a file were applied. Nothing is changed. These flags may be
-combined and repeated.
+		Long: `Show how mail would be routed if connectors were down, were degraded or had other costs, if
+servers or connectors were drained, or if a file were applied. Nothing is changed. These flags
+may be combined and repeated.
 
 The output lists the routes between routing groups and to address spaces whose path or cost
 would change, and the routing groups that would be cut off. It also shows how much mail took
 those routes in the last 24 hours, summed over all nodes. The node computes the routes of every
 routing group with the same code that routes real mail.
+
+A degraded connector half works, for example because its line loses packets. Mail goes round it
+where there is a sound route, and otherwise still uses it. Mail stays on a connector that has
+onLinkDown: hold or suppressStateChanges.
 
 --cost sets the cost of a connector towards every routing group that it leads to, and for all
 its address spaces.
@@ -42,6 +46,7 @@ The routes are for a small message of normal priority, from a sender that is in 
 Use --size, --priority, --system and --sender to ask about other mail. The amounts for the last
 24 hours always count all mail.`,
 		Example: `  postroadctl topology whatif --down paris-berlin --down berlin-paris
+  postroadctl topology whatif --degraded paris-berlin
   postroadctl topology whatif --drain berlin-1 --cost paris-oslo=5
   postroadctl topology whatif --down satellite --size 20M
   postroadctl topology whatif --apply org.yaml -o json`,
@@ -51,6 +56,7 @@ Use --size, --priority, --system and --sender to ask about other mail. The amoun
 			if err != nil {
 				return &failure{err, exitUsage}
 			}
+			req.Degraded = degraded
 			req.Sender = syntax.BareAddress(meant.Sender)
 			req.Priority = meant.Priority
 			req.System = meant.System
@@ -63,12 +69,12 @@ Use --size, --priority, --system and --sender to ask about other mail. The amoun
 					return &failure{err, exitUsage}
 				}
 			}
-			if len(down)+len(costs)+len(drains)+len(files) == 0 {
-				return &failure{fmt.Errorf("nothing is supposed: give --down, --cost, --drain or --apply"), exitUsage}
+			if len(down)+len(degraded)+len(costs)+len(drains)+len(files) == 0 {
+				return &failure{fmt.Errorf("nothing is supposed: give --down, --degraded, --cost, --drain or --apply"), exitUsage}
 			}
-			m, err := topologyv1.NewTopologyServiceClient(c.conn).WhatIf(ctx, req)
+			m, err := client.WhatIf(ctx, c.conn, req)
 			if err != nil {
-				return err
+				return older(err)
 			}
 			c.warnOfOutdatedCopy(ctx)
 			silent := c.missing(m.GetMissing())
@@ -80,6 +86,7 @@ Use --size, --priority, --system and --sender to ask about other mail. The amoun
 	}
 	f := cmd.Flags()
 	f.StringArrayVar(&down, "down", nil, "assume that this connector is down")
+	f.StringArrayVar(&degraded, "degraded", nil, "assume that this connector is degraded, which means that it half works")
 	f.StringArrayVar(&costs, "cost", nil, "assume another cost for a connector, as CONNECTOR=N with N from 1 to 100")
 	f.StringArrayVar(&drains, "drain", nil, "assume that this server or connector is drained; NAME=soft assumes a soft drain")
 	f.StringArrayVar(&files, "apply", nil, "assume that this file or folder is applied; - reads standard input")
@@ -146,7 +153,7 @@ func (p *printer) printEffects(w io.Writer, m *topologyv1.WhatIfResponse) error 
 	if e.More != "" {
 		e.More += "; --limit shows them\n"
 	}
-	err := cmp.Or(printText(w, e.Bridgeheads), table(e.Sending, "\n"), printText(w, e.Verdict), table(e.Ways, ""), printText(w, e.More))
+	err := cmp.Or(printText(w, e.Degraded+e.Bridgeheads), table(e.Sending, "\n"), printText(w, e.Verdict), table(e.Ways, ""), printText(w, e.More))
 	if err != nil || p.format == "name" {
 		return err
 	}

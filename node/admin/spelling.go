@@ -63,6 +63,9 @@ func (s *Server) spellRequest(req any) {
 		for i, name := range r.Down {
 			r.Down[i] = s.spell(name, connectors...)
 		}
+		for i, name := range r.Degraded {
+			r.Degraded[i] = s.spell(name, connectors...)
+		}
 		for _, c := range r.Costs {
 			c.Connector = s.spell(c.Connector, connectors...)
 		}

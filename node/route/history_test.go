@@ -170,9 +170,38 @@ func TestSupposition(t *testing.T) {
 	}
 }
 
+func TestSupposedDegradation(t *testing.T) {
+	degrade := Supposition{Degraded: map[string]routing.Degraded{"link": routing.DegradedHere}}
+	cut := Supposition{Down: []string{"link"}}
+	supposed := routing.Bridgehead{Up: true, Degraded: routing.DegradedHere, Reason: "supposed to be degraded"}
+	hanging := routing.Bridgehead{Up: true, Degraded: routing.DegradedHost, Reason: "no reply", SinceMS: 7}
+	down := routing.Bridgehead{Reason: "supposed to be down"}
+	for name, c := range map[string]struct {
+		s        Supposition
+		is, want routing.Bridgehead
+	}{
+		"sound":            {degrade, routing.Bridgehead{Up: true, SinceMS: 7}, supposed},
+		"on trial":         {degrade, routing.Bridgehead{Up: true, Degraded: routing.DegradedOnTrial}, supposed},
+		"worse already":    {degrade, hanging, hanging},
+		"down already":     {degrade, routing.Bridgehead{Reason: "refused"}, routing.Bridgehead{Reason: "refused"}},
+		"degraded and cut": {cut, hanging, down},
+		"both supposed":    {Supposition{Down: cut.Down, Degraded: degrade.Degraded}, routing.Bridgehead{Up: true}, down},
+	} {
+		top := routing.Topology{Connectors: []routing.Connector{{Name: "link", Bridgeheads: []routing.Bridgehead{c.is}}}}
+		got, err := c.s.Apply(top)
+		if err != nil || got.Connectors[0].Bridgeheads[0] != c.want {
+			t.Errorf("%s: %+v, %v; want %+v", name, got.Connectors[0].Bridgeheads, err, c.want)
+		}
+		if top.Connectors[0].Bridgeheads[0] != c.is {
+			t.Errorf("%s: the map itself was changed", name)
+		}
+	}
+}
+
 func TestSuppositionRefuses(t *testing.T) {
 	for _, s := range []Supposition{
 		{Down: []string{"nowhere"}},
+		{Degraded: map[string]routing.Degraded{"nowhere": routing.DegradedHere}},
 		{Costs: map[string]int{"nowhere": 1}},
 		{Drains: map[string]routing.Drain{"nowhere": routing.DrainHard}},
 		{Costs: map[string]int{"dns": 0}},

@@ -12,6 +12,8 @@ import (
 type Supposition struct {
 	// Down names the connectors over which no server could send.
 	Down []string
+	// Degraded says for connectors how far mail would keep away from them, if they half worked at every server.
+	Degraded map[string]routing.Degraded
 	// Costs gives connectors a new cost from 1 to 100. It applies to each routing group and each address space (pattern
 	// of outside addresses) to which the connector leads.
 	Costs map[string]int
@@ -30,6 +32,13 @@ func (s Supposition) Apply(topology routing.Topology) (routing.Topology, error) 
 			return topology, unknownConnectorError(name)
 		}
 		markDown(connector)
+	}
+	for name, degraded := range s.Degraded {
+		connector := connectorNamed(&topology, name)
+		if connector == nil {
+			return topology, unknownConnectorError(name)
+		}
+		markDegraded(connector, degraded)
 	}
 	for name, cost := range s.Costs {
 		connector := connectorNamed(&topology, name)
@@ -71,6 +80,20 @@ func markDown(connector *routing.Connector) {
 		if bridgehead := &connector.Bridgeheads[i]; bridgehead.Up {
 			bridgehead.Up = false
 			bridgehead.Reason = "supposed to be down"
+			bridgehead.SinceMS = 0
+			bridgehead.Degraded = routing.NotDegraded // Down overrides degraded, as it does in link state.
+		}
+	}
+}
+
+// markDegraded marks a connector as degraded at each of its bridgeheads. A bridgehead that is down, or at least as
+// degraded, keeps its real state. The list is copied first, because the original topology shares it.
+func markDegraded(connector *routing.Connector, degraded routing.Degraded) {
+	connector.Bridgeheads = slices.Clone(connector.Bridgeheads)
+	for i := range connector.Bridgeheads {
+		if bridgehead := &connector.Bridgeheads[i]; bridgehead.Up && bridgehead.Degraded < degraded {
+			bridgehead.Degraded = degraded
+			bridgehead.Reason = "supposed to be degraded"
 			bridgehead.SinceMS = 0
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -31,6 +32,22 @@ func TestLayoutFromANodeThatLacksAKind(t *testing.T) {
 	for code, want := range map[codes.Code]codes.Code{codes.InvalidArgument: codes.OK, codes.PermissionDenied: codes.PermissionDenied} {
 		if _, _, err := Layout(t.Context(), time.Minute, withoutChannels{code: code}); status.Code(err) != want {
 			t.Errorf("%v has led to %v, want %v", code, err, want)
+		}
+	}
+}
+
+// ignoring answers every call with an empty message, as an older node does if it knows no field of a what-if.
+type ignoring struct{ grpc.ClientConnInterface }
+
+func (ignoring) Invoke(context.Context, string, any, any, ...grpc.CallOption) error { return nil }
+
+func TestWhatIfOfANodeThatIgnoresDegradedConnectors(t *testing.T) {
+	for want, req := range map[codes.Code]*topologyv1.WhatIfRequest{
+		codes.OK:            {Down: []string{"a"}},
+		codes.Unimplemented: {Down: []string{"a"}, Degraded: []string{"b"}},
+	} {
+		if _, err := WhatIf(t.Context(), ignoring{}, req); status.Code(err) != want {
+			t.Errorf("%v has led to %v, want %v", req, err, want)
 		}
 	}
 }

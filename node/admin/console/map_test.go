@@ -261,3 +261,22 @@ func TestTheQuestionWhetherAClientMayRelayGetsAPlainAnswer(t *testing.T) {
 		r.await(trust.RoleViewer, "/map?address=pat@b.test", "Route from").lacks("Yes.")
 	}
 }
+
+func TestMapSupposesADegradedLink(t *testing.T) {
+	const page = "/map?out=degraded/paris-berlin"
+	f := mapFake(threeSiteMap()).set(topologyv1.TopologyService_WhatIf_FullMethodName, &topologyv1.WhatIfResponse{
+		Degraded:  []*topologyv1.SupposedDegradation{{Connector: "berlin-paris", KeptBy: "onLinkDown"}, {Connector: "paris-berlin"}},
+		MovedWays: 1,
+		Ways: []*topologyv1.WayChange{{From: "paris", To: "oslo",
+			Before: &topologyv1.Way{Connectors: []string{"paris-berlin", "berlin-oslo"}}, After: &topologyv1.Way{Connectors: []string{"paris-oslo"}}}},
+	})
+	newRig(t, f).get(trust.RoleViewer, page).is(200).has(
+		"1 route would change", laneOf("warning lost", "paris-berlin"), laneOf("good lit", "paris-oslo"), "With <b>berlin ↔ paris</b> degraded",
+		"its setting onLinkDown keeps mail on it", "would still use the degraded connector paris-berlin", `<option value="degraded/internet">`)
+	want := &topologyv1.WhatIfRequest{Degraded: []string{"berlin-paris", "paris-berlin"}}
+	if got := f.asked(topologyv1.TopologyService_WhatIf_FullMethodName)[0]; !proto.Equal(got, want) {
+		t.Errorf("the node was asked %v", got)
+	}
+	older := mapFake(threeSiteMap()).set(topologyv1.TopologyService_WhatIf_FullMethodName, &topologyv1.WhatIfResponse{})
+	newRig(t, older).get(trust.RoleViewer, page).has("The what-if has no answer")
+}

@@ -9,17 +9,19 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
-// whatIf says what would move without some links, connectors and servers.
+// whatIf says what would move without some links, connectors and servers, or with degraded links.
 type whatIf struct {
 	Out       []takenOut
 	Drains    bool // a server is among them
 	Verdict   state
 	Load      string
 	CutOff    []string
+	Staying   []string // which mail would stay on degraded connectors
 	Takeovers []*topologyv1.Takeover
 	Ways      rowsPage[[]string]
 	Unlisted  int // routes that the node counted but did not list
@@ -27,13 +29,17 @@ type whatIf struct {
 }
 
 // takenOut is one value of the setting "out": link/CONNECTOR for both directions of a link,
-// connector/NAME for one direction, or server/NAME.
+// connector/NAME for one direction, or server/NAME. With degraded/CONNECTOR, both directions of a link half work.
 type takenOut struct {
 	Value, Name string
+	Degraded    bool
 	PutBack     string // the page's address without it
 }
 
 type linkChoice struct{ Value, Name string }
+
+// Degraded is the value that supposes the link to be degraded instead of out.
+func (c linkChoice) Degraded() string { return "degraded/" + strings.TrimPrefix(c.Value, "link/") }
 
 var outState = state{bad, "out"}
 
@@ -63,14 +69,18 @@ func askWhatIf(r *request, p *picture, out []string) (*whatIf, error) {
 			var connectors []string
 			name, connectors = p.linkOf(name)
 			req.Down = append(req.Down, connectors...)
+		case "degraded":
+			var connectors []string
+			name, connectors = p.linkOf(name)
+			req.Degraded = append(req.Degraded, connectors...)
 		default:
-			return nil, fmt.Errorf("%q must be link/NAME, connector/NAME or server/NAME", value)
+			return nil, fmt.Errorf("%q must be link/NAME, connector/NAME, server/NAME or degraded/NAME", value)
 		}
 		rest := url.Values{"out": slices.Delete(slices.Clone(out), i, i+1)}
-		w.Out = append(w.Out, takenOut{value, name, address("/map", rest, nil)})
+		w.Out = append(w.Out, takenOut{value, name, kind == "degraded", address("/map", rest, nil)})
 	}
 	m, err := patiently(r, fmt.Sprint("map what-if ", p.shown.GetTableVersion(), out), 5*time.Second, func(r *request) (*topologyv1.WhatIfResponse, error) {
-		return topologyv1.NewTopologyServiceClient(r.conn).WhatIf(r.Context(), req)
+		return client.WhatIf(r.Context(), r.conn, req)
 	})
 	if err != nil {
 		return nil, err
@@ -91,6 +101,9 @@ func (w *whatIf) describe(r *request, m *topologyv1.WhatIfResponse) {
 	w.Ways = pageOfRows(r, "routes", ways)
 	w.Unlisted = max(0, moved-len(ways))
 	w.Takeovers, w.missing = m.GetTakeovers(), m.GetMissing()
+	for _, d := range m.GetDegraded() {
+		w.Staying = append(w.Staying, view.DegradedWords(d))
+	}
 	for _, c := range m.GetCutOff() {
 		w.CutOff = append(w.CutOff, c.GetGroup()+" "+view.CutWords(c)+".")
 	}
@@ -148,13 +161,16 @@ func (p *picture) linkOf(connector string) (name string, connectors []string) {
 	return connector, []string{connector}
 }
 
-// takeOut marks the connectors and servers that a what-if does without.
+// takeOut marks the connectors and servers that a what-if does without, and the connectors that it degrades.
 func (p *picture) takeOut(req *topologyv1.WhatIfRequest) {
 	p.Dimmed = true
 	for l := range p.lanes {
 		if slices.Contains(req.GetDown(), l.Connector) {
 			l.State = outState
 			l.Width = 2
+			p.stress(l, kept)
+		} else if slices.Contains(req.GetDegraded(), l.Connector) && l.State.Level == good {
+			l.State = state{warning, "degraded"}
 			p.stress(l, kept)
 		}
 	}

@@ -53,6 +53,8 @@ func (tp *topology) WhatIf(req *topologyv1.WhatIfRequest, of []*topologyv1.Traff
 		obey(&after, req.GetObjects())
 		sending = sendingChanges(&before, &after, conf, next)
 	}
+	var degraded []*topologyv1.SupposedDegradation
+	suppose.Degraded, degraded = degradations(req.GetDegraded(), next)
 	if after, err = suppose.Apply(after); err != nil {
 		return nil, err
 	}
@@ -75,7 +77,7 @@ func (tp *topology) WhatIf(req *topologyv1.WhatIfRequest, of []*topologyv1.Traff
 		return out
 	}
 	out := compare(before, after)
-	if len(req.GetDown()) == 0 && impaired(&before) { // a supposed outage is no change of the configuration
+	if len(req.GetDown())+len(degraded) == 0 && impaired(&before) { // a supposed outage is no change of the configuration
 		if after, err = suppose.Apply(topo.AsConfigured(next, tp.self)); err != nil {
 			return nil, err
 		}
@@ -84,17 +86,19 @@ func (tp *topology) WhatIf(req *topologyv1.WhatIfRequest, of []*topologyv1.Traff
 		}
 	}
 	out.Node = tp.node
+	out.Degraded = degraded
 	out.TableVersion = tp.table.Version()
 	out.Sending = sending[:min(len(sending), limit)]
 	return out, nil
 }
 
-// impaired reports whether a server or a connector is down or drained.
+// impaired reports whether a server or a connector is down, degraded or drained.
 func impaired(top *routing.Topology) bool {
+	avoided := func(b routing.Bridgehead) bool { return !b.Up || b.Degraded > routing.DegradedReported }
 	return slices.ContainsFunc(top.Servers, func(s routing.Server) bool {
 		return !s.Up || s.Unheard || s.Refusal != "" || s.Drain != routing.DrainNone
 	}) || slices.ContainsFunc(top.Connectors, func(c routing.Connector) bool {
-		return c.Drain != routing.DrainNone || slices.ContainsFunc(c.Bridgeheads, func(b routing.Bridgehead) bool { return !b.Up })
+		return c.Drain != routing.DrainNone || slices.ContainsFunc(c.Bridgeheads, avoided)
 	})
 }
 
@@ -132,6 +136,45 @@ func supposition(req *topologyv1.WhatIfRequest) (route.Supposition, error) {
 		}
 	}
 	return s, nil
+}
+
+// degradations returns how far mail would keep away from each of these connectors, and the confirmation for the answer.
+func degradations(connectors []string, conf *directory.Configuration) (map[string]routing.Degraded, []*topologyv1.SupposedDegradation) {
+	levels := make(map[string]routing.Degraded)
+	var confirmed []*topologyv1.SupposedDegradation
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(connectors))) {
+		d := &topologyv1.SupposedDegradation{Connector: name, KeptBy: keptBy(name, conf)}
+		levels[name] = routing.DegradedHere
+		if d.KeptBy != "" {
+			levels[name] = routing.DegradedReported
+		}
+		confirmed = append(confirmed, d)
+	}
+	return levels, confirmed
+}
+
+// keptBy names the setting because of which link state would only report a degraded connector, or returns "". It looks
+// through the kinds in the order of the map, because connectors of two kinds may have one name.
+func keptBy(connector string, conf *directory.Configuration) string {
+	var spec interface {
+		GetOnLinkDown() directoryv1.OnLinkDown
+		GetDetection() *directoryv1.Detection
+	}
+	if c, ok := conf.RoutingGroupConnector(connector); ok {
+		spec = c.Spec
+	} else if c, ok := conf.SMTPConnector(connector); ok {
+		spec = c.Spec
+	} else if c, ok := conf.ForeignConnector(connector); ok {
+		spec = c.Spec
+	}
+	switch {
+	case spec == nil:
+	case spec.GetOnLinkDown() == directoryv1.OnLinkDown_ON_LINK_DOWN_HOLD:
+		return "onLinkDown"
+	case spec.GetDetection().GetSuppressStateChanges():
+		return "detection.suppressStateChanges"
+	}
+	return ""
 }
 
 // names finds what objects of two maps are called.

@@ -125,3 +125,45 @@ func TestACutListKeepsTheRoutesThatAreLost(t *testing.T) {
 		t.Error(m)
 	}
 }
+
+func TestWhatIfDegraded(t *testing.T) {
+	p := newOperator(t)
+	changed := func(change func(*directoryv1.RoutingGroupConnector)) (objs []*directoryv1.Object) {
+		for _, o := range p.catalog.Configured() {
+			if o.GetMetadata().GetName() == "paris-berlin" {
+				o = proto.CloneOf(o)
+				o.GetMetadata().Revision = 0
+				change(o.GetRoutingGroupConnector())
+				objs = append(objs, o)
+			}
+		}
+		return objs
+	}
+	holds := changed(func(c *directoryv1.RoutingGroupConnector) { c.OnLinkDown = directoryv1.OnLinkDown_ON_LINK_DOWN_HOLD })
+	quiet := changed(func(c *directoryv1.RoutingGroupConnector) { c.Detection.SuppressStateChanges = true })
+	for name, c := range map[string]struct {
+		connector string
+		down      []string
+		objects   []*directoryv1.Object
+		ways      int32
+		keptBy    string
+	}{
+		"a sound way beside it":  {connector: "paris-berlin", ways: 2},
+		"the only exit":          {connector: "internet"},
+		"the other way is down":  {connector: "paris-berlin", down: []string{"paris-oslo"}},
+		"it holds its mail":      {connector: "paris-berlin", objects: holds, keptBy: "onLinkDown"},
+		"its state is not taken": {connector: "paris-berlin", objects: quiet, keptBy: "detection.suppressStateChanges"},
+	} {
+		m, err := p.WhatIf(&topologyv1.WhatIfRequest{Degraded: []string{c.connector, c.connector}, Down: c.down, Objects: c.objects}, nil)
+		if err != nil || m.GetMovedWays() != c.ways || m.GetMovedSpaces() != 0 || len(m.GetCutOff()) > 0 {
+			t.Errorf("%s: %v, %v; want %d ways to change", name, m, err, c.ways)
+		}
+		want := &topologyv1.SupposedDegradation{Connector: c.connector, KeptBy: c.keptBy}
+		if len(m.GetDegraded()) != 1 || !proto.Equal(m.GetDegraded()[0], want) {
+			t.Errorf("%s: the answer confirms %v, want %v", name, m.GetDegraded(), want)
+		}
+	}
+	if _, err := p.WhatIf(&topologyv1.WhatIfRequest{Degraded: []string{"nowhere"}}, nil); err == nil || !strings.Contains(err.Error(), "nowhere") {
+		t.Errorf("an unknown connector: %v", err)
+	}
+}

@@ -13,6 +13,7 @@ import (
 
 // Effects describes what a supposed change would do to mail, in the order in which it is shown.
 type Effects struct {
+	Degraded    string // which mail would stay on the connectors that are supposed to be degraded
 	Bridgeheads string // the connectors that other servers would serve
 	Sending     Table  // the settings that change for mail that keeps its way
 	Verdict     string // the routing groups that would be cut off, or that no way changes
@@ -38,7 +39,7 @@ func WhatIf(m *topologyv1.WhatIfResponse) Effects {
 	if !verify.Reroutes(m) {
 		now.Verdict = "No mail would take another way at present.\n"
 	}
-	later.Verdict = "Some servers or connectors are down or drained. With all of them in service, these routes would change:\n" + later.Verdict
+	later.Verdict = "Some servers or connectors are down, degraded or drained. With all of them in service, these routes would change:\n" + later.Verdict
 	now.AsConfigured = &later
 	return now
 }
@@ -50,6 +51,9 @@ func effectsOf(m *topologyv1.WhatIfResponse) Effects {
 		Loads:   NewTable("CONNECTOR", "LAST 24 H", "MESSAGES", "SIZE"),
 	}
 	servers := func(names []string) string { return cmp.Or(strings.Join(names, ", "), "no server") }
+	for _, k := range m.GetDegraded() {
+		e.Degraded += DegradedWords(k) + "\n"
+	}
 	for _, k := range m.GetTakeovers() {
 		side := "sent"
 		if k.GetRemote() {
@@ -88,6 +92,14 @@ func effectsOf(m *topologyv1.WhatIfResponse) Effects {
 		e.Loads.Add(k.GetConnector(), Load(k.GetMessages(), k.GetBytes()), fmt.Sprintf("%+d", k.GetMessagesDelta()), signedSize(k.GetBytesDelta()))
 	}
 	return e
+}
+
+// DegradedWords says which mail would stay on a degraded connector. The list of changed routes cannot show that.
+func DegradedWords(k *topologyv1.SupposedDegradation) string {
+	if k.GetKeptBy() != "" {
+		return fmt.Sprintf("Connector %s would only be reported as degraded, because its setting %s keeps mail on it.", k.GetConnector(), k.GetKeptBy())
+	}
+	return fmt.Sprintf("Mail that has no sound route would still use the degraded connector %s.", k.GetConnector())
 }
 
 // CutWords says what a routing group would lose, as the end of a sentence about it.

@@ -1866,7 +1866,10 @@ type WhatIfRequest struct {
 	// The priority of that message: "low", "normal" or "high". The default is "normal".
 	Priority string `protobuf:"bytes,8,opt,name=priority,proto3" json:"priority,omitempty"`
 	// True if that message is one that a node writes itself, such as a bounce.
-	System        bool `protobuf:"varint,9,opt,name=system,proto3" json:"system,omitempty"`
+	System bool `protobuf:"varint,9,opt,name=system,proto3" json:"system,omitempty"`
+	// The connectors that would be degraded: they half work at each of their bridgeheads. An older
+	// node ignores this field, so check that WhatIfResponse.degraded confirms it.
+	Degraded      []string `protobuf:"bytes,10,rep,name=degraded,proto3" json:"degraded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1962,6 +1965,13 @@ func (x *WhatIfRequest) GetSystem() bool {
 		return x.System
 	}
 	return false
+}
+
+func (x *WhatIfRequest) GetDegraded() []string {
+	if x != nil {
+		return x.Degraded
+	}
+	return nil
 }
 
 // NewCost is a cost that a connector would have.
@@ -2106,8 +2116,11 @@ type WhatIfResponse struct {
 	Sending []*SendingChange `protobuf:"bytes,21,rep,name=sending,proto3" json:"sending,omitempty"`
 	// The routes that would change if all servers and connectors were up and none were drained. An
 	// outage can hide that a change takes a route away for good. It is set only while something is
-	// down or drained, and only if a route would change.
-	AsConfigured  *WhatIfResponse `protobuf:"bytes,22,opt,name=as_configured,json=asConfigured,proto3" json:"as_configured,omitempty"`
+	// down, degraded or drained, and only if a route would change.
+	AsConfigured *WhatIfResponse `protobuf:"bytes,22,opt,name=as_configured,json=asConfigured,proto3" json:"as_configured,omitempty"`
+	// The connectors that the answer takes as degraded because the request names them. Older nodes
+	// leave it out.
+	Degraded      []*SupposedDegradation `protobuf:"bytes,23,rep,name=degraded,proto3" json:"degraded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2240,6 +2253,69 @@ func (x *WhatIfResponse) GetAsConfigured() *WhatIfResponse {
 	return nil
 }
 
+func (x *WhatIfResponse) GetDegraded() []*SupposedDegradation {
+	if x != nil {
+		return x.Degraded
+	}
+	return nil
+}
+
+// SupposedDegradation confirms that a connector was taken as degraded.
+type SupposedDegradation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the connector.
+	Connector string `protobuf:"bytes,1,opt,name=connector,proto3" json:"connector,omitempty"`
+	// The setting that keeps mail on the degraded connector: "onLinkDown" or
+	// "detection.suppressStateChanges". It is empty if mail goes round where it has a sound route.
+	KeptBy        string `protobuf:"bytes,2,opt,name=kept_by,json=keptBy,proto3" json:"kept_by,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SupposedDegradation) Reset() {
+	*x = SupposedDegradation{}
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SupposedDegradation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SupposedDegradation) ProtoMessage() {}
+
+func (x *SupposedDegradation) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SupposedDegradation.ProtoReflect.Descriptor instead.
+func (*SupposedDegradation) Descriptor() ([]byte, []int) {
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *SupposedDegradation) GetConnector() string {
+	if x != nil {
+		return x.Connector
+	}
+	return ""
+}
+
+func (x *SupposedDegradation) GetKeptBy() string {
+	if x != nil {
+		return x.KeptBy
+	}
+	return ""
+}
+
 // SendingChange says how servers would send differently, such as with another virtual server, to
 // another smart host or with other retry times.
 type SendingChange struct {
@@ -2257,7 +2333,7 @@ type SendingChange struct {
 
 func (x *SendingChange) Reset() {
 	*x = SendingChange{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[21]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2269,7 +2345,7 @@ func (x *SendingChange) String() string {
 func (*SendingChange) ProtoMessage() {}
 
 func (x *SendingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[21]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2282,7 +2358,7 @@ func (x *SendingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendingChange.ProtoReflect.Descriptor instead.
 func (*SendingChange) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{21}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SendingChange) GetServers() []string {
@@ -2322,7 +2398,7 @@ type SettingChange struct {
 
 func (x *SettingChange) Reset() {
 	*x = SettingChange{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[22]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2334,7 +2410,7 @@ func (x *SettingChange) String() string {
 func (*SettingChange) ProtoMessage() {}
 
 func (x *SettingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[22]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2347,7 +2423,7 @@ func (x *SettingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
 func (*SettingChange) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{22}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SettingChange) GetSetting() string {
@@ -2388,7 +2464,7 @@ type Takeover struct {
 
 func (x *Takeover) Reset() {
 	*x = Takeover{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[23]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2400,7 +2476,7 @@ func (x *Takeover) String() string {
 func (*Takeover) ProtoMessage() {}
 
 func (x *Takeover) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[23]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2413,7 +2489,7 @@ func (x *Takeover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Takeover.ProtoReflect.Descriptor instead.
 func (*Takeover) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{23}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Takeover) GetConnector() string {
@@ -2463,7 +2539,7 @@ type LoadChange struct {
 
 func (x *LoadChange) Reset() {
 	*x = LoadChange{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[24]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2475,7 +2551,7 @@ func (x *LoadChange) String() string {
 func (*LoadChange) ProtoMessage() {}
 
 func (x *LoadChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[24]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2488,7 +2564,7 @@ func (x *LoadChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadChange.ProtoReflect.Descriptor instead.
 func (*LoadChange) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{24}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LoadChange) GetConnector() string {
@@ -2543,7 +2619,7 @@ type Way struct {
 
 func (x *Way) Reset() {
 	*x = Way{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[25]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2555,7 +2631,7 @@ func (x *Way) String() string {
 func (*Way) ProtoMessage() {}
 
 func (x *Way) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[25]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2568,7 +2644,7 @@ func (x *Way) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Way.ProtoReflect.Descriptor instead.
 func (*Way) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{25}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Way) GetCost() int32 {
@@ -2620,7 +2696,7 @@ type WayChange struct {
 
 func (x *WayChange) Reset() {
 	*x = WayChange{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[26]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2632,7 +2708,7 @@ func (x *WayChange) String() string {
 func (*WayChange) ProtoMessage() {}
 
 func (x *WayChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[26]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2645,7 +2721,7 @@ func (x *WayChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WayChange.ProtoReflect.Descriptor instead.
 func (*WayChange) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{26}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *WayChange) GetFrom() string {
@@ -2711,7 +2787,7 @@ type Exit struct {
 
 func (x *Exit) Reset() {
 	*x = Exit{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[27]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2723,7 +2799,7 @@ func (x *Exit) String() string {
 func (*Exit) ProtoMessage() {}
 
 func (x *Exit) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[27]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2736,7 +2812,7 @@ func (x *Exit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Exit.ProtoReflect.Descriptor instead.
 func (*Exit) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{27}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Exit) GetResult() string {
@@ -2805,7 +2881,7 @@ type SpaceChange struct {
 
 func (x *SpaceChange) Reset() {
 	*x = SpaceChange{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[28]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2817,7 +2893,7 @@ func (x *SpaceChange) String() string {
 func (*SpaceChange) ProtoMessage() {}
 
 func (x *SpaceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[28]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2830,7 +2906,7 @@ func (x *SpaceChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceChange.ProtoReflect.Descriptor instead.
 func (*SpaceChange) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{28}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SpaceChange) GetFrom() string {
@@ -2897,7 +2973,7 @@ type CutOff struct {
 
 func (x *CutOff) Reset() {
 	*x = CutOff{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[29]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2909,7 +2985,7 @@ func (x *CutOff) String() string {
 func (*CutOff) ProtoMessage() {}
 
 func (x *CutOff) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[29]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2922,7 +2998,7 @@ func (x *CutOff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutOff.ProtoReflect.Descriptor instead.
 func (*CutOff) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{29}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CutOff) GetGroup() string {
@@ -2955,7 +3031,7 @@ type TrafficRequest struct {
 
 func (x *TrafficRequest) Reset() {
 	*x = TrafficRequest{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[30]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2967,7 +3043,7 @@ func (x *TrafficRequest) String() string {
 func (*TrafficRequest) ProtoMessage() {}
 
 func (x *TrafficRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[30]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2980,7 +3056,7 @@ func (x *TrafficRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficRequest.ProtoReflect.Descriptor instead.
 func (*TrafficRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{30}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{31}
 }
 
 // TrafficResponse is the answer of the call Traffic.
@@ -3005,7 +3081,7 @@ type TrafficResponse struct {
 
 func (x *TrafficResponse) Reset() {
 	*x = TrafficResponse{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[31]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3017,7 +3093,7 @@ func (x *TrafficResponse) String() string {
 func (*TrafficResponse) ProtoMessage() {}
 
 func (x *TrafficResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[31]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3030,7 +3106,7 @@ func (x *TrafficResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficResponse.ProtoReflect.Descriptor instead.
 func (*TrafficResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{31}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TrafficResponse) GetNode() string {
@@ -3100,7 +3176,7 @@ type Flow struct {
 
 func (x *Flow) Reset() {
 	*x = Flow{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[32]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3112,7 +3188,7 @@ func (x *Flow) String() string {
 func (*Flow) ProtoMessage() {}
 
 func (x *Flow) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[32]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3125,7 +3201,7 @@ func (x *Flow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Flow.ProtoReflect.Descriptor instead.
 func (*Flow) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{32}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Flow) GetConnector() string {
@@ -3201,7 +3277,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[33]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3213,7 +3289,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[33]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3226,7 +3302,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{33}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DrainRequest) GetKind() string {
@@ -3298,7 +3374,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[34]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3310,7 +3386,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[34]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3323,7 +3399,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{34}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DrainResponse) GetKind() string {
@@ -3401,7 +3477,7 @@ type LoadFile struct {
 
 func (x *LoadFile) Reset() {
 	*x = LoadFile{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[35]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3413,7 +3489,7 @@ func (x *LoadFile) String() string {
 func (*LoadFile) ProtoMessage() {}
 
 func (x *LoadFile) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[35]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3426,7 +3502,7 @@ func (x *LoadFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadFile.ProtoReflect.Descriptor instead.
 func (*LoadFile) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{35}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LoadFile) GetSeries() []*LoadSeries {
@@ -3455,7 +3531,7 @@ type LoadSeries struct {
 
 func (x *LoadSeries) Reset() {
 	*x = LoadSeries{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[36]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3467,7 +3543,7 @@ func (x *LoadSeries) String() string {
 func (*LoadSeries) ProtoMessage() {}
 
 func (x *LoadSeries) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[36]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3480,7 +3556,7 @@ func (x *LoadSeries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadSeries.ProtoReflect.Descriptor instead.
 func (*LoadSeries) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{36}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *LoadSeries) GetConnector() string {
@@ -3525,7 +3601,7 @@ type LoadHour struct {
 
 func (x *LoadHour) Reset() {
 	*x = LoadHour{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[37]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3537,7 +3613,7 @@ func (x *LoadHour) String() string {
 func (*LoadHour) ProtoMessage() {}
 
 func (x *LoadHour) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[37]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3550,7 +3626,7 @@ func (x *LoadHour) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadHour.ProtoReflect.Descriptor instead.
 func (*LoadHour) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{37}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *LoadHour) GetHour() int64 {
@@ -3609,7 +3685,7 @@ type HistoryStep struct {
 
 func (x *HistoryStep) Reset() {
 	*x = HistoryStep{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[38]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3621,7 +3697,7 @@ func (x *HistoryStep) String() string {
 func (*HistoryStep) ProtoMessage() {}
 
 func (x *HistoryStep) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[38]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3634,7 +3710,7 @@ func (x *HistoryStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryStep.ProtoReflect.Descriptor instead.
 func (*HistoryStep) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{38}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *HistoryStep) GetChange() *TableChange {
@@ -3695,7 +3771,7 @@ type ResolveRequest struct {
 
 func (x *ResolveRequest) Reset() {
 	*x = ResolveRequest{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[39]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3707,7 +3783,7 @@ func (x *ResolveRequest) String() string {
 func (*ResolveRequest) ProtoMessage() {}
 
 func (x *ResolveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[39]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3720,7 +3796,7 @@ func (x *ResolveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveRequest.ProtoReflect.Descriptor instead.
 func (*ResolveRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{39}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ResolveRequest) GetDomain() string {
@@ -3770,7 +3846,7 @@ type ResolveResponse struct {
 
 func (x *ResolveResponse) Reset() {
 	*x = ResolveResponse{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[40]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3782,7 +3858,7 @@ func (x *ResolveResponse) String() string {
 func (*ResolveResponse) ProtoMessage() {}
 
 func (x *ResolveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[40]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3795,7 +3871,7 @@ func (x *ResolveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveResponse.ProtoReflect.Descriptor instead.
 func (*ResolveResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{40}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ResolveResponse) GetNode() string {
@@ -3874,7 +3950,7 @@ type ResolvedHost struct {
 
 func (x *ResolvedHost) Reset() {
 	*x = ResolvedHost{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[41]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3886,7 +3962,7 @@ func (x *ResolvedHost) String() string {
 func (*ResolvedHost) ProtoMessage() {}
 
 func (x *ResolvedHost) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[41]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3899,7 +3975,7 @@ func (x *ResolvedHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedHost.ProtoReflect.Descriptor instead.
 func (*ResolvedHost) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{41}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ResolvedHost) GetPreference() int32 {
@@ -3959,7 +4035,7 @@ type HostProof struct {
 
 func (x *HostProof) Reset() {
 	*x = HostProof{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[42]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3971,7 +4047,7 @@ func (x *HostProof) String() string {
 func (*HostProof) ProtoMessage() {}
 
 func (x *HostProof) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[42]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3984,7 +4060,7 @@ func (x *HostProof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostProof.ProtoReflect.Descriptor instead.
 func (*HostProof) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{42}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *HostProof) GetAddress() string {
@@ -4049,7 +4125,7 @@ type DNSQuestion struct {
 
 func (x *DNSQuestion) Reset() {
 	*x = DNSQuestion{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[43]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4061,7 +4137,7 @@ func (x *DNSQuestion) String() string {
 func (*DNSQuestion) ProtoMessage() {}
 
 func (x *DNSQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[43]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4074,7 +4150,7 @@ func (x *DNSQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DNSQuestion.ProtoReflect.Descriptor instead.
 func (*DNSQuestion) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{43}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DNSQuestion) GetName() string {
@@ -4314,7 +4390,7 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\bbuild_us\x18\x05 \x01(\x03R\abuildUs\x12\x14\n" +
 	"\x05moved\x18\x06 \x01(\x05R\x05moved\x12\"\n" +
 	"\fdestinations\x18\a \x01(\x05R\fdestinations\x12\x1a\n" +
-	"\bexamples\x18\b \x03(\tR\bexamples\"\xbf\x02\n" +
+	"\bexamples\x18\b \x03(\tR\bexamples\"\xdb\x02\n" +
 	"\rWhatIfRequest\x12\x12\n" +
 	"\x04down\x18\x01 \x03(\tR\x04down\x123\n" +
 	"\x05costs\x18\x02 \x03(\v2\x1d.postroad.topology.v1.NewCostR\x05costs\x126\n" +
@@ -4324,13 +4400,15 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\x06sender\x18\x06 \x01(\tR\x06sender\x12\x12\n" +
 	"\x04size\x18\a \x01(\x03R\x04size\x12\x1a\n" +
 	"\bpriority\x18\b \x01(\tR\bpriority\x12\x16\n" +
-	"\x06system\x18\t \x01(\bR\x06system\";\n" +
+	"\x06system\x18\t \x01(\bR\x06system\x12\x1a\n" +
+	"\bdegraded\x18\n" +
+	" \x03(\tR\bdegraded\";\n" +
 	"\aNewCost\x12\x1c\n" +
 	"\tconnector\x18\x01 \x01(\tR\tconnector\x12\x12\n" +
 	"\x04cost\x18\x02 \x01(\x05R\x04cost\"2\n" +
 	"\bNewDrain\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04mode\x18\x02 \x01(\tR\x04mode\"\xed\x05\n" +
+	"\x04mode\x18\x02 \x01(\tR\x04mode\"\xb4\x06\n" +
 	"\x0eWhatIfResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12#\n" +
 	"\rtable_version\x18\x02 \x01(\x04R\ftableVersion\x123\n" +
@@ -4347,10 +4425,14 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\x05loads\x18\v \x03(\v2 .postroad.topology.v1.LoadChangeR\x05loads\x12<\n" +
 	"\ttakeovers\x18\x14 \x03(\v2\x1e.postroad.topology.v1.TakeoverR\ttakeovers\x12=\n" +
 	"\asending\x18\x15 \x03(\v2#.postroad.topology.v1.SendingChangeR\asending\x12I\n" +
-	"\ras_configured\x18\x16 \x01(\v2$.postroad.topology.v1.WhatIfResponseR\fasConfigured\x1a:\n" +
+	"\ras_configured\x18\x16 \x01(\v2$.postroad.topology.v1.WhatIfResponseR\fasConfigured\x12E\n" +
+	"\bdegraded\x18\x17 \x03(\v2).postroad.topology.v1.SupposedDegradationR\bdegraded\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x88\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"L\n" +
+	"\x13SupposedDegradation\x12\x1c\n" +
+	"\tconnector\x18\x01 \x01(\tR\tconnector\x12\x17\n" +
+	"\akept_by\x18\x02 \x01(\tR\x06keptBy\"\x88\x01\n" +
 	"\rSendingChange\x12\x18\n" +
 	"\aservers\x18\x01 \x03(\tR\aservers\x12\x1c\n" +
 	"\tconnector\x18\x02 \x01(\tR\tconnector\x12?\n" +
@@ -4524,66 +4606,67 @@ func file_postroad_topology_v1_topology_proto_rawDescGZIP() []byte {
 	return file_postroad_topology_v1_topology_proto_rawDescData
 }
 
-var file_postroad_topology_v1_topology_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
+var file_postroad_topology_v1_topology_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_postroad_topology_v1_topology_proto_goTypes = []any{
-	(*ShowRequest)(nil),      // 0: postroad.topology.v1.ShowRequest
-	(*ShowResponse)(nil),     // 1: postroad.topology.v1.ShowResponse
-	(*Group)(nil),            // 2: postroad.topology.v1.Group
-	(*Server)(nil),           // 3: postroad.topology.v1.Server
-	(*Connector)(nil),        // 4: postroad.topology.v1.Connector
-	(*Bridgehead)(nil),       // 5: postroad.topology.v1.Bridgehead
-	(*ExplainRequest)(nil),   // 6: postroad.topology.v1.ExplainRequest
-	(*ExplainResponse)(nil),  // 7: postroad.topology.v1.ExplainResponse
-	(*Refusal)(nil),          // 8: postroad.topology.v1.Refusal
-	(*Route)(nil),            // 9: postroad.topology.v1.Route
-	(*RuleEffect)(nil),       // 10: postroad.topology.v1.RuleEffect
-	(*Rewriting)(nil),        // 11: postroad.topology.v1.Rewriting
-	(*Candidate)(nil),        // 12: postroad.topology.v1.Candidate
-	(*RankedBridgehead)(nil), // 13: postroad.topology.v1.RankedBridgehead
-	(*HistoryRequest)(nil),   // 14: postroad.topology.v1.HistoryRequest
-	(*HistoryResponse)(nil),  // 15: postroad.topology.v1.HistoryResponse
-	(*TableChange)(nil),      // 16: postroad.topology.v1.TableChange
-	(*WhatIfRequest)(nil),    // 17: postroad.topology.v1.WhatIfRequest
-	(*NewCost)(nil),          // 18: postroad.topology.v1.NewCost
-	(*NewDrain)(nil),         // 19: postroad.topology.v1.NewDrain
-	(*WhatIfResponse)(nil),   // 20: postroad.topology.v1.WhatIfResponse
-	(*SendingChange)(nil),    // 21: postroad.topology.v1.SendingChange
-	(*SettingChange)(nil),    // 22: postroad.topology.v1.SettingChange
-	(*Takeover)(nil),         // 23: postroad.topology.v1.Takeover
-	(*LoadChange)(nil),       // 24: postroad.topology.v1.LoadChange
-	(*Way)(nil),              // 25: postroad.topology.v1.Way
-	(*WayChange)(nil),        // 26: postroad.topology.v1.WayChange
-	(*Exit)(nil),             // 27: postroad.topology.v1.Exit
-	(*SpaceChange)(nil),      // 28: postroad.topology.v1.SpaceChange
-	(*CutOff)(nil),           // 29: postroad.topology.v1.CutOff
-	(*TrafficRequest)(nil),   // 30: postroad.topology.v1.TrafficRequest
-	(*TrafficResponse)(nil),  // 31: postroad.topology.v1.TrafficResponse
-	(*Flow)(nil),             // 32: postroad.topology.v1.Flow
-	(*DrainRequest)(nil),     // 33: postroad.topology.v1.DrainRequest
-	(*DrainResponse)(nil),    // 34: postroad.topology.v1.DrainResponse
-	(*LoadFile)(nil),         // 35: postroad.topology.v1.LoadFile
-	(*LoadSeries)(nil),       // 36: postroad.topology.v1.LoadSeries
-	(*LoadHour)(nil),         // 37: postroad.topology.v1.LoadHour
-	(*HistoryStep)(nil),      // 38: postroad.topology.v1.HistoryStep
-	(*ResolveRequest)(nil),   // 39: postroad.topology.v1.ResolveRequest
-	(*ResolveResponse)(nil),  // 40: postroad.topology.v1.ResolveResponse
-	(*ResolvedHost)(nil),     // 41: postroad.topology.v1.ResolvedHost
-	(*HostProof)(nil),        // 42: postroad.topology.v1.HostProof
-	(*DNSQuestion)(nil),      // 43: postroad.topology.v1.DNSQuestion
-	nil,                      // 44: postroad.topology.v1.ShowResponse.MissingEntry
-	nil,                      // 45: postroad.topology.v1.WhatIfResponse.MissingEntry
-	nil,                      // 46: postroad.topology.v1.TrafficResponse.QueuedEntry
-	(v1.Degradation)(0),      // 47: postroad.linkstate.v1.Degradation
-	(*v11.Object)(nil),       // 48: postroad.directory.v1.Object
-	(*v1.Record)(nil),        // 49: postroad.linkstate.v1.Record
+	(*ShowRequest)(nil),         // 0: postroad.topology.v1.ShowRequest
+	(*ShowResponse)(nil),        // 1: postroad.topology.v1.ShowResponse
+	(*Group)(nil),               // 2: postroad.topology.v1.Group
+	(*Server)(nil),              // 3: postroad.topology.v1.Server
+	(*Connector)(nil),           // 4: postroad.topology.v1.Connector
+	(*Bridgehead)(nil),          // 5: postroad.topology.v1.Bridgehead
+	(*ExplainRequest)(nil),      // 6: postroad.topology.v1.ExplainRequest
+	(*ExplainResponse)(nil),     // 7: postroad.topology.v1.ExplainResponse
+	(*Refusal)(nil),             // 8: postroad.topology.v1.Refusal
+	(*Route)(nil),               // 9: postroad.topology.v1.Route
+	(*RuleEffect)(nil),          // 10: postroad.topology.v1.RuleEffect
+	(*Rewriting)(nil),           // 11: postroad.topology.v1.Rewriting
+	(*Candidate)(nil),           // 12: postroad.topology.v1.Candidate
+	(*RankedBridgehead)(nil),    // 13: postroad.topology.v1.RankedBridgehead
+	(*HistoryRequest)(nil),      // 14: postroad.topology.v1.HistoryRequest
+	(*HistoryResponse)(nil),     // 15: postroad.topology.v1.HistoryResponse
+	(*TableChange)(nil),         // 16: postroad.topology.v1.TableChange
+	(*WhatIfRequest)(nil),       // 17: postroad.topology.v1.WhatIfRequest
+	(*NewCost)(nil),             // 18: postroad.topology.v1.NewCost
+	(*NewDrain)(nil),            // 19: postroad.topology.v1.NewDrain
+	(*WhatIfResponse)(nil),      // 20: postroad.topology.v1.WhatIfResponse
+	(*SupposedDegradation)(nil), // 21: postroad.topology.v1.SupposedDegradation
+	(*SendingChange)(nil),       // 22: postroad.topology.v1.SendingChange
+	(*SettingChange)(nil),       // 23: postroad.topology.v1.SettingChange
+	(*Takeover)(nil),            // 24: postroad.topology.v1.Takeover
+	(*LoadChange)(nil),          // 25: postroad.topology.v1.LoadChange
+	(*Way)(nil),                 // 26: postroad.topology.v1.Way
+	(*WayChange)(nil),           // 27: postroad.topology.v1.WayChange
+	(*Exit)(nil),                // 28: postroad.topology.v1.Exit
+	(*SpaceChange)(nil),         // 29: postroad.topology.v1.SpaceChange
+	(*CutOff)(nil),              // 30: postroad.topology.v1.CutOff
+	(*TrafficRequest)(nil),      // 31: postroad.topology.v1.TrafficRequest
+	(*TrafficResponse)(nil),     // 32: postroad.topology.v1.TrafficResponse
+	(*Flow)(nil),                // 33: postroad.topology.v1.Flow
+	(*DrainRequest)(nil),        // 34: postroad.topology.v1.DrainRequest
+	(*DrainResponse)(nil),       // 35: postroad.topology.v1.DrainResponse
+	(*LoadFile)(nil),            // 36: postroad.topology.v1.LoadFile
+	(*LoadSeries)(nil),          // 37: postroad.topology.v1.LoadSeries
+	(*LoadHour)(nil),            // 38: postroad.topology.v1.LoadHour
+	(*HistoryStep)(nil),         // 39: postroad.topology.v1.HistoryStep
+	(*ResolveRequest)(nil),      // 40: postroad.topology.v1.ResolveRequest
+	(*ResolveResponse)(nil),     // 41: postroad.topology.v1.ResolveResponse
+	(*ResolvedHost)(nil),        // 42: postroad.topology.v1.ResolvedHost
+	(*HostProof)(nil),           // 43: postroad.topology.v1.HostProof
+	(*DNSQuestion)(nil),         // 44: postroad.topology.v1.DNSQuestion
+	nil,                         // 45: postroad.topology.v1.ShowResponse.MissingEntry
+	nil,                         // 46: postroad.topology.v1.WhatIfResponse.MissingEntry
+	nil,                         // 47: postroad.topology.v1.TrafficResponse.QueuedEntry
+	(v1.Degradation)(0),         // 48: postroad.linkstate.v1.Degradation
+	(*v11.Object)(nil),          // 49: postroad.directory.v1.Object
+	(*v1.Record)(nil),           // 50: postroad.linkstate.v1.Record
 }
 var file_postroad_topology_v1_topology_proto_depIdxs = []int32{
 	2,  // 0: postroad.topology.v1.ShowResponse.groups:type_name -> postroad.topology.v1.Group
 	4,  // 1: postroad.topology.v1.ShowResponse.connectors:type_name -> postroad.topology.v1.Connector
-	44, // 2: postroad.topology.v1.ShowResponse.missing:type_name -> postroad.topology.v1.ShowResponse.MissingEntry
+	45, // 2: postroad.topology.v1.ShowResponse.missing:type_name -> postroad.topology.v1.ShowResponse.MissingEntry
 	3,  // 3: postroad.topology.v1.Group.servers:type_name -> postroad.topology.v1.Server
 	5,  // 4: postroad.topology.v1.Connector.bridgeheads:type_name -> postroad.topology.v1.Bridgehead
-	47, // 5: postroad.topology.v1.Bridgehead.degraded:type_name -> postroad.linkstate.v1.Degradation
+	48, // 5: postroad.topology.v1.Bridgehead.degraded:type_name -> postroad.linkstate.v1.Degradation
 	9,  // 6: postroad.topology.v1.ExplainResponse.routes:type_name -> postroad.topology.v1.Route
 	10, // 7: postroad.topology.v1.ExplainResponse.journals:type_name -> postroad.topology.v1.RuleEffect
 	11, // 8: postroad.topology.v1.ExplainResponse.rewritings:type_name -> postroad.topology.v1.Rewriting
@@ -4596,50 +4679,51 @@ var file_postroad_topology_v1_topology_proto_depIdxs = []int32{
 	16, // 15: postroad.topology.v1.HistoryResponse.changes:type_name -> postroad.topology.v1.TableChange
 	18, // 16: postroad.topology.v1.WhatIfRequest.costs:type_name -> postroad.topology.v1.NewCost
 	19, // 17: postroad.topology.v1.WhatIfRequest.drains:type_name -> postroad.topology.v1.NewDrain
-	48, // 18: postroad.topology.v1.WhatIfRequest.objects:type_name -> postroad.directory.v1.Object
-	26, // 19: postroad.topology.v1.WhatIfResponse.ways:type_name -> postroad.topology.v1.WayChange
-	28, // 20: postroad.topology.v1.WhatIfResponse.spaces:type_name -> postroad.topology.v1.SpaceChange
-	29, // 21: postroad.topology.v1.WhatIfResponse.cut_off:type_name -> postroad.topology.v1.CutOff
-	45, // 22: postroad.topology.v1.WhatIfResponse.missing:type_name -> postroad.topology.v1.WhatIfResponse.MissingEntry
-	24, // 23: postroad.topology.v1.WhatIfResponse.loads:type_name -> postroad.topology.v1.LoadChange
-	23, // 24: postroad.topology.v1.WhatIfResponse.takeovers:type_name -> postroad.topology.v1.Takeover
-	21, // 25: postroad.topology.v1.WhatIfResponse.sending:type_name -> postroad.topology.v1.SendingChange
+	49, // 18: postroad.topology.v1.WhatIfRequest.objects:type_name -> postroad.directory.v1.Object
+	27, // 19: postroad.topology.v1.WhatIfResponse.ways:type_name -> postroad.topology.v1.WayChange
+	29, // 20: postroad.topology.v1.WhatIfResponse.spaces:type_name -> postroad.topology.v1.SpaceChange
+	30, // 21: postroad.topology.v1.WhatIfResponse.cut_off:type_name -> postroad.topology.v1.CutOff
+	46, // 22: postroad.topology.v1.WhatIfResponse.missing:type_name -> postroad.topology.v1.WhatIfResponse.MissingEntry
+	25, // 23: postroad.topology.v1.WhatIfResponse.loads:type_name -> postroad.topology.v1.LoadChange
+	24, // 24: postroad.topology.v1.WhatIfResponse.takeovers:type_name -> postroad.topology.v1.Takeover
+	22, // 25: postroad.topology.v1.WhatIfResponse.sending:type_name -> postroad.topology.v1.SendingChange
 	20, // 26: postroad.topology.v1.WhatIfResponse.as_configured:type_name -> postroad.topology.v1.WhatIfResponse
-	22, // 27: postroad.topology.v1.SendingChange.settings:type_name -> postroad.topology.v1.SettingChange
-	25, // 28: postroad.topology.v1.WayChange.before:type_name -> postroad.topology.v1.Way
-	25, // 29: postroad.topology.v1.WayChange.after:type_name -> postroad.topology.v1.Way
-	27, // 30: postroad.topology.v1.SpaceChange.before:type_name -> postroad.topology.v1.Exit
-	27, // 31: postroad.topology.v1.SpaceChange.after:type_name -> postroad.topology.v1.Exit
-	32, // 32: postroad.topology.v1.TrafficResponse.flows:type_name -> postroad.topology.v1.Flow
-	46, // 33: postroad.topology.v1.TrafficResponse.queued:type_name -> postroad.topology.v1.TrafficResponse.QueuedEntry
-	20, // 34: postroad.topology.v1.DrainResponse.effects:type_name -> postroad.topology.v1.WhatIfResponse
-	36, // 35: postroad.topology.v1.LoadFile.series:type_name -> postroad.topology.v1.LoadSeries
-	37, // 36: postroad.topology.v1.LoadSeries.hours:type_name -> postroad.topology.v1.LoadHour
-	16, // 37: postroad.topology.v1.HistoryStep.change:type_name -> postroad.topology.v1.TableChange
-	48, // 38: postroad.topology.v1.HistoryStep.objects:type_name -> postroad.directory.v1.Object
-	49, // 39: postroad.topology.v1.HistoryStep.records:type_name -> postroad.linkstate.v1.Record
-	41, // 40: postroad.topology.v1.ResolveResponse.hosts:type_name -> postroad.topology.v1.ResolvedHost
-	43, // 41: postroad.topology.v1.ResolveResponse.questions:type_name -> postroad.topology.v1.DNSQuestion
-	42, // 42: postroad.topology.v1.ResolvedHost.proofs:type_name -> postroad.topology.v1.HostProof
-	0,  // 43: postroad.topology.v1.TopologyService.Show:input_type -> postroad.topology.v1.ShowRequest
-	6,  // 44: postroad.topology.v1.TopologyService.Explain:input_type -> postroad.topology.v1.ExplainRequest
-	39, // 45: postroad.topology.v1.TopologyService.Resolve:input_type -> postroad.topology.v1.ResolveRequest
-	14, // 46: postroad.topology.v1.TopologyService.History:input_type -> postroad.topology.v1.HistoryRequest
-	17, // 47: postroad.topology.v1.TopologyService.WhatIf:input_type -> postroad.topology.v1.WhatIfRequest
-	30, // 48: postroad.topology.v1.TopologyService.Traffic:input_type -> postroad.topology.v1.TrafficRequest
-	33, // 49: postroad.topology.v1.TopologyService.Drain:input_type -> postroad.topology.v1.DrainRequest
-	1,  // 50: postroad.topology.v1.TopologyService.Show:output_type -> postroad.topology.v1.ShowResponse
-	7,  // 51: postroad.topology.v1.TopologyService.Explain:output_type -> postroad.topology.v1.ExplainResponse
-	40, // 52: postroad.topology.v1.TopologyService.Resolve:output_type -> postroad.topology.v1.ResolveResponse
-	15, // 53: postroad.topology.v1.TopologyService.History:output_type -> postroad.topology.v1.HistoryResponse
-	20, // 54: postroad.topology.v1.TopologyService.WhatIf:output_type -> postroad.topology.v1.WhatIfResponse
-	31, // 55: postroad.topology.v1.TopologyService.Traffic:output_type -> postroad.topology.v1.TrafficResponse
-	34, // 56: postroad.topology.v1.TopologyService.Drain:output_type -> postroad.topology.v1.DrainResponse
-	50, // [50:57] is the sub-list for method output_type
-	43, // [43:50] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	21, // 27: postroad.topology.v1.WhatIfResponse.degraded:type_name -> postroad.topology.v1.SupposedDegradation
+	23, // 28: postroad.topology.v1.SendingChange.settings:type_name -> postroad.topology.v1.SettingChange
+	26, // 29: postroad.topology.v1.WayChange.before:type_name -> postroad.topology.v1.Way
+	26, // 30: postroad.topology.v1.WayChange.after:type_name -> postroad.topology.v1.Way
+	28, // 31: postroad.topology.v1.SpaceChange.before:type_name -> postroad.topology.v1.Exit
+	28, // 32: postroad.topology.v1.SpaceChange.after:type_name -> postroad.topology.v1.Exit
+	33, // 33: postroad.topology.v1.TrafficResponse.flows:type_name -> postroad.topology.v1.Flow
+	47, // 34: postroad.topology.v1.TrafficResponse.queued:type_name -> postroad.topology.v1.TrafficResponse.QueuedEntry
+	20, // 35: postroad.topology.v1.DrainResponse.effects:type_name -> postroad.topology.v1.WhatIfResponse
+	37, // 36: postroad.topology.v1.LoadFile.series:type_name -> postroad.topology.v1.LoadSeries
+	38, // 37: postroad.topology.v1.LoadSeries.hours:type_name -> postroad.topology.v1.LoadHour
+	16, // 38: postroad.topology.v1.HistoryStep.change:type_name -> postroad.topology.v1.TableChange
+	49, // 39: postroad.topology.v1.HistoryStep.objects:type_name -> postroad.directory.v1.Object
+	50, // 40: postroad.topology.v1.HistoryStep.records:type_name -> postroad.linkstate.v1.Record
+	42, // 41: postroad.topology.v1.ResolveResponse.hosts:type_name -> postroad.topology.v1.ResolvedHost
+	44, // 42: postroad.topology.v1.ResolveResponse.questions:type_name -> postroad.topology.v1.DNSQuestion
+	43, // 43: postroad.topology.v1.ResolvedHost.proofs:type_name -> postroad.topology.v1.HostProof
+	0,  // 44: postroad.topology.v1.TopologyService.Show:input_type -> postroad.topology.v1.ShowRequest
+	6,  // 45: postroad.topology.v1.TopologyService.Explain:input_type -> postroad.topology.v1.ExplainRequest
+	40, // 46: postroad.topology.v1.TopologyService.Resolve:input_type -> postroad.topology.v1.ResolveRequest
+	14, // 47: postroad.topology.v1.TopologyService.History:input_type -> postroad.topology.v1.HistoryRequest
+	17, // 48: postroad.topology.v1.TopologyService.WhatIf:input_type -> postroad.topology.v1.WhatIfRequest
+	31, // 49: postroad.topology.v1.TopologyService.Traffic:input_type -> postroad.topology.v1.TrafficRequest
+	34, // 50: postroad.topology.v1.TopologyService.Drain:input_type -> postroad.topology.v1.DrainRequest
+	1,  // 51: postroad.topology.v1.TopologyService.Show:output_type -> postroad.topology.v1.ShowResponse
+	7,  // 52: postroad.topology.v1.TopologyService.Explain:output_type -> postroad.topology.v1.ExplainResponse
+	41, // 53: postroad.topology.v1.TopologyService.Resolve:output_type -> postroad.topology.v1.ResolveResponse
+	15, // 54: postroad.topology.v1.TopologyService.History:output_type -> postroad.topology.v1.HistoryResponse
+	20, // 55: postroad.topology.v1.TopologyService.WhatIf:output_type -> postroad.topology.v1.WhatIfResponse
+	32, // 56: postroad.topology.v1.TopologyService.Traffic:output_type -> postroad.topology.v1.TrafficResponse
+	35, // 57: postroad.topology.v1.TopologyService.Drain:output_type -> postroad.topology.v1.DrainResponse
+	51, // [51:58] is the sub-list for method output_type
+	44, // [44:51] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_postroad_topology_v1_topology_proto_init() }
@@ -4657,7 +4741,7 @@ func file_postroad_topology_v1_topology_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_topology_v1_topology_proto_rawDesc), len(file_postroad_topology_v1_topology_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   47,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
