@@ -86,7 +86,7 @@ func (s *providerSession) Mail(from string, _ *smtp.MailOptions) error {
 
 func (s *providerSession) Rcpt(to string, _ *smtp.RcptOptions) error {
 	if exists(s.trouble) {
-		return &smtp.SMTPError{Code: 451, EnhancedCode: smtp.EnhancedCode{4, 3, 0}, Message: "Temporary server error"}
+		return &smtp.SMTPError{Code: 451, EnhancedCode: smtp.EnhancedCode{4, 3, 0}, Message: "Local error in processing, try again later"}
 	}
 	s.envelope += fmt.Sprintf("Delivered-To: %s\r\n", to)
 	return nil
