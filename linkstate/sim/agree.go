@@ -89,8 +89,12 @@ func (w *World) linksTrue(r *linkstate.Record) error {
 			return fmt.Errorf("%s says nothing of connector %s", label(r.Server), label(c.GUID))
 		}
 		says++
-		if up := w.usable(n, c.GUID); s.Down == up {
-			return fmt.Errorf("%s says of connector %s: down %v (%s), and it is %v", label(r.Server), label(c.GUID), s.Down, s.Reason, !up)
+		s = understood(s)
+		if up := w.usable(n, c.GUID) || c.Detection.SuppressStateChanges; s.IsDown() == up {
+			return fmt.Errorf("%s says of connector %s: down %v (%s), and it is %v", label(r.Server), label(c.GUID), s.IsDown(), s.Reason, !up)
+		}
+		if want := n.verdicts[c.GUID]; !s.IsDown() && s.Degraded != want {
+			return fmt.Errorf("%s says of connector %s: degraded %d, and its verdict is %d", label(r.Server), label(c.GUID), s.Degraded, want)
 		}
 	}
 	if says != len(r.Connectors) {

@@ -55,6 +55,19 @@ func (w *World) Tell(server, connector linkstate.GUID, ok bool) {
 	})
 }
 
+// Look has a server probe one of its connectors.
+func (w *World) Look(server, connector linkstate.GUID) {
+	n := w.node(server)
+	n.soon(func() {
+		if n.machine != nil {
+			n.perform(n.machine.Look(connector, n.clock()))
+		}
+	})
+}
+
+// Now is the time of the world, which no server's clock need show.
+func (w *World) Now() time.Time { return w.now }
+
 // After has something done when a time has passed, among all other events.
 func (w *World) After(d time.Duration, do func()) { w.after(d, do) }
 

@@ -15,6 +15,9 @@ type node struct {
 	skew   time.Duration // of its clock
 	// protocol is the version it speaks; a node that has not been upgraded knows no patches.
 	protocol uint32
+	old      bool // it does not know degraded links
+	// verdicts has what it was told of its links, and has had no reason to forget.
+	verdicts map[linkstate.GUID]linkstate.Degradation
 
 	machine *linkstate.Machine // nil: not running
 	run     int                // counts starts, so that late events miss
@@ -41,6 +44,7 @@ func (w *World) addNode(server linkstate.GUID) *node {
 		}
 		n.skew = w.upTo(20*time.Second) - 10*time.Second
 	}
+	n.old = w.chance(w.conf.Old)
 	w.nodes = append(w.nodes, n)
 	w.byServer[server] = n
 	return n
@@ -60,13 +64,15 @@ func (w *World) start(n *node) {
 	n.wants = make(map[linkstate.GUID]bool)
 	n.stream = make(map[linkstate.GUID]int)
 	n.mails = make(map[linkstate.GUID]bool)
+	n.verdicts = make(map[linkstate.GUID]linkstate.Degradation)
 	n.last = &linkstate.Table{}
 	n.machine = linkstate.New(linkstate.Config{
+		Version:     n.version(),
 		Self:        n.server,
 		Incarnation: uint64(n.clock().Unix()),
 		Random:      w.random.IntN,
 	})
-	n.perform(n.machine.Restore(n.disk, w.now.Sub(n.savedAt), n.clock()))
+	n.perform(n.machine.Restore(n.readRecords(n.disk), w.now.Sub(n.savedAt), n.clock()))
 	n.perform(n.machine.SetWaiting(w.waits(), n.clock()))
 	n.configure()
 	n.ticking(n.run)
@@ -100,7 +106,7 @@ func (n *node) configure() {
 	m.Self = n.server
 	n.perform(n.machine.Configure(m, n.w.conf.Timings, n.clock()))
 	for _, c := range m.Connectors {
-		if slices.Contains(c.Local, n.server) && !n.w.scripted && !n.mails[c.GUID] {
+		if slices.Contains(c.Local, n.server) && !n.w.scripted && !n.w.conf.OwnMail && !n.mails[c.GUID] {
 			n.mails[c.GUID] = true
 			n.mailing(c.GUID, n.run)
 		}
@@ -222,6 +228,9 @@ func (n *node) checkRecord(before, r *linkstate.Record) {
 	if r.Server == n.server && before != nil {
 		n.checkWaiting(before, r)
 	}
+	if r.Server == n.server && n.last.Len() > 0 {
+		n.checkVerdicts(r)
+	}
 	maker := n.w.node(r.Server)
 	if r.Incarnation > maker.highest && maker != n {
 		n.broken("%s has incarnation %d of %s, which never had more than %d", label(n.server), r.Incarnation, label(r.Server), maker.highest)
@@ -240,7 +249,7 @@ func (n *node) checkWaiting(before, now *linkstate.Record) {
 			since = n.thawed // the results of its probes came with that
 		}
 		was, known := before.Connector(c.Connector)
-		wentDown := known && c.Down && !was.Down
+		wentDown := known && c.IsDown() && !was.IsDown()
 		if waits && wentDown && n.w.now.Sub(since) > probeTime && n.w.conf.Detection.IdleProbe == 0 {
 			n.broken("%s says that %s is down, which nobody used: it waits", label(n.server), label(c.Connector))
 		}
@@ -275,7 +284,9 @@ func (w *World) statement(r *linkstate.Record) string {
 		text += []string{"", ", drained softly", ", drained hard"}[min(r.Drain, 2)]
 	}
 	for i := range r.Connectors {
-		if c := &r.Connectors[i]; c.Down {
+		if c := &r.Connectors[i]; c.Degraded != linkstate.Sound {
+			text += fmt.Sprintf("; %s degraded (%s)", label(c.Connector), c.Reason)
+		} else if c.Down {
 			text += "; " + label(c.Connector) + " down"
 			if c.SuppressedUntil != 0 {
 				text += fmt.Sprintf(", suppressed until %.3fs", time.UnixMilli(c.SuppressedUntil).Sub(epoch).Seconds())

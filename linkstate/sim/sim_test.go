@@ -78,14 +78,18 @@ func simulate(seed uint64) error {
 	return settle(w, seed)
 }
 
-func TestSeeds(t *testing.T) {
+func TestSeeds(t *testing.T) { each(t, *seeds, simulate) }
+
+// each runs a simulation with so many seeds.
+func each(t *testing.T, seeds int, simulate func(seed uint64) error) {
 	const workers = 4
+	name := t.Name()
 	for worker := range uint64(workers) {
 		t.Run(fmt.Sprint(worker), func(t *testing.T) {
 			t.Parallel()
-			for i := worker; i < uint64(*seeds); i += workers {
+			for i := worker; i < uint64(seeds); i += workers {
 				if err := simulate(*first + i); err != nil {
-					t.Errorf("%v\nagain: go test ./linkstate/sim -run TestSeeds -seeds 1 -first-seed %d", err, *first+i)
+					t.Errorf("%v\nagain: go test ./linkstate/sim -run %s -seeds 1 -first-seed %d", err, name, *first+i)
 					return
 				}
 			}

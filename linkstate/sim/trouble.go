@@ -257,7 +257,12 @@ func (w *World) Trouble() {
 // Flap breaks a random connector, or mends it if it is broken.
 func (w *World) Flap() {
 	c := w.directory.Connectors[w.random.IntN(len(w.directory.Connectors))].GUID
-	w.broken[c] = !w.broken[c]
-	w.swallows[c] = w.broken[c] && w.random.IntN(2) == 0
-	w.note("%s works: %v", label(c), !w.broken[c])
+	works := w.broken[c]
+	w.SetWorks(c, works, !works && w.random.IntN(2) == 0)
+}
+
+// SetWorks mends or breaks a connector. A silent one lets its probes wait before they fail.
+func (w *World) SetWorks(connector linkstate.GUID, works, silent bool) {
+	w.broken[connector], w.swallows[connector] = !works, silent
+	w.note("%s works: %v", label(connector), works)
 }

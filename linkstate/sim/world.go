@@ -17,11 +17,19 @@ type Config struct {
 	Groups    int // at least 2
 	Servers   int // in each group, at most; every group has at least one
 	Extra     int // connectors beside the ring that joins all groups
+	Exits     int // further connectors that lead outside
 	Delay     time.Duration
 	Loss      float64 // of frames, 0..1
 	Duplicate float64
 	Timings   linkstate.Timings
 	Detection linkstate.Detection
+
+	// Old is the share of servers that do not know degraded links, as in release 0.6.0.
+	Old float64
+	// Held and Suppressed are the shares of connectors that hold their mail, and that suppress changes of their state.
+	Held, Suppressed float64
+	// OwnMail says that the test sends all mail itself, so the world makes up no results of connections.
+	OwnMail bool
 }
 
 // World is the whole simulation.
@@ -119,6 +127,7 @@ func (w *World) organization() linkstate.Members {
 			GUID: w.name('c', len(m.Connectors)), Group: names[a],
 			Local: w.some(groups[a]), Detection: w.conf.Detection,
 		}
+		c.Holds, c.Detection.SuppressStateChanges = w.chance(w.conf.Held), w.chance(w.conf.Suppressed)
 		if b >= 0 {
 			c.Remote = w.some(groups[b])
 		}
@@ -135,8 +144,14 @@ func (w *World) organization() linkstate.Members {
 			connect(a, b) // b of -1 leads outside
 		}
 	}
+	for range w.conf.Exits {
+		connect(w.random.IntN(len(groups)), -1)
+	}
 	return m
 }
+
+// chance is true in this share of its calls. A share of 0 draws nothing, so that a seed keeps its run when a new share is added.
+func (w *World) chance(share float64) bool { return share > 0 && w.random.Float64() < share }
 
 // some picks one server or more.
 func (w *World) some(of []linkstate.GUID) []linkstate.GUID {

@@ -49,6 +49,7 @@ func records() *rapid.Generator[*linkstate.Record] {
 				Since: rapid.Int64().Draw(t, "since"), Reason: rapid.String().Draw(t, "reason"),
 				SuppressedUntil: rapid.SampledFrom([]int64{0, 1, 1 << 40}).Draw(t, "suppressed"),
 				MaxSize:         rapid.SampledFrom([]int64{0, 35 << 20}).Draw(t, "size"),
+				Degraded:        linkstate.Degradation(rapid.Byte().Draw(t, "degraded")),
 				Unknown:         unknown().Draw(t, "unknown"),
 			})
 		}
@@ -139,6 +140,12 @@ func TestBadFrames(t *testing.T) {
 		}),
 		"patch: long reason": patch(func(p *linkstatev1.Patch) {
 			p.Connectors = []*linkstatev1.PatchedConnector{{Reason: strings.Repeat("x", maxText+1)}}
+		}),
+		"degradation too big": record(func(r *linkstatev1.Record) {
+			r.Connectors = []*linkstatev1.ConnectorState{{Connector: guid, Degraded: 256}}
+		}),
+		"patch: negative degradation": patch(func(p *linkstatev1.Patch) {
+			p.Connectors = []*linkstatev1.PatchedConnector{{Degraded: -1}}
 		}),
 		"patch: short server":   patch(func(p *linkstatev1.Patch) { p.Server = guid[1:] }),
 		"patch: short hash":     patch(func(p *linkstatev1.Patch) { p.Hash = guid[1:] }),

@@ -245,3 +245,25 @@ func TestOlderNodesHashASlowDiskAlike(t *testing.T) {
 		t.Errorf("an older node has the hash %s, this one %s", older.Hash(), known.Hash())
 	}
 }
+
+// An older node copies the unknown fields of a patch into its record, so the field needs the same number in both messages.
+func TestOlderNodesHashADegradationAlike(t *testing.T) {
+	for _, cause := range []linkstate.Degradation{linkstate.Refusing, linkstate.Lossy, linkstate.OnTrial, 200} {
+		wire := linkstatev1.Degradation(cause)
+		for _, message := range []proto.Message{&linkstatev1.ConnectorState{Degraded: wire}, &linkstatev1.PatchedConnector{Degraded: wire}} {
+			field, err := proto.Marshal(message)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, state := range []linkstate.ConnectorState{{}, {Down: true, SuppressedUntil: 1 << 40, MaxSize: 35 << 20}} {
+				known, older := state, state
+				known.Degraded, known.Unknown = cause, newField
+				older.Unknown = append(field, newField...)
+				ours := (&linkstate.Record{Connectors: []linkstate.ConnectorState{known}}).Hash()
+				if theirs := (&linkstate.Record{Connectors: []linkstate.ConnectorState{older}}).Hash(); theirs != ours {
+					t.Errorf("%+v in a %T: an older node has the hash %s, this one %s", known, message, theirs, ours)
+				}
+			}
+		}
+	}
+}
