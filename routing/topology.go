@@ -47,6 +47,9 @@ type Server struct {
 	Refusal string
 	// SlowDisk says that the server stores mail slowly. Servers route as if it were drained soft.
 	SlowDisk bool
+	// Older says that the server runs a release that does not know degraded links. While such a server is up, all servers choose
+	// the paths between groups as it does.
+	Older bool
 }
 
 // spared reports whether the server carries the mail of others only if nothing else is left, if at all.

@@ -1,6 +1,7 @@
 package topo
 
 import (
+	"strings"
 	"time"
 
 	"github.com/postroad/postroad/linkstate"
@@ -84,6 +85,7 @@ func (b *builder) server(s directory.Server) routing.Server {
 		out.Unheard = b.table.Len() > 1
 		return out
 	}
+	out.Older = predatesDegraded(r.Version)
 	// Both the administrator and the server itself may ask for less mail. The drain that comes
 	// with a refusal or a slow disk is only meant for older versions.
 	forOlderVersions := r.Refusal != "" || r.SlowDisk && r.Drain == linkstate.DrainSoft
@@ -98,6 +100,11 @@ func (b *builder) server(s directory.Server) routing.Server {
 		out.SlowDisk = r.SlowDisk
 	}
 	return out
+}
+
+// predatesDegraded reports whether a version is one before 0.7, which brought degraded links.
+func predatesDegraded(version string) bool {
+	return len(version) > len("0.6.") && strings.HasPrefix(version, "0.") && version[2] <= '6' && version[3] == '.'
 }
 
 func drainMode(d directoryv1.DrainMode) routing.Drain {
