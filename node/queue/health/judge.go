@@ -212,11 +212,7 @@ func (j *Judge) Stalled(reason string, still, now int64) {
 }
 
 // Slow records that the host has long owed the reply to a command for a recipient. It may only be asking that recipient's domain.
-func (j *Judge) Slow(now int64) {
-	if now >= j.trustUntil {
-		j.look(now)
-	}
-}
+func (j *Judge) Slow(now int64) { j.look(max(now, j.trustUntil)) }
 
 // Hangs records that the host has long owed the reply to the end of a message that it got at the time since. The message is to
 // blame if the host has taken another meanwhile.

@@ -88,6 +88,14 @@ func (j *Judge) looked(fault *Verdict, now int64) {
 		j.degrade(fault.Cause, fault.Reason, false, now)
 		return
 	}
+	if fault != nil && (j.failingSince != 0 || j.deferral.Reason != "") {
+		j.look(j.tookAt + second + 1) // the fault may have begun just after that message
+		return
+	}
+	if j.warned { // this look may have had no addresses to offer, so it must not delay the next one
+		j.warned, j.failingSince = false, 0
+		return
+	}
 	trust := min(cmp.Or(2*j.trust, firstTrust), longestTrust)
 	j.suspicion = suspicion{trust: trust, trustUntil: now + trust, deferral: j.deferral}
 	j.trialAt = 0
