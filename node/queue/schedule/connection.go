@@ -20,6 +20,7 @@ type conn struct {
 	answeredAt   int64  // when the peer last answered, or was dialled (Unix ms)
 	askedAt      int64  // when it first took a message after answeredAt (Unix ms), or 0
 	told         int64  // start of the stall that was last reported
+	blamed       int64  // start of the stall that was last held against a degraded link
 	doubt        string // why link state believes that the peer is down, or ""
 	stall        string // why the transfer makes no progress, or ""
 	broken       bool   // EffectBreak was emitted

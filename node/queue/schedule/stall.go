@@ -130,9 +130,9 @@ func (cs *connections) stalled(c *conn, what wait, since, now int64) {
 	if j := l.judged; j != nil {
 		switch {
 		case what == forConnection:
-			j.Stalled("takes no connection in time", leastLineLimit.Milliseconds(), now)
+			c.blame(j, "takes no connection in time", since, now)
 		case what == forLine || node:
-			j.Stalled("mail makes no progress", leastLineLimit.Milliseconds(), now)
+			c.blame(j, "mail makes no progress", since, now)
 		case what == forEnd && c.mayProveHang(now):
 			j.Hangs(c.underway[0].takenAt, now)
 		case what == forHost && news:
@@ -147,6 +147,17 @@ func (cs *connections) stalled(c *conn, what wait, since, now int64) {
 	if what == forConnection && cs.mayDoBetter(c, now) {
 		c.broken = true
 		cs.effect(Effect{Kind: EffectBreak, Conn: c.id, Hop: l.hop, Reason: "it does not open in time, and the mail has another way"})
+	}
+}
+
+// blame holds a stall against the link, but only for one verdict. A connection can stay mute for minutes after the fault is over, and
+// would otherwise count as one relapse after another.
+func (c *conn) blame(j *judged, reason string, since, now int64) {
+	if c.blamed == since {
+		return
+	}
+	if j.Stalled(reason, leastLineLimit.Milliseconds(), now); j.Avoided() {
+		c.blamed = since
 	}
 }
 
