@@ -149,13 +149,16 @@ func (p *post) couldMove(m *message) (routing.Decision, bool) {
 func TestMailSeeds(t *testing.T) { each(t, simulate) }
 
 // each runs a simulation with every seed.
-func each(t *testing.T, simulate func(seed uint64) error) {
+func each(t *testing.T, simulate func(seed uint64) error) { some(t, *seeds, simulate) }
+
+// some runs a simulation with so many seeds.
+func some(t *testing.T, seeds int, simulate func(seed uint64) error) {
 	const workers = 4
 	name := t.Name()
 	for worker := range uint64(workers) {
 		t.Run(fmt.Sprint(worker), func(t *testing.T) {
 			t.Parallel()
-			for i := worker; i < uint64(*seeds); i += workers {
+			for i := worker; i < uint64(seeds); i += workers {
 				if err := simulate(*first + i); err != nil {
 					t.Errorf("%v\nagain: go test ./node/cluster/topo/mailsim -run %s -seeds 1 -first-seed %d", err, name, *first+i)
 					return

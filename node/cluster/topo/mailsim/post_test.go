@@ -3,6 +3,7 @@
 // table, the map that package topo makes of both, and real routing on it. What is
 // checked is what link state is for: mail gets there once, does not wait while a way is
 // open, does not circle for ever, and is not given up while servers disagree about the way.
+// For paths that half work, the servers also have the real scheduler and its judges; see office_test.go.
 package mailsim
 
 import (
@@ -41,6 +42,7 @@ type post struct {
 	groups   map[linkstate.GUID]linkstate.GUID
 	delay    func(returns int) time.Duration
 	once     bool // a fault: no message enters a group again
+	heedless bool // a fault: new servers do not notice old ones
 	maps     map[linkstate.GUID]*seen
 	confs    map[*linkstate.Member]*directory.Configuration
 	// stale are the tables of servers that route by what they knew some time ago.
@@ -56,8 +58,17 @@ type seen struct {
 }
 
 func newPost(w *sim.World) *post {
-	p := &post{w: w, deaf: time.Minute, delay: schedule.ReturnDelay, groups: make(map[linkstate.GUID]linkstate.GUID), maps: make(map[linkstate.GUID]*seen), confs: make(map[*linkstate.Member]*directory.Configuration), stale: make(map[linkstate.GUID]*routing.Table)}
+	p := idlePost(w)
 	p.round()
+	return p
+}
+
+// idlePost makes maps and routes, but moves no mail.
+func idlePost(w *sim.World) *post {
+	p := &post{w: w, deaf: time.Minute, delay: schedule.ReturnDelay, groups: make(map[linkstate.GUID]linkstate.GUID), maps: make(map[linkstate.GUID]*seen), confs: make(map[*linkstate.Member]*directory.Configuration), stale: make(map[linkstate.GUID]*routing.Table)}
+	for _, m := range w.Directory().Servers {
+		p.groups[m.Server] = m.Group
+	}
 	return p
 }
 
@@ -158,10 +169,28 @@ func (p *post) routes(server linkstate.GUID) *routing.Table {
 	s := p.maps[server]
 	if s == nil || s.table != table || s.members != &members.Servers[0] {
 		s = &seen{members: &members.Servers[0], table: table}
-		s.routes = routing.Build(topo.Build(p.configuration(members), table, [16]byte(server), 1))
+		s.routes = routing.Build(p.topology(server, members, table))
 		p.maps[server] = s
 	}
 	return s.routes
+}
+
+// topology is the map of a server. An old server has no verdicts in its table, and takes a damped connector for a drained one even
+// if that holds its mail.
+func (p *post) topology(server linkstate.GUID, members linkstate.Members, table *linkstate.Table) routing.Topology {
+	top := topo.Build(p.configuration(members), table, [16]byte(server), 1)
+	for i := range top.Servers {
+		top.Servers[i].Older = top.Servers[i].Older && !p.w.Old(server) && !p.heedless
+	}
+	for i := range top.Connectors {
+		c := &top.Connectors[i]
+		damped := slices.ContainsFunc(c.Bridgeheads, func(b routing.Bridgehead) bool { return b.Damped })
+		up := slices.ContainsFunc(c.Bridgeheads, func(b routing.Bridgehead) bool { return b.Up })
+		if p.w.Old(server) && c.OnLinkDown == routing.Hold && damped && !up {
+			c.Drain = routing.DrainSoft
+		}
+	}
+	return top
 }
 
 // configuration writes what link state knows of the directory as the directory
@@ -195,17 +224,31 @@ func (p *post) configuration(m linkstate.Members) *directory.Configuration {
 		}
 		return names
 	}
+	exitCost := int32(1) // The first exit is the cheapest from everywhere, and the others are spares.
 	for _, c := range m.Connectors {
+		var onLinkDown directoryv1.OnLinkDown
+		if c.Holds {
+			onLinkDown = directoryv1.OnLinkDown_ON_LINK_DOWN_HOLD
+		}
+		if len(c.Remote) == 0 {
+			add(c.GUID, &directoryv1.Object{Spec: &directoryv1.Object_SmtpConnector{SmtpConnector: &directoryv1.SMTPConnector{
+				RoutingGroup: sim.Label(c.Group), LocalBridgeheads: labels(c.Local), OnLinkDown: onLinkDown,
+				SmartHosts:    []string{sim.Label(c.GUID) + ".provider.test"},
+				AddressSpaces: []*directoryv1.AddressSpace{{Type: directory.TypeSMTP, Pattern: "*", Cost: exitCost}},
+			}}})
+			exitCost = 50
+			continue
+		}
 		target := linkstate.GUID{}
 		for _, r := range c.Remote {
 			target = p.groups[r]
 		}
 		if target.IsZero() {
-			continue // leads outside
+			continue // no server at its far end is known
 		}
 		add(c.GUID, &directoryv1.Object{Spec: &directoryv1.Object_RoutingGroupConnector{RoutingGroupConnector: &directoryv1.RoutingGroupConnector{
 			SourceGroup: sim.Label(c.Group), TargetGroup: sim.Label(target), Cost: 1 + int32(c.GUID[0])%3,
-			LocalBridgeheads: labels(c.Local), RemoteBridgeheads: labels(c.Remote),
+			LocalBridgeheads: labels(c.Local), RemoteBridgeheads: labels(c.Remote), OnLinkDown: onLinkDown,
 		}}})
 	}
 	conf, err := directory.NewConfiguration(1, objects)
