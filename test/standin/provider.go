@@ -79,6 +79,7 @@ type Provider struct {
 	accepted []Message
 	refusals map[string]int
 	orders   map[Stage]string
+	hangs    map[Stage]chan struct{} // each is closed when the provider answers again
 	script   Script
 	accounts map[string]*account
 }
@@ -94,6 +95,7 @@ func (p *Provider) Serve(t testing.TB, l net.Listener, a *Authority) {
 	p.authority = a
 	p.refusals = map[string]int{}
 	p.orders = map[Stage]string{}
+	p.hangs = map[Stage]chan struct{}{}
 	p.accounts = map[string]*account{}
 	s := smtp.NewServer(smtp.BackendFunc(p.greet))
 	s.Domain = p.Host
@@ -137,6 +139,17 @@ func (p *Provider) Refuse(at Stage, reply string) {
 	p.orders[at] = reply
 }
 
+// Hang makes the provider withhold its replies at these stages until answer is called.
+func (p *Provider) Hang(stages ...Stage) (answer func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	over := make(chan struct{})
+	for _, at := range stages {
+		p.hangs[at] = over
+	}
+	return sync.OnceFunc(func() { close(over) })
+}
+
 // SetPassword replaces a user's password, and ends the sessions that have signed in with the old one.
 func (p *Provider) SetPassword(user, password string) {
 	p.mu.Lock()
@@ -155,8 +168,14 @@ func (p *Provider) Follow(s Script) {
 	p.script = s
 }
 
-// ordered returns the reply that Refuse or the script demands, if any. The caller holds the lock.
+// ordered returns the reply that Refuse or the script demands, if any. The caller holds the lock, which is
+// released while the provider hangs.
 func (p *Provider) ordered(at Stage, from string, to ...string) string {
+	if over := p.hangs[at]; over != nil {
+		p.mu.Unlock()
+		<-over
+		p.mu.Lock()
+	}
 	if p.orders[at] != "" || p.script == nil {
 		return p.orders[at]
 	}

@@ -22,6 +22,8 @@ type fault struct {
 	causes []string
 	// hidden says that doctor need not find the fault, and planned that no notice is awaited.
 	hidden, planned bool
+	// degrades is a connector that link state must call degraded or down.
+	degrades string
 	// repair does the part of the cure that is no command, such as mending a cable. It may be nil.
 	repair work
 }
@@ -112,6 +114,8 @@ var accidents = []action{
 			}
 		}},
 	slowDisk,
+	sickProvider,
+	sickLine,
 	{name: "empty", weight: 2,
 		choices: func(m *model) []string {
 			return where(m.services(), func(s string) bool { return m.calm() && !(m.rotated && strings.HasPrefix(s, m.issuer)) })

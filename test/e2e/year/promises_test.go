@@ -17,11 +17,13 @@ import (
 func (w *world) checkPromises() {
 	var settled time.Time
 	if w.calm() {
+		w.checkLinksReturn()
 		w.checkHealth()
 		settled = time.Now()
 		w.checkMail()
 		w.checkResources()
 	} else {
+		w.checkSickLinks()
 		w.checkDiagnosis()
 	}
 	w.checkReadiness()
