@@ -47,7 +47,8 @@ func TestDegradationKeepsItsBeginningUntilItEnds(t *testing.T) {
 		t.Errorf("a second cause gives %+v, want the time %d", s, began)
 	}
 	b.clear()
-	if b.judge(Lossy, lossReason); count[Changed](b) != 0 {
+	b.judge(Lossy, lossReason)
+	if count[Changed](b) != 0 {
 		t.Error("the same verdict made a new record")
 	}
 	if s := b.judge(OnTrial, "on trial"); s.Down || s.SuppressedUntil != 0 || s.Degraded != OnTrial || s.Since != began {

@@ -44,7 +44,8 @@ func TestASlowReplyIsLookedAtWhenTheTrustEnds(t *testing.T) {
 	if at := j.Next(); at != trusted+firstTrust {
 		t.Errorf("the next look is due at %d, want %d", at, trusted+firstTrust)
 	}
-	if j.Took(scanner, customer, trusted+2*second); j.Next() != 0 {
+	j.Took(scanner, customer, trusted+2*second)
+	if j.Next() != 0 {
 		t.Error("a look is due although mail has passed")
 	}
 }
@@ -56,7 +57,8 @@ func TestALookAfterAWarningEarnsNoTrust(t *testing.T) {
 	j.Warned(100 * minute)
 	now := lookAt(t, &j, nil)
 	j.Deferred(Deferral{From: scanner, To: customer, Reason: fault.Reason}, now)
-	if lookAt(t, &j, fault); j.Verdict() != *fault {
+	lookAt(t, &j, fault)
+	if j.Verdict() != *fault {
 		t.Errorf("the verdict is %+v", j.Verdict())
 	}
 }

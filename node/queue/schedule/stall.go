@@ -156,7 +156,8 @@ func (c *conn) blame(j *judged, reason string, since, now int64) {
 	if c.blamed == since {
 		return
 	}
-	if j.Stalled(reason, leastLineLimit.Milliseconds(), now); j.Avoided() {
+	j.Stalled(reason, leastLineLimit.Milliseconds(), now)
+	if j.Avoided() {
 		c.blamed = since
 	}
 }

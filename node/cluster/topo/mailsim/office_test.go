@@ -114,7 +114,8 @@ func (o *office) follow() {
 				was, _ := before.Get(r.Server).Connector(is.Connector)
 				_, ours := table.Get(o.self).Connector(is.Connector)
 				newlyAvoided := is.Down && is.Degraded != linkstate.Sound && !was.Down
-				switch connector := mail.GUID(is.Connector); {
+				connector := mail.GUID(is.Connector)
+				switch {
 				case r.Server == o.self && is.IsDown() != was.IsDown():
 					o.wentDown[is.Connector] = true
 					o.sched.LinkDown(connector, now)
@@ -178,7 +179,8 @@ func (o *office) reserve(k schedule.Key, id mail.ID, now int64) (queue string) {
 
 // passOn gives the next server its copy.
 func (o *office) passOn(m stored, hop mail.Hop) {
-	if m.exit = hop.Travel; !hop.Around.IsZero() && !slices.Contains(m.visited, hop.Around) {
+	m.exit = hop.Travel
+	if !hop.Around.IsZero() && !slices.Contains(m.visited, hop.Around) {
 		m.visited = append(slices.Clip(m.visited), hop.Around)
 	}
 	o.offices[linkstate.GUID(hop.Server)].accept(m)

@@ -186,7 +186,8 @@ func (o *office) try(hop mail.Hop, t mail.Trial) {
 	}
 	var next func(refusal *mail.Outcome)
 	next = func(refusal *mail.Outcome) {
-		switch step(); {
+		step()
+		switch {
 		case refusal != nil && refusal.Reply.Code == 421:
 			end(refusal, false)
 		case pads > 0:
@@ -261,7 +262,8 @@ func (s *session) close(failure *mail.Outcome) {
 func (s *session) lose(status mail.Status, why string) {
 	out := mail.Defer(status, why)
 	if f := s.flight; f != nil && !s.closed {
-		if out.Unanswered = f.ended; f.ended {
+		out.Unanswered = f.ended
+		if f.ended {
 			s.spool[f.Ref.ID].doubts++
 		}
 		s.settle(s, f.Taken, out, &mail.Transfer{})
@@ -302,7 +304,8 @@ func (s *session) send(f *flight) {
 	answer := func(out *mail.Outcome) {
 		s.flight = nil
 		f.measured.Answered, f.measured.Line = s.w.Now(), s.report()
-		if s.settle(s, f.Taken, *out, &f.measured); out.Reply.Code == 421 {
+		s.settle(s, f.Taken, *out, &f.measured)
+		if out.Reply.Code == 421 {
 			s.close(out)
 		} else {
 			s.take()

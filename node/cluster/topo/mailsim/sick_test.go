@@ -118,7 +118,8 @@ func (c *country) noteVerdict(server, connector linkstate.GUID, cause mail.Degra
 // noteBounce allows a bounce only after an old server has had the message. Such a server goes round a degraded link as it goes round
 // a damped one, and neither marks a detour nor sends mail back.
 func (c *country) noteBounce(m *stored) {
-	if m.bounced = true; !slices.ContainsFunc(m.path, c.w.Old) {
+	m.bounced = true
+	if !slices.ContainsFunc(m.path, c.w.Old) {
 		c.w.Break("message %d bounces on a detour: %s", m.number, labels(m.path))
 	}
 }
@@ -230,7 +231,8 @@ var stories = map[string]func(c *country){
 	"the cheapest exit is sick": func(c *country) {
 		c.infect(c.anySickness(), c.exits[0])
 		c.traffic(time.Minute, 2*time.Second)
-		if later := c.traffic(2*time.Minute, 2*time.Second); !c.mixed { // An old bridgehead goes on using its sick link.
+		later := c.traffic(2*time.Minute, 2*time.Second)
+		if !c.mixed { // An old bridgehead goes on using its sick link.
 			c.within(10*time.Second, later)
 		}
 	},
@@ -238,14 +240,16 @@ var stories = map[string]func(c *country){
 		c.idle(c.w.UpTo(time.Minute)) // Its connection may still be open.
 		c.infect(c.oneOf(unavailable, silent, deferring), c.exits[0])
 		l := c.write(&letter{to: mail.Address{Local: "operator", Domain: "partner0.test"}, size: 4000})
-		if c.idle(time.Minute); !c.mixed {
+		c.idle(time.Minute)
+		if !c.mixed {
 			c.within(loneLimit, []*letter{l})
 		}
 	},
 	"all exits use one sick provider": func(c *country) {
 		with := c.anySickness()
 		c.infect(with, c.exits...)
-		if letters := c.traffic(2*time.Minute, 2*time.Second); with == lossy {
+		letters := c.traffic(2*time.Minute, 2*time.Second)
+		if with == lossy {
 			c.within(5*time.Minute, letters)
 		}
 	},

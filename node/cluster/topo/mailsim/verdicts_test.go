@@ -96,7 +96,8 @@ func (p *post) walk(at, home linkstate.GUID, priority int8) {
 		if group := routing.GUID(p.groups[at]); !slices.Contains(m.Visited, group) {
 			m.Visited = append(m.Visited, group)
 		}
-		if names = append(names, sim.Label(at)); p.w.Old(at) {
+		names = append(names, sim.Label(at))
+		if p.w.Old(at) {
 			names[len(names)-1] += "(old)"
 		}
 		now := state{at, m.Connector, len(m.Visited)}
