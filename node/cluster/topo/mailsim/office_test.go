@@ -118,7 +118,7 @@ func (o *office) follow() {
 				switch {
 				case r.Server == o.self && is.IsDown() != was.IsDown():
 					o.wentDown[is.Connector] = true
-					o.sched.LinkDown(connector, now)
+					o.sched.DropVerdict(connector, now)
 				case r.Server != o.self && ours && newlyAvoided && is.Degraded != linkstate.Hanging:
 					o.sched.Warn(o.routes.Probes(connector, mail.GUID{})[0], now)
 				}
@@ -201,7 +201,7 @@ func (o *office) settle(s *session, t schedule.Taken, out mail.Outcome, measured
 	targets, outcomes := []mail.Target{{Address: m.to}}, []mail.Outcome{out}
 	o.do(func(now int64) {
 		if !o.old {
-			o.sched.Judge(s.id, sender, targets, outcomes, measured, now)
+			o.sched.Judge(s.id, &mail.Envelope{From: sender}, targets, outcomes, measured, now)
 		}
 		troubled := o.sched.Troubled(s.id, outcomes)
 		if lost && o.sched.Return(t.Queue, ref.ID, out.Status != mail.StatusNoAnswer, now) {
