@@ -1,5 +1,6 @@
 // Package sickhost is a smart host that is slow or half works, as a test tells it while it runs.
 // A [Host] serves any listener. A [Line] puts such hosts behind a line of the package wan, with a relay at the other end.
+// [Sites] is an organisation of several relays, with a usual and a spare smart host.
 //
 // The host knows a message by the local part of its first recipient, which is called its name here.
 package sickhost

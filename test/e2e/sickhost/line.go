@@ -40,18 +40,24 @@ func NewLine(t testing.TB, hosts int, path wan.Path) *Line {
 	l.SetPath(path)
 	machines := harness.Machines(t, l.network, names...)
 	l.Office = machines[names[0]]
-	cert, key := filepath.Join(t.TempDir(), "cert"), filepath.Join(t.TempDir(), "key")
-	harness.Certificate(t, "sick.test", cert, key)
-	pair, err := tls.LoadX509KeyPair(cert, key)
-	harness.Must(t, err)
 	for _, name := range names[1:] {
-		h := New(t)
-		h.Change(func(b *Behaviour) { b.TLS = &tls.Config{Certificates: []tls.Certificate{pair}} })
-		l.Hosts = append(l.Hosts, h)
+		l.Hosts = append(l.Hosts, newWithTLS(t))
 		l.machines = append(l.machines, machines[name])
 	}
 	l.Listen()
 	return l
+}
+
+// newWithTLS makes a host that offers STARTTLS.
+func newWithTLS(t testing.TB) *Host {
+	t.Helper()
+	cert, key := filepath.Join(t.TempDir(), "cert"), filepath.Join(t.TempDir(), "key")
+	harness.Certificate(t, "sick.test", cert, key)
+	pair, err := tls.LoadX509KeyPair(cert, key)
+	harness.Must(t, err)
+	h := New(t)
+	h.Change(func(b *Behaviour) { b.TLS = &tls.Config{Certificates: []tls.Certificate{pair}} })
+	return h
 }
 
 // Listen lets the hosts listen again after [Line.Refuse].
@@ -91,14 +97,19 @@ func MessageID(name string) string { return name + "@office.test" }
 // Send hands the relay a message of about so many octets, and returns the time of the relay's 250.
 func (l *Line) Send(name string, octets int) time.Time {
 	l.t.Helper()
+	return send(l.t, l.Office, name+"@partner.test", octets)
+}
+
+func send(t testing.TB, m *harness.Machine, to string, octets int) time.Time {
+	t.Helper()
 	const from, text = "device@example.test", "A stagecoach carries mail on the post road, change of horses included.\r\n"
-	conn, err := l.Office.Dial(l.t.Context(), "tcp", "127.0.0.1:25")
-	harness.Must(l.t, err)
+	conn, err := m.Dial(t.Context(), "tcp", "127.0.0.1:25")
+	harness.Must(t, err)
 	c := smtp.NewClient(conn)
 	defer c.Close()
-	to := name + "@partner.test"
+	name, _, _ := strings.Cut(to, "@")
 	letter := harness.Letter(from, to, MessageID(name), strings.Repeat(text, octets/len(text)))
-	harness.Must(l.t, c.SendMail(from, []string{to}, strings.NewReader(letter)))
+	harness.Must(t, c.SendMail(from, []string{to}, strings.NewReader(letter)))
 	accepted := time.Now()
 	_ = c.Quit() // The relay has the message.
 	return accepted
