@@ -21,14 +21,12 @@ var (
 	detourRows  = flag.String("detours", "", "regular expression for the names of the rows that BenchmarkDetours runs; the default is all")
 	detourFor   = flag.Duration("detours-for", 45*time.Second, "how long BenchmarkDetours sends mail after the fault")
 	detourEvery = flag.Duration("detours-every", 5*time.Second, "time between two messages of one site in BenchmarkDetours")
+	// Without such messages, the nodes have no open connection and know nothing about the path.
+	soundMessages = flag.Int("detours-before", 3, "how many messages each site sends before the fault in BenchmarkDetours")
 )
 
-const (
-	// soundMessages is how many messages each site sends before the fault.
-	soundMessages = 3
-	// The median delay may lie medianAbove that of the sound path, and no delay may exceed worstWanted.
-	medianAbove, worstWanted = 2 * time.Second, 10 * time.Second
-)
+// The median delay may lie medianAbove that of the sound path, and no delay may exceed worstWanted.
+const medianAbove, worstWanted = 2 * time.Second, 10 * time.Second
 
 // sickPath is a row of BenchmarkDetours.
 type sickPath struct {
@@ -37,7 +35,7 @@ type sickPath struct {
 	links  []sickhost.Link
 	sicken func(*sickhost.Sites)
 	scans  bool // The path also carries a scan every 15 s.
-	hangs  bool // The usual host keeps messages without a reply.
+	hangs  bool // The usual host may get the end of a message and never reply.
 }
 
 // throughOslo makes the direct link between paris and berlin the dearer way.
@@ -56,7 +54,7 @@ var sickPaths = []sickPath{
 	{name: "Loss30", text: "loses 30 %", links: sickhost.Triangle, sicken: between("paris", "berlin", losing(0.3))},
 	{name: "Host421", text: "ends at a host that answers 421", sicken: usualHost(func(b *sickhost.Behaviour) { b.Unavailable = true })},
 	{name: "HostDrops", text: "ends at a host that drops all packets", sicken: between("paris", "usual", wan.Path{Cut: true})},
-	{name: "HostSilent", text: "ends at a host that says nothing", sicken: usualHost(func(b *sickhost.Behaviour) { b.Silent = true })},
+	{name: "HostSilent", text: "ends at a host that says nothing", sicken: usualHost(func(b *sickhost.Behaviour) { b.Silent = true }), hangs: true},
 	{name: "Host451", text: "ends at a host that answers 451", sicken: usualHost(func(b *sickhost.Behaviour) {
 		b.Rcpt = sickhost.Always(sickhost.OwnTrouble)
 	})},
@@ -80,7 +78,7 @@ func usualHost(change func(*sickhost.Behaviour)) func(*sickhost.Sites) {
 // the spare one in berlin. Both sites send small messages, first over the sound path and then over the sick one. A delay counts
 // from the relay's 250 until a smart host has kept the message.
 //
-// A message that a hanging host has kept must wait for its reply, so it counts as unanswered and has no delay.
+// A message whose end has reached a hanging or silent host must wait for its reply, so it counts as unanswered and has no delay.
 // The rows run side by side, and the flag -detours picks some.
 func BenchmarkDetours(b *testing.B) {
 	rows := chosen(b, *detourRows, sickPaths, func(p sickPath) string { return p.name })
@@ -140,8 +138,8 @@ func (p sickPath) play(s *sickhost.Sites) string {
 	var sickened time.Time
 	pace := time.NewTicker(*detourEvery / 2)
 	defer pace.Stop()
-	for n := range soundMessages + max(int(*detourFor / *detourEvery), 1) {
-		if n == soundMessages {
+	for n := range *soundMessages + max(int(*detourFor / *detourEvery), 1) {
+		if n == *soundMessages {
 			p.sicken(s)
 			sickened = time.Now()
 			if p.scans {
@@ -161,18 +159,18 @@ func (p sickPath) play(s *sickhost.Sites) string {
 	awaitAll(s, slices.Concat(letters...), time.Minute)
 	time.Sleep(worstWanted / 2) // A duplicate may be the last to arrive.
 
-	arrivals, atUsual := s.Arrivals(), s.Usual.Record().Arrivals
+	arrivals, ends := s.Arrivals(), s.Usual.Record().Ends
 	var lines []string
 	for i, site := range sites {
 		twice := 0
 		for _, l := range letters[i] {
 			twice += max(len(arrivals[l.name])-1, 0)
 		}
-		all := letters[i][soundMessages:]
+		all := letters[i][*soundMessages:]
 		answered := slices.DeleteFunc(slices.Clone(all), func(l sample) bool {
-			return p.hangs && slices.ContainsFunc(atUsual[l.name], sickened.Before)
+			return p.hangs && slices.ContainsFunc(ends[l.name], sickened.Before)
 		})
-		sound, sick := delaysOf(letters[i][:soundMessages], arrivals), delaysOf(answered, arrivals)
+		sound, sick := delaysOf(letters[i][:*soundMessages], arrivals), delaysOf(answered, arrivals)
 		met := "NO"
 		if sick.missing == 0 && len(answered) > 0 && sick.median <= sound.median+medianAbove && sick.worst <= worstWanted {
 			met = "yes"

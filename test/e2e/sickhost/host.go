@@ -49,6 +49,8 @@ type Record struct {
 	Offers map[string][]time.Time
 	// Arrivals has the times at which the host kept each name's message. A second time is a duplicate.
 	Arrivals map[string][]time.Time
+	// Ends has the times at which each name's last BDAT chunk was read, even if the host had fallen silent.
+	Ends map[string][]time.Time
 	// Refusals counts the replies 421.
 	Refusals int
 	// MostUnanswered is the largest number of messages on one connection whose ends had come and had no reply yet.
@@ -76,7 +78,7 @@ type Host struct {
 func New(t testing.TB) *Host {
 	h := &Host{
 		behaviour: Behaviour{PerMessage: 500 * time.Millisecond},
-		record:    Record{Offers: map[string][]time.Time{}, Arrivals: map[string][]time.Time{}},
+		record:    Record{Offers: map[string][]time.Time{}, Arrivals: map[string][]time.Time{}, Ends: map[string][]time.Time{}},
 		withheld:  map[string]chan struct{}{},
 	}
 	t.Cleanup(h.Stop)
@@ -126,6 +128,7 @@ func (h *Host) Record() (r Record) {
 		r.Connections = slices.Clone(r.Connections)
 		r.Offers = clone(r.Offers)
 		r.Arrivals = clone(r.Arrivals)
+		r.Ends = clone(r.Ends)
 	})
 	return r
 }

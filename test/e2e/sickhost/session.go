@@ -76,6 +76,7 @@ func (c command) endsBatch() bool { return c.verb == "DATA" || c.verb == "STARTT
 
 func (s *session) read(commands chan<- command) {
 	defer close(commands)
+	name := ""
 	for {
 		line, err := s.in.ReadString('\n')
 		if err != nil {
@@ -83,6 +84,9 @@ func (s *session) read(commands chan<- command) {
 		}
 		verb, argument, _ := strings.Cut(strings.TrimSpace(line), " ")
 		c := command{verb: strings.ToUpper(verb), argument: argument}
+		if c.verb == "RCPT" {
+			name = nameIn(argument)
+		}
 		if c.verb == "BDAT" {
 			size, last, _ := strings.Cut(argument, " ")
 			octets, err := strconv.Atoi(size)
@@ -96,6 +100,7 @@ func (s *session) read(commands chan<- command) {
 		}
 		if c.end {
 			s.countUnanswered(1)
+			s.host.locked(func() { s.host.record.Ends[name] = append(s.host.record.Ends[name], time.Now()) })
 		}
 		select {
 		case commands <- c:
@@ -184,9 +189,15 @@ func (s *session) startTLS(config *tls.Config) bool {
 	return err == nil
 }
 
-func (s *session) recipient(argument string, b Behaviour) {
+// nameIn returns the local part in the argument of RCPT.
+func nameIn(argument string) string {
 	_, address, _ := strings.Cut(argument, "<")
 	name, _, _ := strings.Cut(address, "@")
+	return name
+}
+
+func (s *session) recipient(argument string, b Behaviour) {
+	name := nameIn(argument)
 	s.host.locked(func() { s.host.record.Offers[name] = append(s.host.record.Offers[name], time.Now()) })
 	if b.Rcpt != nil {
 		if reply := b.Rcpt(name); reply != "" {
