@@ -21,8 +21,14 @@ const (
 type Line struct {
 	Sent, Lost int           // packets; those that were sent again count in both
 	Delay      time.Duration // the round trip, with any queue in it
-	// Full says that packets wait in a queue on the way, so that losses may come from too much traffic.
+	Least      time.Duration // the shortest round trip of the connection, or 0 if it is not known
+	// Full says that packets wait in a long queue on the way, so that losses may come from too much traffic.
 	Full bool
+}
+
+// LongQueue reports whether a round trip exceeds the shortest by more than delayed and lost acknowledgements explain.
+func LongQueue(delay, least time.Duration) bool {
+	return delay-least > max(least/4, 100*time.Millisecond)
 }
 
 // Trial is a session without a message that tests a link.

@@ -55,14 +55,12 @@ func tcpFlow(conn net.Conn) (f flow, ok bool) {
 	}, true
 }
 
-// leastQueue is how much longer than its shortest a round trip may be on a line that is not full. Delayed acknowledgements and a
-// busy processor add that much.
-const leastQueue = 15 * time.Millisecond
-
 // since returns what has happened on the line after an earlier look.
 func (f flow) since(before flow) mail.Line {
-	queues := f.delay-f.leastDelay > max(f.leastDelay/4, leastQueue)
-	return mail.Line{Sent: max(f.sent-before.sent, 0), Lost: max(f.lost-before.lost, 0), Delay: f.delay, Full: queues}
+	return mail.Line{
+		Sent: max(f.sent-before.sent, 0), Lost: max(f.lost-before.lost, 0),
+		Delay: f.delay, Least: f.leastDelay, Full: mail.LongQueue(f.delay, f.leastDelay),
+	}
 }
 
 // smallSegment is the TCP segment size that every path must carry (RFC 9293 section 3.7.1).

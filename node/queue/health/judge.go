@@ -57,6 +57,7 @@ type Judge struct {
 	// movedAt is when mail last made progress, and tookAt when the host last took a message.
 	movedAt, tookAt int64
 	losses          losses
+	emptyLine       emptyLine
 	suspicion
 	recovery
 	relapses   int
@@ -232,8 +233,11 @@ func (j *Judge) Warned(now int64) {
 
 // Measured records what TCP has seen on a connection with mail.
 func (j *Judge) Measured(l mail.Line, now int64) {
-	switch {
-	case l.Full || l.Sent == 0:
+	if l.Sent == 0 {
+		return
+	}
+	switch l = j.emptyLine.correct(l, now); {
+	case j.Avoided() && l.Full:
 	case j.Avoided():
 		j.weigh(l)
 	case j.losses.add(l, now):
@@ -250,7 +254,8 @@ func (j *Judge) Hurry(now int64) {
 
 // Shift moves all times when the clock steps.
 func (j *Judge) Shift(by int64) {
-	for _, at := range []*int64{&j.movedAt, &j.tookAt, &j.failingSince, &j.trustUntil, &j.restsUntil, &j.soundSince, &j.trialAt, &j.triedAt} {
+	times := []*int64{&j.movedAt, &j.tookAt, &j.failingSince, &j.trustUntil, &j.restsUntil, &j.soundSince, &j.trialAt, &j.triedAt, &j.emptyLine.at}
+	for _, at := range times {
 		if *at != 0 {
 			*at += by
 		}

@@ -229,6 +229,31 @@ func TestOnlyALineThatKeepsLosingPacketsIsDegraded(t *testing.T) {
 	}
 }
 
+// The figures are those of real connections over a line with a round trip of 30 ms.
+func TestAQueueIsToldFromLosses(t *testing.T) {
+	const ms = time.Millisecond
+	for name, c := range map[string]struct {
+		line  mail.Line
+		every int64
+		lossy bool
+	}{
+		"a connection that opened on a full line": {mail.Line{Sent: 10, Lost: 2, Delay: 230 * ms, Least: 200 * ms}, 60, false},
+		"a full line with a short buffer":         {mail.Line{Sent: 10, Lost: 2, Delay: 70 * ms, Least: 60 * ms}, 60, false},
+		"a scan whose losses lengthen its trips":  {mail.Line{Sent: 16, Lost: 2, Delay: 60 * ms, Least: 30 * ms}, 250, true},
+		"small messages whose losses do so":       {mail.Line{Sent: 3, Lost: 1, Delay: 80 * ms, Least: 30 * ms}, 5000, true},
+		"a path that has become longer":           {mail.Line{Sent: 9, Lost: 3, Delay: 230 * ms, Least: 200 * ms}, 15000, true},
+	} {
+		var j Judge
+		j.Measured(mail.Line{Sent: 10, Delay: 40 * ms, Least: 30 * ms}, epoch)
+		for n := range int64(200) {
+			j.Measured(c.line, epoch+(n+1)*c.every)
+		}
+		if j.Avoided() != c.lossy {
+			t.Errorf("%s: the verdict is %+v", name, j.Verdict())
+		}
+	}
+}
+
 func TestALossyLineReturnsOnlyWhenItsTrialsAreClean(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 73))
 	c := newCourt()

@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/postroad/postroad/node/mail"
 )
@@ -18,6 +19,10 @@ const (
 	keptSamples, lossySamples = 12, 4
 	// forgetAfter is the pause (ms) after which earlier samples say nothing about the line.
 	forgetAfter = 10 * minute
+	// A line is full if queuedPackets of ours wait on it, and for longer than the leastQueue (ms) that a busy processor adds.
+	queuedPackets, leastQueue = 3, 15
+	// reportCovers is the longest time (ms) for which a report speaks, and drainedAfter the pause (ms) after which our packets have left.
+	reportCovers, drainedAfter = second / 4, 10 * second
 
 	// A link needs so many clean packets to return: leastPackets after a stall, and lossyPackets after losses.
 	leastPackets, lossyPackets = 30, 100
@@ -41,11 +46,54 @@ func (c count) text() string {
 	return fmt.Sprintf("loses %.0f %% of packets", 5*max(math.Round(20*min(c.share(), 1)), 1))
 }
 
+// emptyLine is the round trip of a link without a queue. A connection that opens while others fill the line never sees it.
+type emptyLine struct {
+	least time.Duration
+	at    int64 // of the last report
+}
+
+// correct judges a report by the shortest round trip of all connections. That is learned anew after a pause, because paths change.
+func (e *emptyLine) correct(l mail.Line, now int64) mail.Line {
+	if l.Least == 0 {
+		return l
+	}
+	if l.Least < e.least || now-e.at > drainedAfter {
+		e.least = l.Least
+	}
+	e.at = now
+	l.Least, l.Full = e.least, l.Full || mail.LongQueue(l.Delay, e.least)
+	return l
+}
+
+// load is how much the packets of a sample have filled the line.
+type load struct {
+	full   int   // packets that met a long queue
+	waited int64 // the sum of the times (ms) that the packets spent in queues
+	busy   int64 // the time (ms) in which they were sent
+}
+
+func (d *load) add(l mail.Line, sinceLast int64) {
+	d.busy += min(sinceLast, reportCovers)
+	if l.Full {
+		d.full += l.Sent
+	}
+	if l.Least > 0 {
+		d.waited += int64(l.Sent) * (l.Delay - l.Least).Milliseconds()
+	}
+}
+
+// fills reports whether so many packets have filled the line. Losses lengthen the measured round trip as a short queue does, but
+// they also keep the rate low. By Little's law, waited divided by busy is the number of packets in the queue.
+func (d load) fills(sent int) bool {
+	return 2*d.full >= sent || d.waited > leastQueue*int64(sent) && d.waited > queuedPackets*d.busy
+}
+
 // losses has the latest samples of a sound link.
 type losses struct {
 	samples   [keptSamples]count
 	taken     int
 	open      count
+	load      load  // of the open sample
 	began, at int64 // of the open sample, and of the last report
 }
 
@@ -54,14 +102,19 @@ func (s *losses) add(l mail.Line, now int64) bool {
 	if now-s.at > forgetAfter {
 		*s = losses{began: now}
 	}
+	s.load.add(l, now-s.at)
 	s.at = now
 	s.open.add(l)
 	if s.open.sent < samplePackets || now-s.began < second+sampleTrips*l.Delay.Milliseconds() {
 		return false
 	}
-	s.samples[s.taken%keptSamples] = s.open
+	sample, full := s.open, s.load.fills(s.open.sent)
+	s.open, s.load, s.began = count{}, load{}, now
+	if full {
+		return false
+	}
+	s.samples[s.taken%keptSamples] = sample
 	s.taken++
-	s.open, s.began = count{}, now
 	// A short run of recent samples can decide as well as all of them, so a long clean past does not hide a fault.
 	var run count
 	lossy := 0
