@@ -213,7 +213,8 @@ func delaysOf(letters []sample, arrivals map[string][]time.Time) (d delays) {
 			d.missing++
 		}
 	}
-	if slices.Sort(all); len(all) > 0 {
+	slices.Sort(all)
+	if len(all) > 0 {
 		d.median, d.worst = all[len(all)/2], all[len(all)-1]
 	}
 	return d

@@ -109,7 +109,8 @@ func (l soundLine) sendMixed(ctx context.Context, s *sickhost.Sites, site string
 	for n := 0; ctx.Err() == nil; n++ {
 		name := fmt.Sprint(site, "-", n)
 		domain := fmt.Sprintf("@partner-%d.test", rand.N(5))
-		if deferred := []string{"grey-" + name + domain, "full@partner-0.test", "bad-" + name + "@bad.test"}; l.picky && rand.N(2) == 0 {
+		if l.picky && rand.N(2) == 0 {
+			deferred := []string{"grey-" + name + domain, "full@partner-0.test", "bad-" + name + "@bad.test"}
 			s.Send(site, deferred[rand.N(len(deferred))], smallMessage)
 		} else {
 			letters = append(letters, sample{name, s.Send(site, name+domain, sizes[rand.N(len(sizes))])})
