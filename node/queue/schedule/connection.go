@@ -154,6 +154,7 @@ func (s *Scheduler) Closed(id ConnID, end Ending, now int64) {
 			l.lastErr = end.Err
 		}
 	} else {
+		s.checkLateFailure(c, end, now)
 		s.conclude(c, end, now)
 	}
 	s.serveWaitLists(c.countedIn, now) // waiting links come before the connection's own link

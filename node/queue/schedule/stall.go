@@ -26,6 +26,9 @@ const (
 	stallsEvery = 500
 )
 
+// opensLate is the reason of a link whose connections have not opened within their limit.
+const opensLate = "takes no connection in time"
+
 // openingLimit is how long a connection may take to open.
 func (e *estimate) openingLimit(h mail.Hop, warned bool) time.Duration {
 	own := 2*e.opening.Duration + 8*e.delay
@@ -123,6 +126,19 @@ func (cs *connections) checkStall(c *conn, now int64) {
 	}
 }
 
+// checkLateFailure counts a connection as stalled if it fails when its time to open is nearly over. The dialler has a limit of
+// its own, which can end the connection a moment before checkStall looks.
+func (cs *connections) checkLateFailure(c *conn, end Ending, now int64) {
+	j := c.link.judged
+	if j == nil || c.opened || !c.watched() || end.Refusal == nil || end.Refusal.Reply != nil || c.link.setbackOf(end.Refusal) != ownTrouble {
+		return
+	}
+	if _, since, limit := c.waits(); now >= since+limit-stallsEvery {
+		j.Stalled(opensLate, leastLineLimit.Milliseconds(), now)
+		cs.publish(j)
+	}
+}
+
 func (cs *connections) stalled(c *conn, what wait, since, now int64) {
 	l := c.link
 	node := l.hop.Kind == mail.HopNode
@@ -130,7 +146,7 @@ func (cs *connections) stalled(c *conn, what wait, since, now int64) {
 	if j := l.judged; j != nil {
 		switch {
 		case what == forConnection:
-			c.blame(j, "takes no connection in time", since, now)
+			c.blame(j, opensLate, since, now)
 		case what == forLine || node:
 			c.blame(j, "mail makes no progress", since, now)
 		case what == forEnd && c.mayProveHang(now):
