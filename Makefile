@@ -209,7 +209,7 @@ image: build ## a container image of the static binary; needs a container engine
 	install -m 644 $(ROOTS) $(BIN)/image/ca-certificates.crt
 	docker build -f deploy/docker/Dockerfile -t $(IMAGE) $(BIN)/image
 
-bench: build peers ## Postroad beside Postfix, in one run, with ratios, and its growth; about an hour, see docs/benchmarks.md
+bench: build peers ## Postroad beside Postfix, in one run, with ratios, and its growth; about an hour and a half, see docs/benchmarks.md
 	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 120m ./test/bench
 
 cover: ## statement coverage of the unit tests

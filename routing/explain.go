@@ -289,6 +289,7 @@ func (r *recorder) rank(list []Ranked, chosen GUID, self bool, of [][]GUID) {
 		case b.Up:
 			b.Reason = "lower weight for this server"
 		}
+		b.Up = b.Up || b.degraded // it only counts as down for the decision
 		r.ranked = append(r.ranked, b)
 	}
 }

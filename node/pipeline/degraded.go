@@ -75,8 +75,8 @@ func (p *Pipeline) noteVerdicts(old, r, own *linkstate.Record) {
 	}
 }
 
-// noteHosts returns the smart hosts of this server's degraded connectors. A verdict ends if they differ from those before, so
-// that an administrator's cure need not wait for the end of a rest.
+// noteHosts returns the smart hosts or the running remote bridgeheads of this server's degraded connectors. A verdict ends if they
+// differ from those before, because it was about other hosts.
 func (p *Pipeline) noteHosts(own *linkstate.Record, before map[linkstate.GUID][]string) map[linkstate.GUID][]string {
 	if own == nil {
 		return nil
@@ -86,11 +86,15 @@ func (p *Pipeline) noteHosts(own *linkstate.Record, before map[linkstate.GUID][]
 		if c.Degraded == linkstate.Sound {
 			continue
 		}
-		hop, _ := p.Table.TrialHop(mail.GUID(c.Connector), mail.GUID{})
-		if hop.Kind == mail.HopNode {
-			continue
+		var names []string
+		for _, hop := range p.Table.Probes(mail.GUID(c.Connector), mail.GUID{}) {
+			if hop.Kind != mail.HopNode {
+				names = append(names, hop.Hosts...)
+			} else if !p.Table.Down(hop.Server) {
+				names = append(names, hop.Name)
+			}
 		}
-		hosts[c.Connector] = slices.Sorted(slices.Values(hop.Hosts))
+		hosts[c.Connector] = slices.Sorted(slices.Values(names))
 		if was, known := before[c.Connector]; known && !slices.Equal(was, hosts[c.Connector]) {
 			p.Queues.DropVerdict(mail.GUID(c.Connector))
 		}

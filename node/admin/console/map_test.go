@@ -271,7 +271,7 @@ func TestMapSupposesADegradedLink(t *testing.T) {
 			Before: &topologyv1.Way{Connectors: []string{"paris-berlin", "berlin-oslo"}}, After: &topologyv1.Way{Connectors: []string{"paris-oslo"}}}},
 	})
 	newRig(t, f).get(trust.RoleViewer, page).is(200).has(
-		"1 route would change", laneOf("warning lost", "paris-berlin"), laneOf("good lit", "paris-oslo"), "With <b>berlin ↔ paris</b> degraded",
+		"1 route would change", laneOf("warning degraded lost", "paris-berlin"), laneOf("good lit", "paris-oslo"), "With <b>berlin ↔ paris</b> degraded",
 		"its setting onLinkDown keeps mail on it", "would still use the degraded connector paris-berlin", `<option value="degraded/internet">`)
 	want := &topologyv1.WhatIfRequest{Degraded: []string{"berlin-paris", "paris-berlin"}}
 	if got := f.asked(topologyv1.TopologyService_WhatIf_FullMethodName)[0]; !proto.Equal(got, want) {

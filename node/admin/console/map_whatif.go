@@ -170,7 +170,7 @@ func (p *picture) takeOut(req *topologyv1.WhatIfRequest) {
 			l.Width = 2
 			p.stress(l, kept)
 		} else if slices.Contains(req.GetDegraded(), l.Connector) && l.State.Level == good {
-			l.State = state{warning, "degraded"}
+			l.State = state{warning, degradedWord}
 			p.stress(l, kept)
 		}
 	}

@@ -130,7 +130,8 @@ func (cs *connections) checkStall(c *conn, now int64) {
 // its own, which can end the connection a moment before checkStall looks.
 func (cs *connections) checkLateFailure(c *conn, end Ending, now int64) {
 	j := c.link.judged
-	if j == nil || c.opened || !c.watched() || end.Refusal == nil || end.Refusal.Reply != nil || c.link.setbackOf(end.Refusal) != ownTrouble {
+	unanswered := c.link.setbackOf(end.Refusal) == ownTrouble && end.Refusal.Reply == nil
+	if j == nil || c.opened || !c.watched() || !unanswered {
 		return
 	}
 	if _, since, limit := c.waits(); now >= since+limit-stallsEvery {

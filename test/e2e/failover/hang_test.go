@@ -71,10 +71,14 @@ func TestBridgeheadHangs(t *testing.T) {
 		t.Errorf("%s took %d messages that it did not hand on", victim, held)
 	}
 
-	out := c.Ctl("route", "explain", "olav@example.test", "--from", "paris-1").OK(t).Stdout
-	if !strings.Contains(out, victim) || !strings.Contains(out, "down") {
-		t.Errorf("route explain does not say that %s is down:\n%s", victim, out)
-	}
+	// The link is degraded first, so the mail may have arrived before the node is declared down.
+	harness.Eventually(t, 30*time.Second, func() error {
+		out := c.Ctl("route", "explain", "olav@example.test", "--from", "paris-1").OK(t).Stdout
+		if !strings.Contains(out, victim) || !strings.Contains(out, "down") {
+			return fmt.Errorf("route explain does not say that %s is down:\n%s", victim, out)
+		}
+		return nil
+	})
 
 	t.Logf("%s goes on, and hands on what it had taken", victim)
 	c.Signal(pid, syscall.SIGCONT)

@@ -139,7 +139,7 @@ type Degradation int32
 const (
 	// The link is sound, or it is down.
 	Degradation_DEGRADATION_UNSPECIFIED Degradation = 0
-	// Connections fail.
+	// Connections to the next hop fail.
 	Degradation_DEGRADATION_REFUSING Degradation = 1
 	// Connections or transfers make no progress.
 	Degradation_DEGRADATION_SILENT Degradation = 2
