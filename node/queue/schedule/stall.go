@@ -135,7 +135,7 @@ func (cs *connections) checkLateFailure(c *conn, end Ending, now int64) {
 		return
 	}
 	if _, since, limit := c.waits(); now >= since+limit-stallsEvery {
-		j.Stalled(opensLate, leastLineLimit.Milliseconds(), now)
+		c.blame(j, opensLate, since, now)
 		cs.publish(j)
 	}
 }
