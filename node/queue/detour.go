@@ -2,10 +2,7 @@ package queue
 
 import (
 	"slices"
-	"sync"
 	"time"
-
-	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codes"
@@ -77,70 +74,4 @@ func backTo(k schedule.Key, exit mail.GUID) schedule.Key {
 		k.Visited = schedule.KeyOf(k.Destination, k.Class, append(slices.Clip(k.Visited), mail.NoDetour())).Visited
 	}
 	return k
-}
-
-// RefusingSpare is an exit that has refused mail which was going round a degraded connector.
-type RefusingSpare struct {
-	Connector string // empty for mail that leaves without a connector
-	NextHop   string
-	Around    mail.GUID // the degraded connector
-	Reply     string    // the latest refusal
-	Refused   int       // recipients since the spare last took such mail
-	At        time.Time
-}
-
-// refusingSpares remembers those exits until they take such mail, or for spareMemory.
-type refusingSpares struct {
-	mu   sync.Mutex
-	list []RefusingSpare
-	// failing has the connectors on which a connection with such mail has failed.
-	failing map[mail.GUID]bool
-}
-
-// fails records a failed connection, and reports whether that is news.
-func (r *refusingSpares) fails(hop mail.Hop) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	news := !r.failing[hop.Connector]
-	r.failing[hop.Connector] = true
-	return news
-}
-
-func (r *refusingSpares) failed(hop mail.Hop) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.failing[hop.Connector]
-}
-
-const spareMemory = 24 * time.Hour
-
-func (r *refusingSpares) refused(hop mail.Hop, o *mail.Outcome, log *zap.Logger) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	i := slices.IndexFunc(r.list, func(s RefusingSpare) bool { return s.Connector == hop.ConnectorName })
-	if i < 0 {
-		i = len(r.list)
-		r.list = append(r.list, RefusingSpare{Connector: hop.ConnectorName})
-		log.Warn("spare_refused", zap.String("connector", hop.ConnectorName), zap.String("next_hop", hop.Name), zap.String("reason", o.Text))
-	}
-	s := &r.list[i]
-	s.NextHop, s.Around, s.Reply, s.At = hop.Name, hop.Around, o.Text, o.At
-	s.Refused++
-}
-
-func (r *refusingSpares) took(hop mail.Hop, now time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	delete(r.failing, hop.Connector)
-	// One refusal may be about a size or a sender, so other mail that passes does not clear it for an hour.
-	r.list = slices.DeleteFunc(r.list, func(s RefusingSpare) bool { return s.Connector == hop.ConnectorName && now.Sub(s.At) > time.Hour })
-}
-
-// RefusingSpares lists the exits of this server that have lately refused mail on a detour.
-func (d *dispatcher) RefusingSpares() []RefusingSpare {
-	r := d.c.spares
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.list = slices.DeleteFunc(r.list, func(s RefusingSpare) bool { return d.c.Now().Sub(s.At) > spareMemory })
-	return slices.Clone(r.list)
 }
