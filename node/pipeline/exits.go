@@ -23,8 +23,8 @@ func (p *Pipeline) FailedLast(h mail.Hop) bool {
 	if state, _ := own.Connector(linkstate.GUID(h.Connector)); state.IsDown() {
 		return state.SuppressedUntil == 0
 	}
-	failed, _ := p.lastFailed.Load(h.Connector)
-	return failed == true
+	failed, _ := p.Queues.LastConnection(h.Connector)
+	return failed
 }
 
 // ProbeDown probes now the selected SMTP connectors that are down at this node, and names them.

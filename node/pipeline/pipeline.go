@@ -158,8 +158,6 @@ type Pipeline struct {
 	drained   drains
 
 	handshakes sync.Map                  // see handshakeStalls
-	lastFailed sync.Map                  // see FailedLast
-	lastWorked sync.Map                  // see WorkedSince
 	owner      atomic.Pointer[ownerView] // of the node whose mail was taken over last
 
 	ctx    context.Context // ends with the queues

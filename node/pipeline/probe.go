@@ -20,12 +20,6 @@ func (p *Pipeline) linkResult(hop mail.Hop, ok bool, reason string) {
 	if hop.Kind == mail.HopNode {
 		p.mailPorts.Result(p.ctx, hop, ok, reason)
 	}
-	if hop.Kind == mail.HopSmartHost && !hop.ByHand {
-		p.lastFailed.Store(hop.Connector, !ok)
-		if ok {
-			p.lastWorked.Store(hop.Connector, time.Now())
-		}
-	}
 	switch {
 	case hop.Connector.IsZero():
 	case !ok && len(p.Table.Probes(hop.Connector, mail.GUID{})) > 1:
@@ -38,8 +32,8 @@ func (p *Pipeline) linkResult(hop mail.Hop, ok bool, reason string) {
 
 // WorkedSince says whether a mail connection to the smart hosts of a hop has succeeded after a time.
 func (p *Pipeline) WorkedSince(h mail.Hop, since time.Time) bool {
-	at, known := p.lastWorked.Load(h.Connector)
-	return known && at.(time.Time).After(since)
+	_, opened := p.Queues.LastConnection(h.Connector)
+	return opened.After(since)
 }
 
 // silent hears of a connection that has stalled.

@@ -14,10 +14,10 @@ import (
 // takes no connection, goes back when that exit is well again.
 
 // onDetour reports whether a connection hands mail to a spare exit in place of a degraded one.
-func (f *connection) onDetour() bool {
-	h := &f.hop
-	return !h.Around.IsZero() && h.Around != mail.NoDetour() && h.Kind != mail.HopNode
-}
+func (f *connection) onDetour() bool { return goesRound(&f.hop) && f.hop.Kind != mail.HopNode }
+
+// goesRound reports whether a hop leads to a spare exit.
+func goesRound(h *mail.Hop) bool { return !h.Around.IsZero() && h.Around != mail.NoDetour() }
 
 // turnBack marks the entries of a transaction that go back to their own exit, and defers their failed recipients.
 func (se *settler) turnBack(d *delivery, outcomes []mail.Outcome, hop mail.Hop) {

@@ -35,7 +35,7 @@ func (a hanging) Serve(ctx context.Context, hop mail.Hop, feed mail.Feed) error 
 func TestHangingHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig()
-		g.router.set("SMTP:x", mail.Hop{Kind: mail.HopMX, Name: "hangs", Domain: "hangs"})
+		g.router.set("SMTP:x", mail.Hop{Kind: mail.HopNode, Name: "hangs"})
 		var why error
 		g.start(func(c *Config) {
 			c.Agent = hanging{g.agent, "hangs", func(_ string, cause error) { why = cause }}
@@ -47,10 +47,11 @@ func TestHangingHost(t *testing.T) {
 		g.router.gone = "hangs"
 		g.router.mu.Unlock()
 		g.router.set("SMTP:x", mail.Hop{Kind: mail.HopMX, Name: "other", Domain: "other"})
+		pass(0)
 		g.send(2, "c@x")
 		pass(0)
 		equal(t, "delivered at once, the new mail", g.agent.got(), []string{"other c@x"})
-		pass(5*time.Second - time.Since(start) - time.Millisecond)
+		pass(4500*time.Millisecond - time.Since(start) - time.Millisecond)
 		equal(t, "while there is patience", g.agent.got(), []string{"other c@x"})
 		pass(2 * time.Millisecond)
 		equal(t, "delivered", g.agent.got(), []string{"other b@x", "other c@x"})

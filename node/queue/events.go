@@ -32,8 +32,7 @@ func events(d *delivery, p part, outcomes []mail.Outcome, hop mail.Hop) []mail.E
 		if p.goesBack && o.Result == mail.Deferred {
 			o.Text += " (this was a spare exit, so the message goes back to its own)"
 		}
-		detour := !hop.Around.IsZero() && hop.Around != mail.NoDetour()
-		if kind == mail.EventSend && (detour || !hop.RefusedFrom.IsZero()) {
+		if kind == mail.EventSend && (goesRound(&hop) || !hop.RefusedFrom.IsZero()) {
 			o.Text += " (" + hop.Reason + ")"
 		}
 		status := o.Status.String()

@@ -1,6 +1,8 @@
 package queue
 
 import (
+	"time"
+
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/node/mail"
@@ -36,6 +38,14 @@ func (d *dispatcher) announce(e schedule.Effect) {
 // DropVerdict forgets the degradation of a connector, because it has gone down or up at this server, or has other hosts.
 func (d *dispatcher) DropVerdict(connector mail.GUID) {
 	d.do(func(now int64) { d.sched.DropVerdict(connector, now) })
+}
+
+// LastConnection reports whether the last mail connection over a connector has failed, and when one last opened.
+func (d *dispatcher) LastConnection(connector mail.GUID) (failed bool, opened time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	last := d.sched.LastConnection(connector)
+	return last.Failed, mail.TimeOf(last.OpenedAt)
 }
 
 // Warn records that another bridgehead has just found the connector of a hop degraded.

@@ -54,6 +54,7 @@ type Judge struct {
 	LeastPause int64
 
 	verdict Verdict
+	last    Connection
 	// movedAt is when mail last made progress, and tookAt when the host last took a message.
 	movedAt, tookAt int64
 	losses          losses
@@ -142,6 +143,22 @@ func (j *Judge) look(at int64) {
 	}
 }
 
+// Connection says whether the last connection for mail has failed, for whatever reason, and when one last opened.
+type Connection struct {
+	Failed   bool
+	OpenedAt int64
+}
+
+// Connected records the result of a connection for mail. A failure does not have to be a fault of the link; see [Judge.Failed].
+func (j *Judge) Connected(ok bool, now int64) {
+	if j.last.Failed = !ok; ok {
+		j.last.OpenedAt = now
+	}
+}
+
+// LastConnection returns the latest of these results.
+func (j *Judge) LastConnection() Connection { return j.last }
+
 // Moved records that the host has acknowledged a part of a message.
 func (j *Judge) Moved(now int64) { j.movedAt = now }
 
@@ -201,7 +218,7 @@ func (j *Judge) Deferred(d Deferral, now int64) {
 	case j.verdict.Cause == mail.OnTrial, last.Reason != "" && unrelated:
 		j.degrade(mail.Deferring, d.Reason, d.Late, now)
 	case !d.Late && now >= j.trustUntil:
-		j.look(now + lookAfterDeferral)
+		j.look(now + max(lookAfterDeferral, j.LeastPause))
 	}
 }
 
@@ -254,7 +271,7 @@ func (j *Judge) Hurry(now int64) {
 
 // Shift moves all times when the clock steps.
 func (j *Judge) Shift(by int64) {
-	times := []*int64{&j.movedAt, &j.tookAt, &j.failingSince, &j.trustUntil, &j.restsUntil, &j.soundSince, &j.trialAt, &j.triedAt, &j.emptyLine.at}
+	times := []*int64{&j.movedAt, &j.tookAt, &j.failingSince, &j.trustUntil, &j.restsUntil, &j.soundSince, &j.trialAt, &j.triedAt, &j.emptyLine.at, &j.last.OpenedAt}
 	for _, at := range times {
 		if *at != 0 {
 			*at += by

@@ -86,7 +86,13 @@ func TestVerdicts(t *testing.T) {
 			c.pass(time.Minute)
 			c.defers("c@x", false)
 		}, ""},
-		"one message, a closer look":    {func(c *court) { c.fault = trouble; c.defers("a@x", false); c.pass(time.Second); c.fault = nil }, "0.5 deferring, 10.5 sound"},
+		"one message, a closer look": {func(c *court) { c.fault = trouble; c.defers("a@x", false); c.pass(time.Second); c.fault = nil }, "0.5 deferring, 10.5 sound"},
+		"a closer look keeps to chosen intervals": {func(c *court) {
+			c.LeastPause, c.fault = 30*second, trouble
+			c.defers("a@x", false)
+			c.pass(31 * time.Second)
+			c.fault = nil
+		}, "30 deferring, 90 sound"},
 		"one message after its end":     {func(c *court) { c.defers("a@x", true); c.pass(time.Second); c.defers("a@x", true) }, ""},
 		"two recipients of one message": {func(c *court) { c.defers("a@x", true); c.defers("a@y", true) }, ""},
 		"mail passes during a closer look": {func(c *court) {

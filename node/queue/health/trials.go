@@ -38,7 +38,7 @@ func (j *Judge) Tick(unanswered bool, now int64) (w Wanted, ok bool) {
 	switch {
 	case j.verdict.Cause == mail.OnTrial:
 		j.clear(now)
-	case j.verdict.Cause == mail.Sound && j.LeastPause > 0:
+	case j.verdict.Cause == mail.Sound && j.LeastPause > 0 && !j.waitedAfterDeferral():
 		j.trialAt = 0 // the host must not be asked more often, so what is known has to do
 		if j.failingSince != 0 {
 			j.degrade(mail.Refusing, j.failure, false, now)
@@ -58,6 +58,9 @@ func (j *Judge) Tick(unanswered bool, now int64) (w Wanted, ok bool) {
 	}
 	return w, false
 }
+
+// waitedAfterDeferral reports whether the closer look that is due is about a deferral. Such a look has waited for LeastPause.
+func (j *Judge) waitedAfterDeferral() bool { return j.failingSince == 0 && j.deferral.Reason != "" }
 
 // trial offers a recipient of another domain first, so that one bad domain does not fail it.
 func (j *Judge) trial() Wanted {

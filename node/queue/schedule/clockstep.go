@@ -84,7 +84,7 @@ func (s *Scheduler) ClockStep(by, now int64) {
 		}
 	}
 	for _, c := range s.conns {
-		for _, at := range []*int64{&c.answeredAt, &c.alive, &c.began, &c.pacedUntil, &c.seen.life, &c.seen.since, &c.seen.broke,
+		for _, at := range []*int64{&c.alive, &c.began, &c.pacedUntil, &c.seen.life, &c.seen.since, &c.seen.broke,
 			&c.dialledAt, &c.movedAt, &c.lookAt} {
 			shift(at)
 		}

@@ -17,9 +17,8 @@ type conn struct {
 	asleep, idle bool
 	opened       bool   // it has asked for a message, so dialling succeeded
 	worked       bool   // the peer has replied to a message
-	answeredAt   int64  // when the peer last answered, or was dialled (Unix ms)
-	askedAt      int64  // when it first took a message after answeredAt (Unix ms), or 0
 	told         int64  // start of the stall that was last reported
+	suspected    int64  // start of the wait that has last led to a closer look
 	blamed       int64  // start of the stall that was last held against a degraded link
 	doubt        string // why link state believes that the peer is down, or ""
 	stall        string // why the transfer makes no progress, or ""
@@ -76,8 +75,6 @@ func aboutRecipient(o *mail.Outcome) bool {
 
 func (c *conn) answered(now int64) {
 	c.worked = true
-	c.answeredAt = now
-	c.askedAt = 0
 	c.alive = now
 	c.stall = ""
 	l := c.link
@@ -101,7 +98,6 @@ func (cs *connections) markOpen(c *conn, now int64) {
 		return
 	}
 	c.opened = true
-	c.answeredAt = now
 	c.began = now
 	c.movedAt = now
 	l := c.link
@@ -110,7 +106,7 @@ func (cs *connections) markOpen(c *conn, now int64) {
 	}
 	if l.verdict == nil && l.hop.Kind != mail.HopFail {
 		l.up = true
-		cs.report(l, true, "")
+		cs.report(l, true, "", now)
 	}
 }
 
@@ -201,50 +197,13 @@ func (c *conn) endedInVain(end Ending) bool {
 	return !c.opened && c.link.backlog != 0 && len(end.Hosts) == 0
 }
 
-// silenceLimit is how long (ms) a connection may wait for a reply when link state says that its host is down. A hung host
-// does not close its connections, and the timeouts of RFC 5321 section 4.5.3.2 would block the mail in flight for ten
-// minutes. A connection that still gets replies is left alone, because link state may be wrong about a slow host, and
-// breaking a working connection causes duplicates.
-const silenceLimit = 5000
-
-// Doubt must be called after each change of link state. gone returns why the host of a hop is believed to be down, or "".
-// Connections to such a host get no more mail, and are broken after [silenceLimit] without a reply.
+// Doubt must be called after each change of link state. gone returns why the node of a hop is believed to be down, or "".
+// Connections to such a node get no more mail. Link state may be wrong about a slow node, so only a stall breaks them.
 func (cs *connections) Doubt(gone func(mail.Hop) string, now int64) {
 	for _, id := range slices.Sorted(maps.Keys(cs.conns)) {
 		c := cs.conns[id]
-		c.doubt = gone(c.link.hop)
-		cs.checkDoubt(c, now)
-	}
-}
-
-// listen records that a connection took a message.
-func (cs *connections) listen(c *conn, now int64) {
-	if c.askedAt == 0 {
-		c.askedAt = now
-	}
-	cs.watchStall(c, now)
-}
-
-// checkDoubt breaks a silent connection to a host that is down, or sets the timer for the next check.
-func (cs *connections) checkDoubt(c *conn, now int64) {
-	if c.broken {
-		cs.timers.set(&c.timer, 0)
-		return
-	}
-	if c.doubt == "" {
-		if c.timer.at == 0 {
-			cs.checkStall(c, now)
+		if c.doubt = gone(c.link.hop); c.doubt != "" && c.asleep && !c.broken {
+			cs.hangUp(c)
 		}
-		return
 	}
-	if c.asleep {
-		cs.hangUp(c)
-	}
-	if due := max(c.answeredAt, c.askedAt, c.pacedUntil) + silenceLimit; now < due {
-		cs.timers.set(&c.timer, due)
-		return
-	}
-	c.broken = true
-	cs.timers.set(&c.timer, 0)
-	cs.effect(Effect{Kind: EffectBreak, Conn: c.id, Hop: c.link.hop, Reason: c.doubt})
 }

@@ -174,6 +174,14 @@ func (s *Scheduler) Judge(id ConnID, env *mail.Envelope, targets []mail.Target, 
 	}
 }
 
+// LastConnection returns how the mail connections over a connector have fared.
+func (cs *connections) LastConnection(connector mail.GUID) health.Connection {
+	if j := cs.judges[connector]; j != nil {
+		return j.LastConnection()
+	}
+	return health.Connection{}
+}
+
 // DropVerdict forgets the degradation of a connector, for example because it is down.
 func (s *Scheduler) DropVerdict(connector mail.GUID, now int64) {
 	if j := s.judges[connector]; j != nil {

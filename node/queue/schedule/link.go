@@ -218,7 +218,7 @@ func (s *Scheduler) dial(l *link, now int64) {
 	}
 	lookup := l.needsLookup()
 	s.nextID++
-	c := &conn{id: s.nextID, link: l, dialledAt: now, answeredAt: now, alive: now, lookup: lookup, site: l.site, account: l.account, line: l.line}
+	c := &conn{id: s.nextID, link: l, dialledAt: now, alive: now, lookup: lookup, site: l.site, account: l.account, line: l.line}
 	c.timer = timer{index: -1, conn: c}
 	s.addConn(c)
 	if lookup {
@@ -236,7 +236,10 @@ func (s *Scheduler) dial(l *link, now int64) {
 
 // report tells link state whether a node or a connector accepts connections. Among outside hosts only smart hosts count,
 // because the MX hosts of one domain say nothing about the connector.
-func (cs *connections) report(l *link, ok bool, reason string) {
+func (cs *connections) report(l *link, ok bool, reason string, now int64) {
+	if l.judged != nil && !l.hop.ByHand {
+		l.judged.Connected(ok, now)
+	}
 	if k := l.hop.Kind; k == mail.HopNode || k == mail.HopSmartHost && !l.hop.Connector.IsZero() {
 		cs.effect(Effect{Kind: EffectLink, Hop: l.hop, OK: ok, Reason: reason})
 	}
@@ -267,7 +270,7 @@ func (cs *connections) fail(l *link, end Ending, now int64) {
 	} else {
 		l.failures++
 		l.failedAt = now
-		cs.report(l, false, end.Err)
+		cs.report(l, false, end.Err, now)
 	}
 	l.earlyAt = 0
 	if why == ownTrouble && l.failures == 1 && l.configured() {

@@ -55,7 +55,7 @@ func (s *Scheduler) Tick(now int64) {
 			s.reportOverdue(tm.queue, now)
 			s.refresh(tm.queue, now)
 		case tm.conn != nil:
-			s.checkDoubt(tm.conn, now)
+			s.checkStall(tm.conn, now)
 			s.resumeAfterTrial(tm.conn.link, now)
 		case tm.judged != nil:
 			s.tickJudge(tm.judged, now)

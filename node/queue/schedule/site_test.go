@@ -253,8 +253,8 @@ func TestPacingIsNoSilence(t *testing.T) {
 		t.Fatalf("effects: %+v", w.others)
 	}
 	w.Doubt(func(mail.Hop) string { return "down" }, w.now)
-	write(silenceLimit + 1000)
-	if len(w.others) != 1 || w.others[0].Kind != EffectBreak {
+	write(2 * leastReplyLimit.Milliseconds())
+	if !slices.ContainsFunc(w.others, func(e Effect) bool { return e.Kind == EffectBreak }) {
 		t.Errorf("when the node is down: %+v", w.others)
 	}
 	w.Close()

@@ -22,6 +22,10 @@ const (
 	scannedPerSecond = 256 << 10
 	// slowestStandard is the longest reply that still counts as a habit of the host, and not as a fault.
 	slowestStandard = 20 * time.Second
+	// lookAhead is how long (ms) before the limit of a reply a trial may begin. Both then run out at about the same time.
+	lookAhead = 3000
+	// leastGrace is how long a host may still take for a command, after its link was degraded.
+	leastGrace = time.Second
 	// stallsEvery is how often (ms) a connection that is near its limit is looked at.
 	stallsEvery = 500
 )
@@ -100,29 +104,38 @@ func (c *conn) watched() bool {
 	return (l.judged != nil || l.hop.Kind == mail.HopNode) && l.timed() && !c.lookup && !c.handedOver
 }
 
+// firstLook is the earliest time (ms) at which the wait of a connection can matter.
+const firstLook = int64(leastReplyLimit/time.Millisecond) - lookAhead
+
 // watchStall starts the timer of a connection that has begun to wait.
 func (cs *connections) watchStall(c *conn, now int64) {
 	if c.timer.at == 0 && c.watched() {
-		c.lookAt = now + leastLineLimit.Milliseconds()
+		c.lookAt = now + firstLook
 		cs.timers.set(&c.timer, c.lookAt)
 	}
 }
 
 // checkStall reports a connection that has stalled, and sets the timer for the next look.
 func (cs *connections) checkStall(c *conn, now int64) {
-	if !c.watched() || c.opened && len(c.underway) == 0 {
+	if c.broken || !c.watched() || c.opened && len(c.underway) == 0 {
 		return // Take starts the timer again
 	}
 	// A timer that fires late shows that this server is slow itself, and may only have missed the progress.
 	ourFault := c.lookAt != 0 && now-c.lookAt > stallsEvery
 	what, since, limit := c.waits()
-	c.lookAt = max(since+leastLineLimit.Milliseconds(), now+stallsEvery)
+	c.lookAt = max(since+firstLook, now+stallsEvery)
 	if left := since + limit - now; left > 0 && left < stallsEvery {
 		c.lookAt = since + limit
 	}
 	cs.timers.set(&c.timer, c.lookAt)
-	if what != forNothing && now >= since+limit && !ourFault {
+	switch j := c.link.judged; {
+	case what == forNothing || ourFault:
+	case now >= since+limit:
 		cs.stalled(c, what, since, now)
+	case what == forHost && c.link.hop.Kind != mail.HopNode && now >= since+limit-lookAhead && c.suspected != since:
+		c.suspected = since
+		j.Slow(now)
+		cs.publish(j)
 	}
 }
 
@@ -152,7 +165,8 @@ func (cs *connections) stalled(c *conn, what wait, since, now int64) {
 			c.blame(j, "mail makes no progress", since, now)
 		case what == forEnd && c.mayProveHang(now):
 			j.Hangs(c.underway[0].takenAt, now)
-		case what == forHost && news:
+		case what == forHost && c.suspected != since:
+			c.suspected = since
 			j.Slow(now)
 		}
 		cs.publish(j)
@@ -161,10 +175,18 @@ func (cs *connections) stalled(c *conn, what wait, since, now int64) {
 	if news && (node || what == forLine) {
 		cs.effect(Effect{Kind: EffectSilent, Hop: l.hop})
 	}
-	if what == forConnection && cs.mayDoBetter(c, now) {
-		c.broken = true
-		cs.effect(Effect{Kind: EffectBreak, Conn: c.id, Hop: l.hop, Reason: "it does not open in time, and the mail has another way"})
+	switch {
+	case c.doubt != "": // a hung node does not close its connections
+		cs.breakOff(c, c.doubt)
+	case what == forConnection && cs.mayDoBetter(c, now):
+		cs.breakOff(c, "it does not open in time, and the mail has another way")
 	}
+}
+
+func (cs *connections) breakOff(c *conn, why string) {
+	c.broken = true
+	cs.timers.set(&c.timer, 0)
+	cs.effect(Effect{Kind: EffectBreak, Conn: c.id, Hop: c.link.hop, Reason: why})
 }
 
 // blame holds a stall against the link, but only for one verdict. A connection can stay mute for minutes after the fault is over, and
@@ -226,6 +248,9 @@ func (c *conn) givesUp(now int64) bool {
 		return now-since >= limit
 	}
 	limit = known.lineLimit().Milliseconds()
+	if t.progress.Awaits != "" && what == forHost { // no content is wasted, and none can arrive twice
+		limit += (leastGrace - leastLineLimit).Milliseconds()
+	}
 	return now-since >= limit || t.entry.Size <= smallMessage && now-t.takenAt >= limit
 }
 

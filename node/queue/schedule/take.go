@@ -46,7 +46,7 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 	l.backlog--
 	e.state = inFlight
 	c.begin(e, now)
-	s.listen(c, now)
+	s.watchStall(c, now)
 	taken := []Taken{c.carry(e)}
 	for _, o := range s.multi[e.ID] {
 		// The transaction tells the next node whether the message was thawed, so other recipients need their own transaction.

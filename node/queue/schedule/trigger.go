@@ -98,7 +98,7 @@ func (s *Scheduler) Adopt(match func(Key, mail.Hop) bool, now int64) []Effect {
 		s.route(q, q.hop, now)
 		l := q.link
 		if !open {
-			c := &conn{id: id, link: l, answeredAt: now, alive: now, handedOver: true}
+			c := &conn{id: id, link: l, alive: now, handedOver: true}
 			c.timer = timer{index: -1, conn: c}
 			s.addConn(c)
 			l.handedOver++

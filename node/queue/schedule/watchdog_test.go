@@ -164,33 +164,32 @@ func TestWatchLeavesTheWaitingAlone(t *testing.T) {
 func TestDoubtedHostThatAnswers(t *testing.T) {
 	s := NewScheduler(alone(Limits{PerLink: 1}, testPolicy))
 	k := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "x"}, mail.Class{}, nil)
-	s.AddQueue(k, mail.Hop{Kind: mail.HopMX, Domain: "x"}, false, 1)
+	s.AddQueue(k, mail.Hop{Kind: mail.HopNode, Name: "n"}, false, 1)
 	for i := range 3 {
 		ref := Ref{ID: mail.ID{byte(i)}, Due: 1, Created: 1}
 		s.Reserve(k.Name(), ref.ID)
 		s.Commit(k.Name(), ref, 1)
 	}
 	conn := s.Effects()[0].Conn
-	s.Take(conn, 1)
-	gone := func(mail.Hop) string { return "gone" }
-	s.Doubt(gone, 1000)
+	taken := s.Take(conn, 1)
+	s.Doubt(func(mail.Hop) string { return "gone" }, 1000)
 	if got := s.Take(conn, 1000); got != nil {
 		t.Errorf("more mail for a host that is gone: %v", got)
 	}
-	s.Worked(conn, 4000)
-	s.Tick(1 + silenceLimit)
-	if e := s.Effects(); len(e) != 0 {
-		t.Errorf("effects %+v while it answers", e)
+	var breaks []int64
+	for at := int64(1000); at < 3*minute; at += 250 {
+		if at <= minute {
+			s.Progressed(conn, mail.TransferProgress{Message: taken[0].Ref.ID, Moved: true, Unacked: true}, at)
+		}
+		s.Tick(at)
+		for _, e := range s.Effects() {
+			if e.Kind == EffectBreak && e.Conn == conn && e.Reason == "gone" {
+				breaks = append(breaks, at)
+			}
+		}
 	}
-	s.Tick(4000 + silenceLimit)
-	e := s.Effects()
-	if len(e) != 1 || e[0].Kind != EffectBreak || e[0].Conn != conn || e[0].Reason != "gone" {
-		t.Errorf("effects %+v, want one break", e)
-	}
-	s.Doubt(gone, 4000+silenceLimit)
-	s.Tick(4000 + 10*silenceLimit)
-	if e := s.Effects(); len(e) != 0 {
-		t.Errorf("broken again: %+v", e)
+	if want := minute + leastLineLimit.Milliseconds(); len(breaks) != 1 || breaks[0] != want {
+		t.Errorf("broken at %v, want once at %d", breaks, want)
 	}
 }
 
@@ -225,7 +224,7 @@ func TestSilentNode(t *testing.T) {
 			}
 			id := dialOf(t, s)
 			c.story(s, id)
-			for at := epoch; at <= epoch+40*silenceLimit; at += 100 {
+			for at := epoch; at <= epoch+3*minute; at += 100 {
 				s.Tick(at)
 			}
 			silent := 0

@@ -19,9 +19,6 @@ var sickProvider = action{name: "sick-provider", weight: 3,
 		var cure func()
 		f := &fault{hits: []string{"provider"}, hidden: true, degrades: "internet", repair: func(*world) { cure() },
 			causes: []string{"link-down internet", "smart-host", "smart-host-recovered", "mail-stalled"}}
-		if args[0] == "451" { // All outside mail of the year has one domain, and its chosen intervals forbid a test with another.
-			f.degrades = ""
-		}
 		if args[0] == "hang" || args[0] == "silent" { // A node that stops would wait for the missing replies.
 			f.hits = append(f.hits, exits...)
 		}

@@ -223,6 +223,7 @@ type session struct {
 type flight struct {
 	schedule.Taken
 	measured mail.Transfer
+	wanted   bool // the host has asked for the content
 	ended    bool // the host has all of it
 }
 
@@ -317,6 +318,7 @@ func (s *session) send(f *flight) {
 			answer(refusal)
 			return
 		}
+		f.wanted = true
 		s.carry(int(m.size/1400)+1, 0, func() {
 			f.ended, f.measured.Sent = true, s.w.Now()
 			think := s.scanning
@@ -341,6 +343,9 @@ func (s *session) watch(f *flight, size int64) {
 		}
 		p := mail.TransferProgress{Message: f.Ref.ID, Size: size, Moved: s.moved, Unacked: s.unacked, Ended: f.ended, Line: s.report()}
 		s.moved = false
+		if !f.wanted {
+			p.Awaits = "RCPT"
+		}
 		limit := commandTimeout
 		if f.ended {
 			p.Acked, limit = size, endTimeout

@@ -218,10 +218,6 @@ func (c *country) anySickness() sickness {
 	return c.oneOf(lossy, unavailable, silent, deferring, hanging)
 }
 
-// loneLimit is the time for a message that has to find the fault by itself, perhaps at two bridgeheads in turn. The worst
-// case is a host that falls silent on an open connection: the reply must be overdue, and then a trial must fail at each bridgehead.
-const loneLimit = 15 * time.Second
-
 // The stories each begin in a country that has carried mail for a while.
 var stories = map[string]func(c *country){
 	"nothing is sick": func(c *country) {
@@ -242,7 +238,7 @@ var stories = map[string]func(c *country){
 		l := c.write(&letter{to: mail.Address{Local: "operator", Domain: "partner0.test"}, size: 4000})
 		c.idle(time.Minute)
 		if !c.mixed {
-			c.within(loneLimit, []*letter{l})
+			c.within(10*time.Second, []*letter{l})
 		}
 	},
 	"all exits use one sick provider": func(c *country) {
