@@ -97,8 +97,7 @@ func (s *session) progressOf(f *flight, now time.Time) mail.TransferProgress {
 	p.Moved = acked > f.acked || s.paced && !flow.inFlight
 	f.acked, f.looked = max(f.acked, acked), true
 	p.Acked = min(f.acked, f.size)
-	// An end that was sent over a line that has just worked may lack only its acknowledgement.
-	p.Ended = f.end != 0 && written-flow.unsent >= f.end && f.acked > 0
+	p.Ended = f.end != 0 && written-flow.unsent >= f.end // it may lack only its acknowledgement
 	switch {
 	case f.end != 0 && arrived >= f.end:
 		p.Awaits, p.Ended, p.Unacked = stepEnd.String(), true, false

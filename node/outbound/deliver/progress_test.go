@@ -96,3 +96,31 @@ func TestALostReplyToTheEndIsMarked(t *testing.T) {
 		t.Errorf("after a drop without any reply: %+v", o)
 	}
 }
+
+// A host that has gone while its connection was idle must not be taken to have the next message, which could then go no other way.
+func TestAnIdleConnectionAsksBeforeItSendsTheEnd(t *testing.T) {
+	for idle, wantsEnd := range map[time.Duration]bool{0: true, 5 * time.Second: false} {
+		synctest.Test(t, func(t *testing.T) {
+			f := &fake{ext: combinations["pipelining+chunking"], script: func(verb, arg string) string {
+				if verb == "RCPT" && strings.Contains(arg, "u1@") {
+					return "hang"
+				}
+				return ""
+			}}
+			hop, list := smartHost(), many(2)
+			hop.Connector = mail.GUID{1}
+			feed := newFeed(t, list[0])
+			feed.idle = func() bool {
+				time.Sleep(idle)
+				feed.mu.Lock()
+				defer feed.mu.Unlock()
+				feed.todo, feed.idle = list[1:], nil
+				return true
+			}
+			_ = serve(t, hop, feed, f.serve)
+			if first, second := feed.got["u0@x.example"], feed.got["u1@x.example"]; first.Result != mail.Delivered || second.Unanswered != wantsEnd {
+				t.Errorf("after %v: %+v, and then %+v", idle, first, second)
+			}
+		})
+	}
+}

@@ -270,6 +270,12 @@ func (s *session) sendChunked(f *flight, rc io.Reader) {
 	}
 	b := s.begin(f)
 	b = s.appendEnvelope(b, f)
+	if s.mayBeGone(f) {
+		if !s.exchange(b) {
+			return
+		}
+		b = s.scratch[:0]
+	}
 	b = fmt.Appendf(b, "BDAT %d LAST\r\n", f.size)
 	s.step(f, stepEnd, 0, int64(len(b))+f.size)
 	// RFC 3030 does not say that a refused chunk ends the transaction. A peer for
@@ -279,6 +285,20 @@ func (s *session) sendChunked(f *flight, rc io.Reader) {
 	if s.flushSteps(b) {
 		s.copyExact(f, rc)
 	}
+}
+
+// stillThere is how long after its last reply a host is taken to be reachable, unless its round trip is longer.
+const stillThere = 100 * time.Millisecond
+
+// mayBeGone reports whether a configured host must answer the envelope before it gets the content. A message whose end was sent
+// has to wait for the reply, for minutes if the host has gone meanwhile. Before its end, it can still take another way.
+func (s *session) mayBeGone(f *flight) bool {
+	if s.peer.node || s.peer.hop.Kind == mail.HopMX || s.peer.hop.Connector.IsZero() {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.flights) == 1 && min(f.began.Sub(s.lastAnswer), f.began.Sub(s.began)) > max(stillThere, s.peer.roundTrip)
 }
 
 // sendPipelined sends MAIL, RCPT and DATA as one group (RFC 2920 section 3.1),

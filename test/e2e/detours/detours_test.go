@@ -33,6 +33,7 @@ func TestDetours(t *testing.T) {
 		"RefusingSpare": refusingSpare,
 		"HeldConnector": heldConnector,
 		"NoSoundWay":    noSoundWay,
+		"ChangedHost":   changedHost,
 	} {
 		wg.Go(func() { t.Run(name, test) })
 	}
@@ -126,12 +127,26 @@ func deferringHost(t *testing.T) {
 	for _, site := range w.Names() {
 		w.explains(site, within, "connector internet is degraded at paris-1", "451 4.3.0", "mail goes round that link")
 	}
+	harness.Shows(t, within, func() string {
+		return harness.OneLine(w.Ctl("paris", "track follow "+sickhost.MessageID("second-paris")).Stdout)
+	}, "round connector internet, whose way is degraded")
 	w.Usual.Change(accepts)
 	for _, site := range w.Names() {
 		w.explains(site, toReturn, "internet", "!degraded")
 	}
 	w.passes(w.Usual, "after")
 	w.nothingTwice()
+}
+
+// A verdict is about the hosts that had the mail. A link that hung would otherwise rest for minutes after the cure.
+func changedHost(t *testing.T) {
+	w := start(t)
+	w.Usual.Change(func(b *sickhost.Behaviour) { b.Hangs = true })
+	w.send("paris", "kept")
+	w.explains("paris", within, "connector internet is degraded at paris-1")
+	w.patch(fmt.Sprintf(`SMTPConnector internet 'smartHosts=["[%s]"]'`, w.Address("spare")))
+	w.explains("paris", within, "internet", "!degraded")
+	w.passes(w.Spare, "after")
 }
 
 // A message that a hanging host may deliver waits for its reply, while later mail takes the spare exit.

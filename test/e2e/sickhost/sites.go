@@ -116,6 +116,9 @@ func (s *Sites) start(site, line string) {
 // Names lists the sites that have a relay.
 func (s *Sites) Names() []string { return slices.Sorted(maps.Keys(s.services)) }
 
+// Address returns the address of a site's host.
+func (s *Sites) Address(site string) string { return s.machines[site].Addr.String() }
+
 // SetPaths says how packets fare between any two hosts.
 func (s *Sites) SetPaths(p wan.Path) {
 	for from := range s.machines {
