@@ -144,7 +144,7 @@ func changedHost(t *testing.T) {
 	w.Usual.Change(func(b *sickhost.Behaviour) { b.Hangs = true })
 	w.send("paris", "kept")
 	w.explains("paris", within, "connector internet is degraded at paris-1")
-	w.patch(fmt.Sprintf(`SMTPConnector internet 'smartHosts=["[%s]"]'`, w.Address("spare")))
+	w.patch("SMTPConnector internet smartHosts=[" + w.Address("spare") + "]:25")
 	w.explains("paris", within, "internet", "!degraded")
 	w.passes(w.Spare, "after")
 }
