@@ -33,7 +33,7 @@ func (p *Pipeline) linkResult(hop mail.Hop, ok bool, reason string) {
 // WorkedSince says whether a mail connection to the smart hosts of a hop has succeeded after a time.
 func (p *Pipeline) WorkedSince(h mail.Hop, since time.Time) bool {
 	_, opened := p.Queues.LastConnection(h.Connector)
-	return opened.After(since)
+	return opened < time.Since(since)
 }
 
 // silent hears of a connection that has stalled.

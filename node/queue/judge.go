@@ -40,12 +40,14 @@ func (d *dispatcher) DropVerdict(connector mail.GUID) {
 	d.do(func(now int64) { d.sched.DropVerdict(connector, now) })
 }
 
-// LastConnection reports whether the last mail connection over a connector has failed, and when one last opened.
-func (d *dispatcher) LastConnection(connector mail.GUID) (failed bool, opened time.Time) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	last := d.sched.LastConnection(connector)
-	return last.Failed, mail.TimeOf(last.OpenedAt)
+// LastConnection reports whether the last mail connection over a connector has failed, and how long ago one opened. That is
+// decades if none has.
+func (d *dispatcher) LastConnection(connector mail.GUID) (failed bool, opened time.Duration) {
+	d.do(func(now int64) {
+		last := d.sched.LastConnection(connector)
+		failed, opened = last.Failed, time.Duration(now-last.OpenedAt)*time.Millisecond
+	})
+	return failed, opened
 }
 
 // Warn records that another bridgehead has just found the connector of a hop degraded.

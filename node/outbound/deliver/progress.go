@@ -94,7 +94,7 @@ func (s *session) progressOf(f *flight, now time.Time) mail.TransferProgress {
 		}
 	}
 	g.flow, g.at = flow, now
-	p.Moved = acked > f.acked || s.paced && !flow.inFlight
+	p.Moved = acked > f.acked || s.paced && flow.queued == 0
 	f.acked, f.looked = max(f.acked, acked), true
 	p.Acked = min(f.acked, f.size)
 	p.Ended = f.end != 0 && written-flow.unsent >= f.end // it may lack only its acknowledgement

@@ -107,8 +107,7 @@ func TestAnIdleConnectionAsksBeforeItSendsTheEnd(t *testing.T) {
 				}
 				return ""
 			}}
-			hop, list := smartHost(), many(2)
-			hop.Connector = mail.GUID{1}
+			list := many(2)
 			feed := newFeed(t, list[0])
 			feed.idle = func() bool {
 				time.Sleep(idle)
@@ -117,7 +116,9 @@ func TestAnIdleConnectionAsksBeforeItSendsTheEnd(t *testing.T) {
 				feed.todo, feed.idle = list[1:], nil
 				return true
 			}
-			_ = serve(t, hop, feed, f.serve)
+			_ = serve(t, smartHost(), feed, f.serve, func(o *Options) {
+				o.Settings = func(mail.Hop) Settings { return Settings{MayDetour: true} }
+			})
 			if first, second := feed.got["u0@x.example"], feed.got["u1@x.example"]; first.Result != mail.Delivered || second.Unanswered != wantsEnd {
 				t.Errorf("after %v: %+v, and then %+v", idle, first, second)
 			}

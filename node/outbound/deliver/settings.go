@@ -33,6 +33,8 @@ type Settings struct {
 	MaxTransactions int
 	// MaxRecipients is how many recipients the host takes in one transaction; 0: not known.
 	MaxRecipients int
+	// MayDetour says that the hop's mail might have another way if its link were degraded.
+	MayDetour bool
 	// Masquerade hides the organisation's own domains from hosts outside.
 	Masquerade Masquerade
 	// Scanner reports whether the host at an address is a content scanner, which sends the mail back to

@@ -293,7 +293,7 @@ const stillThere = 100 * time.Millisecond
 // mayBeGone reports whether a configured host must answer the envelope before it gets the content. A message whose end was sent
 // has to wait for the reply, for minutes if the host has gone meanwhile. Before its end, it can still take another way.
 func (s *session) mayBeGone(f *flight) bool {
-	if s.peer.node || s.peer.hop.Kind == mail.HopMX || s.peer.hop.Connector.IsZero() {
+	if s.peer.node || s.peer.hop.Kind == mail.HopMX || !s.peer.set.MayDetour {
 		return false
 	}
 	s.mu.Lock()

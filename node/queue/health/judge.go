@@ -78,7 +78,8 @@ type suspicion struct {
 	deferral     Deferral
 	trust        int64 // the pause after the last closer look that found nothing
 	trustUntil   int64
-	warned       bool // another bridgehead has found the connector degraded
+	found        Verdict // by a closer look that only a slow reply has asked for
+	warned       bool    // another bridgehead has found the connector degraded
 }
 
 // recovery is what speaks for a degraded link.
@@ -229,8 +230,20 @@ func (j *Judge) Stalled(reason string, still, now int64) {
 	}
 }
 
-// Slow records that the host has long owed the reply to a command for a recipient. It may only be asking that recipient's domain.
-func (j *Judge) Slow(now int64) { j.look(max(now, j.trustUntil)) }
+// Slow records that the reply to a command for a recipient will soon be overdue. The host may only be asking that recipient's domain,
+// so a trial looks closer. What it finds counts only with [Judge.Overdue].
+func (j *Judge) Slow(now int64) {
+	if j.LeastPause == 0 {
+		j.look(max(now, j.trustUntil))
+	}
+}
+
+// Overdue records that such a reply has been missing since a time, for longer than it may.
+func (j *Judge) Overdue(since, now int64) {
+	if j.found.Cause != mail.Sound && j.triedAt >= since && j.tookAt < j.triedAt {
+		j.degrade(j.found.Cause, j.found.Reason, false, now)
+	}
+}
 
 // Hangs records that the host has long owed the reply to the end of a message that it got at the time since. The message is to
 // blame if the host has taken another meanwhile.

@@ -101,6 +101,19 @@ func TestVerdicts(t *testing.T) {
 			c.takes()
 			c.Tried(&Verdict{mail.Silent, "late"}, mail.Line{}, c.now+4000)
 		}, ""},
+		"a slow host takes no second connection": {func(c *court) {
+			c.fault = &Verdict{mail.Refusing, "421"}
+			c.Slow(c.now)
+			c.pass(time.Second)
+			c.Answered(c.now)
+		}, ""},
+		"a reply is overdue, and so is that of a trial": {func(c *court) {
+			c.fault = &Verdict{mail.Silent, "late"}
+			c.Slow(c.now)
+			c.pass(3 * time.Second)
+			c.Overdue(epoch-1500, c.now)
+			c.fault = nil
+		}, "3 silent, 13 sound"},
 		"the only known addresses are bad": {func(c *court) {
 			c.fault = trouble
 			c.defers("a@x", false)

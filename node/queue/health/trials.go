@@ -87,11 +87,15 @@ func (j *Judge) Tried(fault *Verdict, l mail.Line, now int64) {
 
 // looked takes the result of a closer look. It counts only if mail has not cleared the suspicion meanwhile.
 func (j *Judge) looked(fault *Verdict, now int64) {
+	var found Verdict
+	failed := j.failingSince != 0 || j.deferral.Reason != ""
 	if fault != nil && j.tookAt < j.triedAt && now-j.tookAt > second {
-		j.degrade(fault.Cause, fault.Reason, false, now)
-		return
+		if found = *fault; failed || j.warned {
+			j.degrade(fault.Cause, fault.Reason, false, now)
+			return
+		}
 	}
-	if fault != nil && (j.failingSince != 0 || j.deferral.Reason != "") {
+	if fault != nil && failed {
 		j.look(j.tookAt + second + 1) // the fault may have begun just after that message
 		return
 	}
@@ -100,7 +104,7 @@ func (j *Judge) looked(fault *Verdict, now int64) {
 		return
 	}
 	trust := min(cmp.Or(2*j.trust, firstTrust), longestTrust)
-	j.suspicion = suspicion{trust: trust, trustUntil: now + trust, deferral: j.deferral}
+	j.suspicion = suspicion{trust: trust, trustUntil: now + trust, deferral: j.deferral, found: found}
 	j.trialAt = 0
 }
 

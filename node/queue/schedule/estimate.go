@@ -68,7 +68,11 @@ func (e *estimate) learn(t *mail.Transfer, size int64, first bool) {
 	e.depth, e.node = t.Depth, t.Node
 	e.roundTrip.add(t.RoundTrip, first)
 	e.noteDelay(t.Line)
-	if reply := t.Answered.Sub(t.Sent); size <= smallMessage && reply <= slowestStandard {
+	asked := t.Began // the host may be slowest at RCPT
+	if t.Split {
+		asked = t.Sent
+	}
+	if reply := t.Answered.Sub(asked); size <= smallMessage && reply <= slowestStandard {
 		e.slowest = max(reply, e.slowest-e.slowest/32)
 	}
 	if t.Split {

@@ -30,13 +30,18 @@ func (cs *connections) judgeOf(h mail.Hop) *judged {
 	if !fixed || h.Connector.IsZero() || h.Options.Remote {
 		return nil
 	}
-	j := cs.judges[h.Connector]
+	j := cs.judgeAt(h.Connector)
+	j.hop, j.estimate = h, cs.estimates.of(h)
+	return j
+}
+
+func (cs *connections) judgeAt(connector mail.GUID) *judged {
+	j := cs.judges[connector]
 	if j == nil {
 		j = &judged{links: map[*link]struct{}{}}
 		j.timer = timer{index: -1, judged: j}
-		cs.judges[h.Connector] = j
+		cs.judges[connector] = j
 	}
-	j.hop, j.estimate = h, cs.estimates.of(h)
 	return j
 }
 
@@ -121,6 +126,11 @@ func (s *Scheduler) Tried(connector mail.GUID, r *mail.TrialResult, now int64) {
 		s.effect(Effect{Kind: EffectSilent, Hop: j.hop}) // without mail, link state would never learn that the link is down
 	}
 	j.Tried(fault, r.Line, now)
+	for c := range j.conns {
+		if what, since, limit := c.waits(); what == forHost && now >= since+limit {
+			j.Overdue(since, now)
+		}
+	}
 	if r.Failure != nil {
 		return
 	}

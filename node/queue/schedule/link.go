@@ -237,8 +237,8 @@ func (s *Scheduler) dial(l *link, now int64) {
 // report tells link state whether a node or a connector accepts connections. Among outside hosts only smart hosts count,
 // because the MX hosts of one domain say nothing about the connector.
 func (cs *connections) report(l *link, ok bool, reason string, now int64) {
-	if l.judged != nil && !l.hop.ByHand {
-		l.judged.Connected(ok, now)
+	if h := l.hop; h.Kind == mail.HopSmartHost && !h.Connector.IsZero() && !h.ByHand {
+		cs.judgeAt(h.Connector).Connected(ok, now)
 	}
 	if k := l.hop.Kind; k == mail.HopNode || k == mail.HopSmartHost && !l.hop.Connector.IsZero() {
 		cs.effect(Effect{Kind: EffectLink, Hop: l.hop, OK: ok, Reason: reason})

@@ -95,7 +95,11 @@ func (c *conn) waits() (what wait, since, limit int64) {
 	default:
 		what = forHost
 	}
-	return what, since, known.replyLimit(hop, t.entry.Size).Milliseconds()
+	size := t.entry.Size
+	if c.doubt != "" { // a node that is believed to be down gets no time for a scan
+		size = 0
+	}
+	return what, since, known.replyLimit(hop, size).Milliseconds()
 }
 
 // watched reports whether the stalls of a connection matter to link state.
@@ -168,6 +172,8 @@ func (cs *connections) stalled(c *conn, what wait, since, now int64) {
 		case what == forHost && c.suspected != since:
 			c.suspected = since
 			j.Slow(now)
+		case what == forHost:
+			j.Overdue(since, now)
 		}
 		cs.publish(j)
 	}
