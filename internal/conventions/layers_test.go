@@ -55,11 +55,12 @@ var rules = []rule{
 	// the protocol, and the rules for it.
 	{pkg: "node/inbound/smtpd", imports: []string{"node/mail", "node/mail/dialog"}},
 	{pkg: "node/inbound/httpd", imports: []string{"internal/intake", "node/inbound/smtpd", "node/mail", "node/mail/journey", "node/mail/draft", "node/mail/header", "proto/"}},
-	{pkg: "node/inbound/vserver", imports: []string{"node/border/scanticket", "filter", "node/inbound/httpd", "node/border/authenticate", "node/border/mailrule", "node/border/milter", "node/inbound/policy", "node/mail/access", "node/inbound/winauth", "node/cluster/cutoff", "node/inbound/ratelimit", "node/inbound/smtpd", "node/inbound/w3clog", "node/mail", "node/mail/codec", "node/mail/dialog", "node/mail/draft", "node/mail/header", "node/mail/recode", "node/mail/rewrite", "proto/", "store/directory", "store/ldap", "internal/syntax", "store/safefile"}},
+	{pkg: "node/inbound/vserver", imports: []string{"node/inbound/checkpoint", "node/border/scanticket", "filter", "node/inbound/httpd", "node/border/authenticate", "node/border/mailrule", "node/border/milter", "node/inbound/policy", "node/mail/access", "node/inbound/winauth", "node/cluster/cutoff", "node/inbound/ratelimit", "node/inbound/smtpd", "node/inbound/w3clog", "node/mail", "node/mail/codec", "node/mail/dialog", "node/mail/draft", "node/mail/header", "node/mail/recode", "node/mail/rewrite", "proto/", "store/directory", "store/ldap", "internal/syntax", "store/safefile"}},
 	{pkg: "node/inbound/submit", imports: []string{"node/border/dkim", "node/mail", "node/mail/codec", "node/mail/header", "store/spool"}},
 	{pkg: "node/inbound/dequeue", imports: []string{"node/mail"}},
 	{pkg: "node/inbound/pickup", imports: []string{"internal/syntax", "node/mail", "node/mail/codec", "node/mail/header", "store/safefile"}},
 	{pkg: "node/inbound/localsenders", imports: []string{"filter", "node/border/vouch", "node/inbound/pickup", "node/inbound/vserver", "node/mail", "node/mail/rewrite", "proto/postroad/directory/v1", "store/directory"}},
+	{pkg: "node/inbound/checkpoint", imports: []string{"node/mail"}},
 	{pkg: "node/inbound/ratelimit"},
 	{pkg: "node/inbound/w3clog"},
 	{pkg: "node/inbound/policy", imports: []string{"node/mail/access"}},

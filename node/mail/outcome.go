@@ -149,6 +149,8 @@ type Transaction struct {
 	Watcher Watcher
 	// Transfer is filled in before the transaction is reported. It may be nil.
 	Transfer *Transfer
+	// Long says that the content takes so long on its line that a broken transfer should go on where it stopped.
+	Long bool
 	// Limited says that the limits of a provider or a site apply, so that a 421 asks us to slow down.
 	Limited bool
 	// Released: an administrator has let it out of the quarantine of an earlier attempt, so

@@ -1,6 +1,7 @@
 package mail
 
 import (
+	"context"
 	"strconv"
 	"strings"
 	"time"
@@ -41,7 +42,33 @@ type TransferProgress struct {
 	Unacked, Ended bool
 	// Connecting says that a further connection is being opened for the transaction. No report follows until it is open.
 	Connecting bool
-	Line       Line
+	// Resumable says that the host keeps what has arrived, so that a new connection would go on from there.
+	Resumable bool
+	Line      Line
+}
+
+// OpeningTrips is about the number of round trips until a connection with TLS and a sign-in can carry mail.
+const OpeningTrips = 8
+
+// Opening lets the time limits of a new connection follow its line.
+type Opening interface {
+	// Delay is the longest round trip that the line has had lately, or 0.
+	Delay() time.Duration
+	// Measured is told the shortest round trip of the new connection, if that is long.
+	Measured(roundTrip time.Duration)
+}
+
+type openingKey struct{}
+
+// WithOpening returns a context whose connections are opened with o.
+func WithOpening(ctx context.Context, o Opening) context.Context {
+	return context.WithValue(ctx, openingKey{}, o)
+}
+
+// OpeningOf returns the Opening of a context, or nil.
+func OpeningOf(ctx context.Context) Opening {
+	o, _ := ctx.Value(openingKey{}).(Opening)
+	return o
 }
 
 // Watcher is told of transfers that take long.

@@ -27,6 +27,7 @@ import (
 	"github.com/postroad/postroad/node/cluster/gossip"
 	"github.com/postroad/postroad/node/cluster/mailports"
 	"github.com/postroad/postroad/node/cluster/rollback"
+	"github.com/postroad/postroad/node/inbound/checkpoint"
 	"github.com/postroad/postroad/node/inbound/httpd"
 	"github.com/postroad/postroad/node/inbound/localsenders"
 	"github.com/postroad/postroad/node/inbound/pickup"
@@ -155,6 +156,7 @@ type Pipeline struct {
 	Traffic   *Traffic
 	events    *events
 	mailPorts *mailports.Watcher
+	transfers *checkpoint.Store
 	drained   drains
 
 	handshakes sync.Map                  // see handshakeStalls
@@ -206,6 +208,7 @@ func (p *Pipeline) wireLinks() (err error) {
 		DialMail:     p.dialMail,
 		StatePath:    filepath.Join(c.Data, "linkstate"),
 		Probe:        p.probe,
+		ProbeTimeout: longestProbe,
 		Load:         p.load,
 		Usage:        p.providers.Tell,
 		HearUsage:    p.providers.Hear,
@@ -242,6 +245,7 @@ func (p *Pipeline) wireIn() (err error) {
 	p.wireMilters()
 	p.wireACME()
 	p.OwnAddresses = container.WatchOwnAddresses()
+	p.transfers = checkpoint.NewStore(c.Data, func(node mail.GUID) { p.Queues.Carries(node) })
 	p.Servers = vserver.NewSet(vserver.Deps{
 		Resolver: p.DNS.Of(mail.Hop{}),
 		ForNode:  trust.AsksForNode,
@@ -260,6 +264,7 @@ func (p *Pipeline) wireIn() (err error) {
 		Submitter:     p.submit,
 		API:           p.API,
 		NewBatch:      func() vserver.Batch { return p.submit.NewBatch() },
+		Transfers:     p.transfers,
 		SenderDNS:     func(v mail.GUID) (authenticate.Resolver, error) { return p.DNS.ForSenders(v) },
 		Milters:       p.milters.Set,
 		Discarded:     p.events.discarded,
@@ -390,7 +395,7 @@ func (p *Pipeline) wireQueues() {
 	p.register(siteMetrics{p.Queues}, &p.providers)
 	m := p.mailPorts
 	m.Hop = p.mailPortOf
-	m.Probe = p.Agent.Probe
+	m.Probe = p.probeHop
 	m.Answers = p.Queues.Answers
 	m.Changed = p.Table.Outdated
 }
@@ -446,6 +451,9 @@ func (p *Pipeline) register(metrics ...prometheus.Collector) {
 
 // Close ends what New opened; nothing of the pipeline runs any more.
 func (p *Pipeline) Close() error {
+	if p.transfers != nil {
+		p.transfers.DropParts()
+	}
 	p.tokens.Close()
 	p.webhookClient.Close()
 	return errors.Join(p.Table.Close(), p.Copies.Close())

@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
@@ -12,7 +13,26 @@ import (
 // probe checks that a connector can be used: it connects to the remote bridgehead that is
 // named, then to the others or to the hosts behind the connector. One that answers is enough.
 func (p *Pipeline) probe(ctx context.Context, connector, server mail.GUID) error {
-	return deliver.ProbeAny(ctx, p.Table.Probes(connector, server), p.Agent.Probe)
+	return deliver.ProbeAny(ctx, p.Table.Probes(connector, server), p.probeHop)
+}
+
+// longestProbe bounds a probe whose own limit has grown with a very slow line.
+const longestProbe = 2 * time.Minute
+
+// probeHop tests whether a hop takes mail. A transfer that moves proves that already, and a probe would only wait behind it.
+func (p *Pipeline) probeHop(ctx context.Context, hop mail.Hop) error {
+	if p.Queues.Moves(hop) {
+		return nil
+	}
+	err := p.Agent.Probe(ctx, hop)
+	refusal, _ := errors.AsType[*deliver.ConnectError](err)
+	switch {
+	case err == nil && hop.Kind == mail.HopNode:
+		p.Queues.Reached(hop.Server)
+	case refusal != nil && refusal.Outcome.Reply == nil && p.Queues.Moves(hop):
+		return nil
+	}
+	return err
 }
 
 // linkResult hears what became of a mail connection to another host.

@@ -126,7 +126,7 @@ func (f *connection) guarded() (err error) {
 		}
 	}()
 	f.log.Debug("delivery_started", zap.String("next_hop", f.hop.Name), zap.String("connector", f.hop.ConnectorName))
-	err = f.c.Agent.Serve(f.ctx, f.hop, f)
+	err = f.c.Agent.Serve(mail.WithOpening(f.ctx, f), f.hop, f)
 	f.log.Debug("delivery_ended", zap.String("next_hop", f.hop.Name), zap.String("connector", f.hop.ConnectorName), zap.Error(err))
 	return err
 }
@@ -229,6 +229,9 @@ func (f *connection) Next() *mail.Transaction {
 		}
 		d.Watcher, d.Transfer, d.Limited, d.serial = f, &d.transfer, throttled, serial
 		d.connecting = time.Duration(taken[0].Connecting) * time.Millisecond
+		if d.Envelope.Size > mail.SizeAlwaysTaken && (f.hop.Kind == mail.HopNode || f.hop.Options.Joins) {
+			f.dispatcher.do(func(int64) { d.Long = f.dispatcher.sched.IsLong(f.id, d.Envelope.ID) })
+		}
 		if paced {
 			d.Pacer = f
 		}
@@ -300,6 +303,15 @@ func (f *connection) Wait(d time.Duration) bool {
 func (f *connection) Progressed(p mail.TransferProgress) (giveUp bool) {
 	f.dispatcher.do(func(now int64) { giveUp = f.dispatcher.sched.Progressed(f.id, p, now) })
 	return giveUp
+}
+
+func (f *connection) Delay() (delay time.Duration) {
+	f.dispatcher.do(func(int64) { delay = f.dispatcher.sched.Delay(f.id) })
+	return delay
+}
+
+func (f *connection) Measured(roundTrip time.Duration) {
+	f.dispatcher.do(func(int64) { f.dispatcher.sched.Measured(f.id, roundTrip) })
 }
 
 func (f *connection) Stalled(reason string) {

@@ -50,6 +50,22 @@ func (d *dispatcher) LastConnection(connector mail.GUID) (failed bool, opened ti
 	return failed, opened
 }
 
+// Carries records that a long transfer from a node has moved.
+func (d *dispatcher) Carries(node mail.GUID) {
+	d.do(func(now int64) { d.sched.Carries(node, now) })
+}
+
+// Moves reports whether a long transfer to or from the node of a hop is moving.
+func (d *dispatcher) Moves(h mail.Hop) (moves bool) {
+	d.do(func(now int64) { moves = d.sched.Moves(h, now) })
+	return moves
+}
+
+// Reached records that a probe has opened a connection to a node.
+func (d *dispatcher) Reached(node mail.GUID) {
+	d.do(func(now int64) { d.sched.Reached(node, now) })
+}
+
 // Warn records that another bridgehead has just found the connector of a hop degraded.
 func (d *dispatcher) Warn(h mail.Hop) {
 	d.do(func(now int64) { d.sched.Warn(h, now) })

@@ -20,7 +20,7 @@ import (
 type Watcher struct {
 	// Hop returns the way to a node, or false if no mail should go there now.
 	Hop func(node, connector mail.GUID) (mail.Hop, bool)
-	// Probe connects to a node and returns nil if it would accept mail.
+	// Probe connects to a node and returns nil if it would accept mail. It must bound its own time.
 	Probe func(context.Context, mail.Hop) error
 	// Changed is called when a port has closed or opened.
 	Changed func()
@@ -55,8 +55,6 @@ const (
 	relapse = time.Minute
 	// portProbes is how many nodes are probed at a time.
 	portProbes = 64
-	// probeWithin bounds one probe.
-	probeWithin = 10 * time.Second
 	// faultAfter is how long a live node may refuse connections before that counts as a fault.
 	// Every node refuses them for a moment while it starts or stops.
 	faultAfter = 30 * time.Second
@@ -155,9 +153,7 @@ func (w *Watcher) probed(ctx context.Context, hop mail.Hop, p *mailPort) bool {
 	var err error
 	if wanted {
 		w.slots <- struct{}{}
-		within, cancel := context.WithTimeout(ctx, probeWithin)
-		err = w.Probe(within, to)
-		cancel()
+		err = w.Probe(ctx, to)
 		<-w.slots
 	}
 	if ctx.Err() != nil {

@@ -100,8 +100,8 @@ func (c *Conn) bdat(arg string) reply {
 	if c.ackDue {
 		c.flush()
 	}
-	c.tx.chunks = true
-	src := &chunks{c: c, chunk: k, time: c.contentClock(), left: k.size, lenient: c.lenient()}
+	c.tx.chunks, c.tx.inChunks = true, true
+	src := &chunks{c: c, chunk: k, time: c.contentClock(), left: k.size, lenient: c.lenient(), checkpoint: c.tx.checkpoint, kept: c.tx.kept}
 	b := c.newBody(src)
 	if src.tooBig(b.limit) {
 		b.fault = errTooBig
@@ -166,6 +166,10 @@ type chunks struct {
 	lenient bool  // line ends are not judged here
 	cr      bool  // the last octet was a CR
 	pending *command
+
+	checkpoint Checkpoint // nil if the content is not kept
+	kept       io.Reader  // comes before the first chunk; nil once it is read
+	buffer     []byte     // for kept
 }
 
 func (k *chunks) tooBig(limit int64) bool {
@@ -173,13 +177,18 @@ func (k *chunks) tooBig(limit int64) bool {
 }
 
 func (k *chunks) next() ([]byte, error) {
+	for k.kept != nil {
+		if block, err := k.nextKept(); len(block) > 0 {
+			return block, err
+		}
+	}
 	for k.left == 0 {
 		if k.last {
 			if k.cr {
 				k.cr = false
 				return nil, errBareCR
 			}
-			return nil, io.EOF
+			return nil, k.verify()
 		}
 		if err := k.nextChunk(); err != nil {
 			return nil, err
@@ -197,6 +206,9 @@ func (k *chunks) next() ([]byte, error) {
 	}
 	in.advance(len(block))
 	k.left -= int64(len(block))
+	if k.checkpoint != nil {
+		k.checkpoint.Add(block)
+	}
 	return block, k.check(block)
 }
 

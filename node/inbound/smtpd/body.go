@@ -112,7 +112,11 @@ func (b *body) step() ([]byte, error) {
 }
 
 func isFault(err error) bool {
-	return err == errTooBig || err == errBareLF || err == errBareCR || err == errNUL || err == errHeader
+	switch err {
+	case errTooBig, errBareLF, errBareCR, errNUL, errHeader, errNotWhole:
+		return true
+	}
+	return false
 }
 
 func (b *body) Read(p []byte) (n int, err error) {

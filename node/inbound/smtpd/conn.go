@@ -3,6 +3,7 @@ package smtpd
 import (
 	"context"
 	"crypto/tls"
+	"io"
 	"net"
 	"net/netip"
 	"sync"
@@ -89,9 +90,17 @@ type transaction struct {
 	completed  bool            // the RCPT in hand had no domain
 	binary     bool            // BODY=BINARYMIME
 	allowed    Allowances      // that the transaction has used
-	chunks     bool            // BDAT has begun
+	chunks     bool            // BDAT has begun, or must come next
 	domains    map[string]bool // of the accepted recipients, where they are limited
 	failed     *reply          // why a BDAT of it failed; repeated until LAST
+
+	// These fields are for XCHECKPOINT.
+	transferID string
+	size       int64 // as MAIL has declared it
+	checkpoint Checkpoint
+	kept       io.Reader // the content before the first chunk
+	mayResume  bool
+	inChunks   bool // the session is reading the content
 }
 
 // OriginalRecipient is ORCPT of the RCPT command that the session is asked about, as

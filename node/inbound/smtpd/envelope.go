@@ -142,6 +142,7 @@ func (c *Conn) openTransaction(p path, req *mailRequest) reply {
 		return c.unless(c.wasted(), c.sessionReply("MAIL", err, localError()))
 	}
 	c.tx = transaction{open: true, utf8: req.opts.UTF8, binary: req.opts.Body == smtp.BodyBinaryMIME, allowed: p.allowed}
+	c.tx.transferID, c.tx.size = req.transferID, req.opts.Size
 	if p.null {
 		return ok(250, smtp.EnhancedCode{2, 1, 0}, "<>....Sender OK")
 	}

@@ -170,6 +170,7 @@ func (c *Conn) keywords() []string {
 	add(c.offersTURN(), "TURN")
 	add(c.acceptsPassport(), "XPOSTROAD PROBE")
 	add(c.acceptsPassport(), "XORIGINALTO")
+	add(c.offersCheckpoints(), "XCHECKPOINT")
 	add(c.offersLinkState(), "X-LINK2STATE")
 	add(c.mayXClient && !c.isBarred("XCLIENT"), "XCLIENT "+xclientAttributes)
 	_, verifies := c.session.(Verifier)

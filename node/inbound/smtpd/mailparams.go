@@ -13,6 +13,8 @@ type mailRequest struct {
 	opts     smtp.MailOptions
 	ext      MailExtensions
 	passport string
+	// transferID is the value of XTRANSID.
+	transferID string
 }
 
 func unknownParam(p param) reply {
@@ -73,6 +75,8 @@ func (c *Conn) mailParam(req *mailRequest, p param) reply {
 			return badParam(p, "needs a value")
 		}
 		req.passport = p.value
+	case "XTRANSID":
+		return c.mailTransferID(req, p)
 	default:
 		return unknownParam(p)
 	}

@@ -130,7 +130,7 @@ func named(verb, argument string) (string, string) {
 		}
 		return verb, mechanism
 	case "", "HELO", "EHLO", "LHLO", "MAIL", "RCPT", "DATA", "BDAT", "RSET", "NOOP", "QUIT", "VRFY", "EXPN", "HELP",
-		"STARTTLS", "ETRN", "ATRN", "TURN", "SEND", "SOML", "SAML", "XCLIENT", "X-LINK2STATE":
+		"STARTTLS", "ETRN", "ATRN", "TURN", "SEND", "SOML", "SAML", "XCLIENT", "X-LINK2STATE", "XCHECKPOINT":
 		return verb, argument
 	case "BURL", "XFORWARD", "XADR", "XAUTH", "XEXCH50", "XEXPS", "XQUE", "XSTA", "XTRN", "XUSR", "XVRB", "VERB", "ONEX":
 		return verb, "" // known of others

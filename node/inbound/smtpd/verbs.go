@@ -42,12 +42,16 @@ func (c *Conn) handle(cmd command) reply {
 		return c.xclient(cmd.arg)
 	case "X-LINK2STATE":
 		return c.linkState(cmd.arg)
+	case "XCHECKPOINT":
+		return c.checkpoint(cmd.arg)
 	case "EXPN", "SAML", "SEND", "SOML":
 		return notImplemented(cmd.verb)
 	}
-	// RFC 5321 section 4.2.4: 500 for what is not known, 502 for what is.
-	return refuse(500, enhOrder, "Command not recognized")
+	return unknownCommand()
 }
+
+// unknownCommand follows RFC 5321 section 4.2.4: 500 for what is not known, 502 for what is.
+func unknownCommand() reply { return refuse(500, enhOrder, "Command not recognized") }
 
 func (c *Conn) isBarred(verb string) bool { return c.barred(verb).code != 0 }
 

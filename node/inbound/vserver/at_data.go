@@ -29,6 +29,9 @@ func (s *session) CheckData() error {
 // Data receives the content of a message. If it returns nil, the client is told 250: the message is stored, waits in a
 // node's batch for Commit, or was dropped on purpose.
 func (s *session) Data(content io.Reader) error {
+	if s.conn.TransferID() != "" {
+		return s.receiveOnce(content)
+	}
 	err := s.receive(content)
 	if err == nil {
 		s.recordSender()

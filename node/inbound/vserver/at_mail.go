@@ -63,6 +63,9 @@ func (s *session) Mail(from string, opts *smtp.MailOptions) error {
 // needRoom defers mail while the node is short of disk space, memory or room in its queues.
 func (s *session) needRoom(*rules) error {
 	if s.v.deps.Full() {
+		if s.v.deps.Transfers != nil {
+			s.v.deps.Transfers.DropParts()
+		}
 		return denyNoRoom()
 	}
 	return nil

@@ -44,7 +44,9 @@ func (s *session) Holds() bool { return s.batched }
 
 // Commit stores the batch. Its error is the reply to every message in the batch.
 func (s *session) Commit() error {
-	if err := s.batch.Commit(); err != nil {
+	err := s.batch.Commit()
+	s.endHeldTransfers(err == nil)
+	if err != nil {
 		return s.v.refuse(s.log, "smtp_message_refused", submitDenial(err))
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/postroad/postroad/node/border/authenticate"
 	"github.com/postroad/postroad/node/border/milter"
 	"github.com/postroad/postroad/node/cluster/cutoff"
+	"github.com/postroad/postroad/node/inbound/checkpoint"
 	"github.com/postroad/postroad/node/inbound/httpd"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/dialog"
@@ -65,6 +66,8 @@ type Deps struct {
 	Submitter Submitter
 	// NewBatch begins a batch for the mail of another node. If it is nil, each message is stored alone.
 	NewBatch func() Batch
+	// Transfers remembers the transfers from other nodes. If it is nil, XCHECKPOINT is not offered.
+	Transfers *checkpoint.Store
 	// API serves the api.bindings of all virtual servers. If it is nil, they are ignored.
 	API *httpd.Service
 	// Precheck begins the precheck of a transaction. size is the size that the client has declared, or 0. If the

@@ -10,6 +10,7 @@ import (
 
 	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/border/milter"
+	"github.com/postroad/postroad/node/inbound/checkpoint"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
@@ -39,6 +40,7 @@ type session struct {
 	acceptedOctets int64             // This is the size of all accepted messages.
 	listSearch     *listSearch       // This is nil unless the client is looked up in block lists.
 	batch          Batch             // This is nil until a node sends a message.
+	heldTransfers  []heldTransfer    // Their messages wait in batch.
 	milters        *milter.Session   // This is nil if the transaction meets no milters.
 	certNames      *certificateNames // This is nil until the client's certificate was verified for milters.
 
@@ -62,7 +64,8 @@ type session struct {
 	dryListsLogged  bool            // The hits of block lists in dry run have been logged.
 	batched         bool            // The message waits in batch.
 
-	precheck Precheck // This is nil if the transaction has no precheck.
+	precheck Precheck             // This is nil if the transaction has no precheck.
+	transfer *checkpoint.Transfer // This is nil until the content of a node's named message is due.
 	oversize oversizeGuard
 	filter   *messageFilter // This filter has caught the sender, and acts after the content.
 	metering *metering      // This is nil unless rate limits apply.
@@ -168,6 +171,7 @@ func (s *session) Passport(value string) error {
 // leaves are set anew by the next transaction.
 func (s *session) Reset() {
 	s.batched = false
+	s.endTransfer()
 	s.checkRun = nil
 	s.openedWith = nil
 	s.settleRate(messageAbandoned)
@@ -191,6 +195,8 @@ func (s *session) Logout() error {
 	if s.batch != nil {
 		s.batch.Discard()
 	}
+	s.endTransfer()
+	s.endHeldTransfers(false)
 	s.settleRate(messageAbandoned)
 	s.releaseMemory()
 	s.closeMilters()

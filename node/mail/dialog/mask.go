@@ -36,6 +36,8 @@ func MaskCommand(line string) string {
 		fits = len(words) == 1
 	case "BDAT":
 		fits = len(words) > 0 && strings.Trim(words[0], "0123456789") == "" && (len(words) == 1 || len(words) == 2 && strings.EqualFold(words[1], "LAST"))
+	case "XCHECKPOINT":
+		fits = len(words) == 2 && strings.Trim(words[0], "0123456789") == "" && len(words[1]) == 64
 	case "XCLIENT", "XFORWARD":
 		fits = !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(w, "=") })
 	case "DATA", "RSET", "NOOP", "QUIT", "HELP", "STARTTLS", "TURN", "X-LINK2STATE", "BURL", "XEXCH50", "X-EXPS":

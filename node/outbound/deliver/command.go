@@ -45,6 +45,9 @@ func (s *session) appendMail(b []byte, f *flight) []byte {
 			b = appendXtext(append(b, " ENVID="...), f.plan.envelopeID)
 		}
 	}
+	if s.peer.takesCheckpoints() {
+		b = s.appendTransferID(b, f)
+	}
 	if s.peer.node && ext.passport && s.agent.opts.Passport != nil {
 		if v := s.agent.opts.Passport(f.d.t, s.peer.hop); v != "" {
 			b = append(append(b, " XPOSTROAD="...), v...)

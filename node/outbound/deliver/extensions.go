@@ -17,6 +17,7 @@ type extensions struct {
 	passport   bool // XPOSTROAD: the peer is a node that accepts a mail.Passport with MAIL
 	probes     bool // XPOSTROAD PROBE: it also accepts probes, the messages that test a route
 	originalTo bool // XORIGINALTO: it takes the address for X-Original-To with RCPT
+	checkpoint bool // XCHECKPOINT: it knows a message again, and keeps the part of a broken transfer
 	linkState  bool // X-LINK2STATE: it exchanges link state over SMTP
 
 	forward []string // XFORWARD: the facts about the original client that the peer takes
@@ -78,6 +79,8 @@ func (e *extensions) add(keyword string, params []string) {
 		e.probes = slices.Contains(params, "PROBE")
 	case "XORIGINALTO":
 		e.originalTo = true
+	case "XCHECKPOINT":
+		e.checkpoint = true
 	case "X-LINK2STATE":
 		e.linkState = true
 	case "XFORWARD":

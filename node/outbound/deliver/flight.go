@@ -24,6 +24,8 @@ type delivery struct {
 	// first is set once a host has deferred targets that go on to another. leavesHost is set until a session with that one begins.
 	first      *firstHost
 	leavesHost bool
+	// interrupted is nil unless a long transfer to a node has broken off.
+	interrupted *interruption
 }
 
 func newDelivery(t *mail.Transaction) *delivery {
@@ -59,6 +61,10 @@ type flight struct {
 	// dataWanted says that a recipient was accepted, so the content follows the 354.
 	dataWanted bool
 
+	// resumable says that the peer is asked to keep the content. It has kept so many octets of it, and the sending begins at offset.
+	resumable    bool
+	kept, offset int64
+
 	answered bool // no more replies will come
 	parts    int  // counts down from 2: for the answer, and for the end of writing
 
@@ -76,13 +82,15 @@ const (
 	stepForward
 	stepMail
 	stepRcpt
+	stepCheckpoint
+	stepResume
 	stepData
 	stepEnd // the final dot, or the last chunk
 	stepQuit
 )
 
 func (s step) String() string {
-	return [...]string{"RSET", "XFORWARD", "MAIL", "RCPT", "DATA", "the end of the message", "QUIT"}[s]
+	return [...]string{"RSET", "XFORWARD", "MAIL", "RCPT", "XCHECKPOINT", "XCHECKPOINT", "DATA", "the end of the message", "QUIT"}[s]
 }
 
 // expectation is an entry of the FIFO: a command whose reply has not come yet.

@@ -142,6 +142,10 @@ func (a *Agent) connectOnce(ctx context.Context, hop mail.Hop, at endpoint) (*pe
 	if tap.Heard() {
 		tap.Say(dialog.Connect, "connecting to "+at.remote())
 	}
+	opening := mail.OpeningOf(ctx)
+	if opening != nil && hop.Kind == mail.HopNode {
+		limits.Connect += 2 * opening.Delay() // a full buffer may lose the first packet
+	}
 	dctx, cancel := context.WithTimeout(ctx, limits.Connect)
 	conn, err := a.dial(dctx, &set, hop, at)
 	cancel()
@@ -157,6 +161,10 @@ func (a *Agent) connectOnce(ctx context.Context, hop mail.Hop, at endpoint) (*pe
 	}
 	p := newPeer(hop, at, conn, limits, tap)
 	p.set = set
+	if opening != nil {
+		a.measureOpening(p, opening)
+		defer func() { p.stepped = nil }()
+	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
 	if err := a.greet(ctx, p); err != nil {

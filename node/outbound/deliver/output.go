@@ -73,9 +73,9 @@ const streamed = 256 << 10
 // copyExact writes the content as one BDAT chunk of exactly the announced size. Any other length leaves
 // the peer in the middle of the chunk, and ends the connection.
 func (s *session) copyExact(f *flight, rc io.Reader) bool {
-	s.peer.tap.Content(f.size)
+	s.peer.tap.Content(f.size - f.offset)
 	s.contentBegins(f)
-	w := &counter{w: s.peer.out, left: f.size}
+	w := &counter{w: s.peer.out, left: f.size - f.offset}
 	_, err := io.Copy(w, rc)
 	if err == nil && w.left == 0 {
 		s.contentEnds(f)

@@ -48,6 +48,8 @@ type peer struct {
 	until time.Time
 	// roundTrip is the time of the quickest exchange of the opening dialog.
 	roundTrip time.Duration
+	// stepped is called after each reply of the opening dialog. It may be nil.
+	stepped func()
 	// others are all endpoints of the hop, this one included.
 	others []endpoint
 }
@@ -95,6 +97,9 @@ func (p *peer) wrap() {
 func (p *peer) await(timeout time.Duration) (*reply, error) {
 	if err := p.wire.SetReadDeadline(time.Now().Add(timeout)); err != nil {
 		return nil, err
+	}
+	if p.stepped != nil {
+		defer p.stepped()
 	}
 	return p.in.read()
 }

@@ -83,7 +83,8 @@ func (s *session) progressOf(f *flight, now time.Time) mail.TransferProgress {
 	flow, _ := s.agent.flowOf(s.peer.socket)
 	arrived := written - flow.queued
 	acked := arrived - f.start
-	p := mail.TransferProgress{Message: f.d.t.Envelope.ID, Size: f.size, Unacked: flow.inFlight, Line: g.line(flow, now)}
+	p := mail.TransferProgress{Message: f.d.t.Envelope.ID, Size: f.size, Unacked: flow.inFlight, Resumable: f.resumable, Line: g.line(flow, now)}
+	pastGap := !g.at.IsZero() && flow.delivered != g.flow.delivered && flow.inFlight && f.inContent
 	if !g.at.IsZero() && flow.acked > g.flow.acked {
 		more := int64(flow.acked - g.flow.acked)
 		if f.looked {
@@ -94,9 +95,9 @@ func (s *session) progressOf(f *flight, now time.Time) mail.TransferProgress {
 		}
 	}
 	g.flow, g.at = flow, now
-	p.Moved = acked > f.acked || s.paced && flow.queued == 0
+	p.Moved = acked > f.acked || pastGap || s.paced && flow.queued == 0
 	f.acked, f.looked = max(f.acked, acked), true
-	p.Acked = min(f.acked, f.size)
+	p.Acked = min(f.offset+f.acked, f.size)
 	p.Ended = f.end != 0 && written-flow.unsent >= f.end // it may lack only its acknowledgement
 	switch {
 	case f.end != 0 && arrived >= f.end:
@@ -128,7 +129,8 @@ func (s *session) noteTimes(f *flight) {
 	if t == nil || f.began.IsZero() {
 		return
 	}
-	if t.Split = !t.Began.IsZero(); !t.Split {
+	t.Split = !t.Began.IsZero() || f.offset > 0
+	if t.Began.IsZero() {
 		t.Began = f.began
 	}
 	t.Sent, t.Answered, t.Previous = f.sent, f.answeredAt, f.previous

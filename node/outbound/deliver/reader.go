@@ -64,7 +64,12 @@ func (s *session) readFailed(err error) {
 		s.retire()
 		return
 	}
-	s.end(lost(err, waitingFor))
+	o := lost(err, waitingFor)
+	if s.goesOnAfter(err, o) {
+		s.retire()
+		return
+	}
+	s.end(o)
 }
 
 // take matches a reply with the oldest command that waits for one. It returns
@@ -102,6 +107,12 @@ func (s *session) take(r *reply) *mail.Outcome {
 	case stepRcpt:
 		if bad := s.takeRcpt(e.f, e.target, r); bad != nil {
 			return bad
+		}
+	case stepCheckpoint:
+		takeCheckpoint(e.f, r)
+	case stepResume:
+		if r.class() != 2 {
+			return breach("the answer to XCHECKPOINT is " + r.keep().String())
 		}
 	case stepData:
 		if bad := s.takeData(e.f, r); bad != nil {

@@ -88,10 +88,9 @@ func (a *Agent) limits(s *Settings, hop mail.Hop) Timeouts {
 	return t
 }
 
-// unackedFor is how long data to another node may stay unacknowledged. After an outage, TCP's backoff
-// would keep the connection silent for minutes. A slow node is not affected, because its kernel still
-// acknowledges.
-const unackedFor = 10 * time.Second
+// unackedFor is how long data to another node may stay unacknowledged. TCP outlasts a shorter outage by itself. After a longer
+// one, its backoff would keep the connection silent for minutes. Mail with a better way does not wait so long.
+const unackedFor = 45 * time.Second
 
 func limitUnacked(c *net.TCPConn) error {
 	raw, err := c.SyscallConn()

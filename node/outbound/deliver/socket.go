@@ -23,6 +23,8 @@ type flow struct {
 	// inFlight says that packets are on their way. sent counts all packets with data, and lost those that were needed again.
 	inFlight   bool
 	sent, lost int
+	// delivered counts the packets that have arrived, including those behind a lost one.
+	delivered uint32
 	// delay is the present round trip, and leastDelay the shortest of the connection.
 	delay, leastDelay time.Duration
 	gaps              bool // packets of the host have arrived while earlier ones were missing
@@ -51,7 +53,7 @@ func tcpFlow(conn net.Conn) (f flow, ok bool) {
 	return flow{
 		acked: info.Bytes_acked, queued: int64(queued), repeating: info.Unacked > 0 && info.Retransmits > 0, gaps: info.Rcv_ooopack > 0,
 		unsent: int64(info.Notsent_bytes), inFlight: info.Unacked > 0, sent: int(info.Data_segs_out), lost: int(info.Total_retrans) - int(info.Dsack_dups),
-		delay: time.Duration(info.Rtt) * time.Microsecond, leastDelay: time.Duration(info.Min_rtt) * time.Microsecond,
+		delivered: info.Delivered, delay: time.Duration(info.Rtt) * time.Microsecond, leastDelay: time.Duration(info.Min_rtt) * time.Microsecond,
 	}, true
 }
 

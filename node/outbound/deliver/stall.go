@@ -53,11 +53,11 @@ func (a *Agent) noteStall(hop mail.Hop, at endpoint, reason string) {
 }
 
 // watch checks the progress of the connection until done is closed. A stall means that packets are
-// retransmitted in vain. A busy host only closes its TCP window, which is no stall. Connections to nodes
-// have a shorter limit instead: see unackedFor.
+// retransmitted in vain. A busy host only closes its TCP window, which is no stall. A stall on the way to a node is
+// left to the scheduler and to unackedFor.
 func (s *session) watch(done <-chan struct{}) {
 	last, ok := s.agent.flowOf(s.peer.socket)
-	if !ok || s.peer.hop.Kind == mail.HopNode {
+	if !ok {
 		return
 	}
 	interval := max(s.peer.limits.Block/looksPerBlock, time.Millisecond)
@@ -79,6 +79,7 @@ func (s *session) watch(done <-chan struct{}) {
 			_ = s.peer.socket.SetWriteDeadline(time.Now().Add(s.peer.limits.Block))
 		}
 		switch {
+		case s.peer.hop.Kind == mail.HopNode:
 		case !moved && now.repeating:
 			if still++; still >= looksToNotice {
 				s.reportStall(s.peer.remote + ": " + stallText(time.Duration(still)*interval))

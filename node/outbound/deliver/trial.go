@@ -23,7 +23,7 @@ const (
 
 // Try tests a link with a session that sends no message. Like a delivery, it moves a host that fails behind the others.
 func (a *Agent) Try(ctx context.Context, hop mail.Hop, t mail.Trial) (r mail.TrialResult) {
-	opening, cancel := context.WithTimeout(ctx, t.Within)
+	opening, cancel := withPatience(ctx, t.Within)
 	defer cancel()
 	p, err := a.open(opening, hop, zap.DebugLevel)
 	if err != nil {
@@ -35,7 +35,9 @@ func (a *Agent) Try(ctx context.Context, hop mail.Hop, t mail.Trial) (r mail.Tri
 	}
 	stop := context.AfterFunc(ctx, func() { abort(p.socket) })
 	defer stop()
-	p.limits.Mail, p.limits.Rcpt, p.limits.Quit, p.wire.block = t.Within, t.Within, min(p.limits.Quit, t.Within), t.Within
+	line, _ := a.flowOf(p.socket)
+	step := t.Within + 2*line.leastDelay
+	p.limits.Mail, p.limits.Rcpt, p.limits.Quit, p.wire.block = step, step, min(p.limits.Quit, step), step
 	if t.Padded {
 		err = p.pad()
 	}

@@ -111,6 +111,7 @@ func (s *session) submit(d *delivery) {
 	for i, g := range groups {
 		pl := s.planOf(d, g[0])
 		f := &flight{d: d, plan: pl, targets: g, size: pl.content.Size(), parts: 2}
+		f.resumable = d.t.Long && s.peer.takesCheckpoints() && s.peer.ext.pipelining && s.peer.ext.chunking
 		if s.exhausted() || s.transmit(f) != nil {
 			s.carryRest(d, len(groups)-i)
 			return
@@ -270,14 +271,17 @@ func (s *session) sendChunked(f *flight, rc io.Reader) {
 	}
 	b := s.begin(f)
 	b = s.appendEnvelope(b, f)
-	if s.mayBeGone(f) {
-		if !s.exchange(b) {
-			return
-		}
-		b = s.scratch[:0]
+	healthy := true
+	if f.resumable {
+		b, healthy = s.appendCheckpoint(b, f, rc)
+	} else if s.mayBeGone(f) {
+		healthy, b = s.exchange(b), b[:0]
 	}
-	b = fmt.Appendf(b, "BDAT %d LAST\r\n", f.size)
-	s.step(f, stepEnd, 0, int64(len(b))+f.size)
+	if !healthy {
+		return
+	}
+	b = fmt.Appendf(b, "BDAT %d LAST\r\n", f.size-f.offset)
+	s.step(f, stepEnd, 0, int64(len(b))+f.size-f.offset)
 	// RFC 3030 does not say that a refused chunk ends the transaction. A peer for
 	// which it goes on would refuse the next MAIL and take the next recipients
 	// under this sender; so each transaction begins with RSET.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codes"
@@ -37,6 +38,8 @@ type conn struct {
 	dialledAt int64         // Unix ms
 	movedAt   int64         // when it last opened, was woken or got a reply (Unix ms)
 	lookAt    int64         // when checkStall is due (Unix ms)
+	replaced  bool          // it was broken in favour of a new connection
+	roundTrip time.Duration // is measured while it opens, if the line is slow
 	lostEnd   bool          // it has broken after the end of its first message
 	measured  bool          // a transaction has told its round trip
 
@@ -175,7 +178,7 @@ func (cs *connections) conclude(c *conn, end Ending, now int64) {
 		l.lastErr = end.Verdict.Text
 		cs.timers.set(&l.timer, 0)
 	case end.Err == "" && !c.endedInVain(end):
-	case end.Err != "" && c.worked:
+	case end.Err != "" && (c.worked || c.replaced):
 		// The connection worked before it broke, so the link retries at once. If the peer is down, that attempt fails.
 		l.lastErr = end.Err
 		l.up = l.up && len(l.conns) > 0
@@ -184,7 +187,8 @@ func (cs *connections) conclude(c *conn, end Ending, now int64) {
 		l.concurrency.refused(l.setbackOf(end.Refusal), len(l.conns), now)
 	default:
 		end.Err = cmp.Or(end.Err, "the connection ended without taking mail")
-		if j := l.judged; j != nil && !c.lostEnd && l.setbackOf(end.Refusal) == ownTrouble {
+		blameless := c.lostEnd || cs.crowdedOut(l, end, now)
+		if j := l.judged; j != nil && !blameless && l.setbackOf(end.Refusal) == ownTrouble {
 			j.Failed(reasonOf(end.Refusal), now)
 			cs.publish(j)
 		}

@@ -114,6 +114,7 @@ func (s *Scheduler) Tried(connector mail.GUID, r *mail.TrialResult, now int64) {
 	}
 	var fault *health.Verdict
 	switch l := (&link{hop: j.hop, account: s.accountFor(j.hop)}); {
+	case r.Late && j.Verdict().Cause == mail.Sound && s.Moves(j.hop, now):
 	case r.Late:
 		fault = &health.Verdict{Cause: mail.Silent, Reason: "does not answer in time"}
 	case l.setbackOf(r.Failure) != ownTrouble:

@@ -270,7 +270,9 @@ func (cs *connections) fail(l *link, end Ending, now int64) {
 	} else {
 		l.failures++
 		l.failedAt = now
-		cs.report(l, false, end.Err, now)
+		if !cs.crowdedOut(l, end, now) {
+			cs.report(l, false, end.Err, now)
+		}
 	}
 	l.earlyAt = 0
 	if why == ownTrouble && l.failures == 1 && l.configured() {

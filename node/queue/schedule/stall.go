@@ -35,7 +35,7 @@ const opensLate = "takes no connection in time"
 
 // openingLimit is how long a connection may take to open.
 func (e *estimate) openingLimit(h mail.Hop, warned bool) time.Duration {
-	own := 2*e.opening.Duration + 8*e.delay
+	own := 2*e.opening.Duration + mail.OpeningTrips*e.delay
 	switch {
 	case warned:
 		return warnedLimit + own
@@ -76,7 +76,7 @@ const (
 func (c *conn) waits() (what wait, since, limit int64) {
 	known, hop := c.link.estimate, c.link.hop
 	if !c.opened {
-		return forConnection, c.dialledAt, known.openingLimit(hop, false).Milliseconds()
+		return forConnection, c.dialledAt, c.openingLimit()
 	}
 	if len(c.underway) == 0 {
 		return forNothing, 0, 0
@@ -85,7 +85,7 @@ func (c *conn) waits() (what wait, since, limit int64) {
 	since = max(t.movedAt, c.movedAt, c.pacedUntil)
 	switch p := &t.progress; {
 	case p.Connecting:
-		return forConnection, since, known.openingLimit(hop, false).Milliseconds()
+		return forConnection, since, c.openingLimit()
 	case p.Unacked:
 		return forLine, since, known.lineLimit().Milliseconds()
 	case p.Message.IsZero() && hop.Kind != mail.HopNode: // a milter has it
@@ -100,6 +100,16 @@ func (c *conn) waits() (what wait, since, limit int64) {
 		size = 0
 	}
 	return what, since, known.replyLimit(hop, size).Milliseconds()
+}
+
+// openingLimit is how long (ms) the connection may take to open. Its own round trip may be longer than any that was known before.
+func (c *conn) openingLimit() int64 {
+	known := c.link.estimate
+	longer := c.roundTrip
+	if known.opening.known {
+		longer = max(longer-known.delay, 0)
+	}
+	return (known.openingLimit(c.link.hop, false) + mail.OpeningTrips*longer).Milliseconds()
 }
 
 // watched reports whether the stalls of a connection matter to link state.
@@ -182,7 +192,7 @@ func (cs *connections) stalled(c *conn, what wait, since, now int64) {
 		cs.effect(Effect{Kind: EffectSilent, Hop: l.hop})
 	}
 	switch {
-	case c.doubt != "": // a hung node does not close its connections
+	case c.doubt != "" && !c.waitsOut(what, now): // a hung node does not close its connections
 		cs.breakOff(c, c.doubt)
 	case what == forConnection && cs.mayDoBetter(c, now):
 		cs.breakOff(c, "it does not open in time, and the mail has another way")
@@ -201,7 +211,7 @@ func (c *conn) blame(j *judged, reason string, since, now int64) {
 	if c.blamed == since {
 		return
 	}
-	j.Stalled(reason, leastLineLimit.Milliseconds(), now)
+	j.Stalled(reason, c.link.estimate.lineLimit().Milliseconds(), now)
 	if j.Avoided() {
 		c.blamed = since
 	}

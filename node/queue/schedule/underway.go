@@ -106,8 +106,11 @@ func (s *Scheduler) Progressed(id ConnID, p mail.TransferProgress, now int64) (g
 	if p.Connecting {
 		t.movedAt = now
 	} else if p.Moved {
-		t.movedAt = now
+		t.movedAt, c.alive = now, now
 		c.setLeft(t, min(t.left, p.Size-p.Acked))
+		if h := &c.link.hop; h.Kind == mail.HopNode && bulk(p.Acked) > 0 {
+			s.Carries(h.Server, now)
+		}
 	}
 	if p.Rate > 0 {
 		c.link.estimate.perMegabyte.add(1e6 * time.Second / time.Duration(p.Rate))
