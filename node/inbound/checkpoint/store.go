@@ -81,7 +81,7 @@ func (s *Store) Begin(node mail.GUID, id string, to []mail.Recipient, by Sender)
 // awaitEarlier reports whether no other transfer has the key of t. mu is held, but is released during the wait.
 func (s *Store) awaitEarlier(t *Transfer) bool {
 	for earlier := s.open[t.key]; earlier != nil; earlier = s.open[t.key] {
-		if earlier.by == t.by {
+		if earlier.by == t.by || t.by.Context().Err() != nil { // a connection that was ended may still have mail in its buffer
 			return false
 		}
 		if earlier.ended == nil {

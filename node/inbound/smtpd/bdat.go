@@ -178,7 +178,7 @@ func (k *chunks) tooBig(limit int64) bool {
 
 func (k *chunks) next() ([]byte, error) {
 	for k.kept != nil {
-		if block, err := k.nextKept(); len(block) > 0 {
+		if block, err := k.nextKept(); len(block) > 0 || err != nil {
 			return block, err
 		}
 	}

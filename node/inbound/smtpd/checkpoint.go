@@ -116,7 +116,11 @@ func (k *chunks) nextKept() ([]byte, error) {
 	}
 	n, err := k.kept.Read(k.buffer)
 	if err != nil {
-		k.kept = nil // after a failed read, the content is not whole
+		k.kept = nil
+	}
+	if err != nil && err != io.EOF {
+		_ = k.verify() // which drops the part
+		return nil, errNotWhole
 	}
 	k.total += int64(n)
 	return k.buffer[:n], k.check(k.buffer[:n])
@@ -125,7 +129,8 @@ func (k *chunks) nextKept() ([]byte, error) {
 // verify is called at the end of the content.
 func (k *chunks) verify() error {
 	point := k.checkpoint
-	if k.checkpoint = nil; point != nil && !point.Whole() {
+	k.checkpoint = nil
+	if point != nil && !point.Whole() {
 		return errNotWhole
 	}
 	return io.EOF

@@ -252,6 +252,11 @@ func denyBadPassport() error {
 	return deny(reasonSyntax, 501, mail.Status{Class: 5, Subject: 5, Detail: 4}, "XPOSTROAD cannot be read")
 }
 
+// denyReplaced ends a node's connection after a newer one has taken its mail over.
+func denyReplaced() error {
+	return deny(reasonContent, 421, mail.StatusDropped, "Another connection has taken over")
+}
+
 // denyBadCredentials refuses AUTH without saying whether the name or the password was wrong (RFC 4954 section 6).
 func denyBadCredentials() error {
 	return deny(reasonCredentials, 535, mail.Status{Class: 5, Subject: 7, Detail: 8}, "Authentication credentials invalid")

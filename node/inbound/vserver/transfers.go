@@ -33,6 +33,9 @@ func (s *session) Checkpoint() smtpd.Checkpoint {
 // receiveOnce is receive for a message that its node has named. It leaves out the recipients for which the message was stored before.
 func (s *session) receiveOnce(content io.Reader) error {
 	s.Checkpoint()
+	if s.conn.Context().Err() != nil { // Its node has sent this mail again over another connection.
+		return denyReplaced()
+	}
 	t, named := s.transfer, len(s.env.Recipients)
 	if s.env.Recipients = t.Missing(s.env.Recipients); len(s.env.Recipients) < named {
 		s.log.Info("smtp_message_repeated", zap.Stringer("id", t.StoredAs()), zap.Int("recipients", named-len(s.env.Recipients)))

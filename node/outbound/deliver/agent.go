@@ -304,9 +304,6 @@ func (a *Agent) giveBack(feed mail.Feed, list []*delivery, err error) {
 	}
 }
 
-// probeWithin bounds a probe on a quick line.
-const probeWithin = 10 * time.Second
-
 // Probe tests whether the hop would take mail. It connects, greets, does TLS and AUTH as delivery would,
 // and quits. A hop that needs no connection always passes.
 func (a *Agent) Probe(ctx context.Context, hop mail.Hop) error {
@@ -315,8 +312,6 @@ func (a *Agent) Probe(ctx context.Context, hop mail.Hop) error {
 	default:
 		return nil
 	}
-	ctx, cancel := withPatience(ctx, probeWithin)
-	defer cancel()
 	p, err := a.open(ctx, hop, zap.DebugLevel)
 	if c, ok := err.(*ConnectError); ok {
 		c.Outcome = inTime(ctx, c.Outcome)

@@ -29,8 +29,18 @@ const (
 // interruption is the state of a delivery whose long transfer has broken off.
 type interruption struct {
 	outcome mail.Outcome
-	offset  int64 // the furthest from which the transfer has gone on
-	tries   int   // since then
+	offset  int64 // from which the transfer last went on
+	tries   int   // connections since that offset has grown
+	losses  int   // how often it has fallen, because the node had lost its part
+}
+
+func (i *interruption) goesOnAt(offset int64) {
+	if offset > i.offset {
+		i.tries = 0
+	} else if offset < i.offset {
+		i.losses++
+	}
+	i.offset = offset
 }
 
 // appendTransferID names this node's stored copy of a message, and the exit that was chosen for it. Mail that turns back or is sent
@@ -46,17 +56,27 @@ func (s *session) appendTransferID(b []byte, f *flight) []byte {
 func (p *peer) takesCheckpoints() bool { return p.node && p.ext.checkpoint }
 
 // appendCheckpoint adds to a group of commands what lets a long transfer go on after a break. If the node may have a part already, the group
-// is sent, and the part is skipped in content. It returns the group that BDAT must end, and false if the session is over.
+// is sent, and the part is skipped in content. It returns the group that BDAT must end, and false if no content is to follow.
 func (s *session) appendCheckpoint(b []byte, f *flight, content io.Reader) ([]byte, bool) {
 	b = append(b, "XCHECKPOINT\r\n"...)
 	s.step(f, stepCheckpoint, 0, int64(len(b)))
-	if f.d.interrupted == nil && time.Since(f.d.t.Envelope.Received) < untriedFor {
+	s.mu.Lock()
+	first := f.d.interrupted == nil
+	s.mu.Unlock()
+	if first && time.Since(f.d.t.Envelope.Received).Abs() < untriedFor {
 		return b, true
 	}
-	if !s.exchange(b) {
+	if !s.wantsContent(f, b) {
 		return nil, false
 	}
-	if b = s.scratch[:0]; f.kept == 0 {
+	s.mu.Lock()
+	f.offset = f.kept
+	if i := f.d.interrupted; i != nil {
+		i.goesOnAt(f.offset)
+	}
+	s.mu.Unlock()
+	b = s.scratch[:0]
+	if f.kept == 0 {
 		return b, true
 	}
 	digest, err := digestOf(f.plan.content)
@@ -66,12 +86,6 @@ func (s *session) appendCheckpoint(b []byte, f *flight, content io.Reader) ([]by
 	if !s.copied(f, nil, err) {
 		return nil, false
 	}
-	s.mu.Lock()
-	f.offset = f.kept
-	if i := f.d.interrupted; i != nil && f.offset > i.offset {
-		i.offset, i.tries = f.offset, 0
-	}
-	s.mu.Unlock()
 	s.agent.log.Info("transfer_resumed", zap.Stringer("id", f.d.t.Envelope.ID), zap.String("next_hop", s.peer.hop.Name),
 		zap.Int64("offset", f.offset), zap.Int64("size", f.size))
 	b = fmt.Appendf(b, "XCHECKPOINT %d %x\r\n", f.offset, digest)
@@ -111,7 +125,8 @@ func (s *session) goesOnAfter(err error, o mail.Outcome) bool {
 		f.d.interrupted = &interruption{offset: f.offset}
 	}
 	i := f.d.interrupted
-	if i.tries++; i.tries > fruitlessTries {
+	i.tries++
+	if max(i.tries, i.losses) > fruitlessTries {
 		return false
 	}
 	i.outcome = o
@@ -122,7 +137,7 @@ func (s *session) goesOnAfter(err error, o mail.Outcome) bool {
 }
 
 // outcomeWithout returns the outcome of a carried delivery for which no connection has opened. The break counts against a message that
-// the node has never kept a part of, because that message may be what brings the node down.
+// the node had no part of, because that message may be what brings the node down.
 func (d *delivery) outcomeWithout(connection mail.Outcome) mail.Outcome {
 	if i := d.interrupted; i != nil && i.offset == 0 {
 		return i.outcome

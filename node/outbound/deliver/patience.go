@@ -30,18 +30,21 @@ func (a *Agent) measureOpening(p *peer, o mail.Opening) {
 type patience struct {
 	timer *time.Timer
 	until time.Time
+	delay time.Duration
 }
 
 func (p patience) Measured(roundTrip time.Duration) {
 	p.timer.Reset(time.Until(p.until) + mail.OpeningTrips*roundTrip)
 }
 
-func (patience) Delay() time.Duration { return 0 }
+func (p patience) Delay() time.Duration { return p.delay }
 
-// withPatience returns a context for opening a connection. It ends after a time, plus the round trips of a slow line.
-func withPatience(ctx context.Context, within time.Duration) (context.Context, context.CancelFunc) {
+// WithPatience returns a context for opening a connection. It ends after a time, plus the round trips of a slow line.
+// delay is the round trip to expect before one is measured.
+func WithPatience(ctx context.Context, within, delay time.Duration) (context.Context, context.CancelFunc) {
+	within += 2 * delay
 	ctx, cancel := context.WithCancel(ctx)
-	p := patience{time.AfterFunc(within, cancel), time.Now().Add(within)}
+	p := patience{time.AfterFunc(within, cancel), time.Now().Add(within), delay}
 	return mail.WithOpening(ctx, p), func() {
 		p.timer.Stop()
 		cancel()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"net"
 	"os"
 	"syscall"
@@ -49,6 +50,9 @@ func tcpFlow(conn net.Conn) (f flow, ok bool) {
 	})
 	if closed != nil || err != nil {
 		return f, false
+	}
+	if info.Min_rtt == math.MaxUint32 { // TCP has no sample yet
+		info.Min_rtt = 0
 	}
 	return flow{
 		acked: info.Bytes_acked, queued: int64(queued), repeating: info.Unacked > 0 && info.Retransmits > 0, gaps: info.Rcv_ooopack > 0,

@@ -271,13 +271,13 @@ func (s *session) sendChunked(f *flight, rc io.Reader) {
 	}
 	b := s.begin(f)
 	b = s.appendEnvelope(b, f)
-	healthy := true
+	goesOn := true
 	if f.resumable {
-		b, healthy = s.appendCheckpoint(b, f, rc)
+		b, goesOn = s.appendCheckpoint(b, f, rc)
 	} else if s.mayBeGone(f) {
-		healthy, b = s.exchange(b), b[:0]
+		goesOn, b = s.wantsContent(f, b), b[:0]
 	}
-	if !healthy {
+	if !goesOn {
 		return
 	}
 	b = fmt.Appendf(b, "BDAT %d LAST\r\n", f.size-f.offset)
@@ -289,6 +289,19 @@ func (s *session) sendChunked(f *flight, rc io.Reader) {
 	if s.flushSteps(b) {
 		s.copyExact(f, rc)
 	}
+}
+
+// wantsContent sends the envelope of a chunked flight, and reports whether the peer has accepted a recipient. If not, the flight is over.
+func (s *session) wantsContent(f *flight, envelope []byte) bool {
+	if !s.exchange(envelope) {
+		return false
+	}
+	if f.refused || f.accepted == 0 {
+		s.mustRset = true
+		s.endEarly(f)
+		return false
+	}
+	return true
 }
 
 // stillThere is how long after its last reply a host is taken to be reachable, unless its round trip is longer.
