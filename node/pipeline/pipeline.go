@@ -245,7 +245,7 @@ func (p *Pipeline) wireIn() (err error) {
 	p.wireMilters()
 	p.wireACME()
 	p.OwnAddresses = container.WatchOwnAddresses()
-	p.transfers = checkpoint.NewStore(c.Data, func(node mail.GUID) { p.Queues.Carries(node) })
+	p.transfers = checkpoint.NewStore(c.Data, func(node mail.GUID) { p.Queues.Receives(node) })
 	p.Servers = vserver.NewSet(vserver.Deps{
 		Resolver: p.DNS.Of(mail.Hop{}),
 		ForNode:  trust.AsksForNode,

@@ -16,14 +16,16 @@ func (p *Pipeline) probe(ctx context.Context, connector, server mail.GUID) error
 	return deliver.ProbeAny(ctx, p.Table.Probes(connector, server), p.probeHop)
 }
 
-// longestProbe bounds a probe whose own limit has grown with a very slow line.
-const longestProbe = 2 * time.Minute
+// A probe gets probeWithin on a quick line, and up to longestProbe on a slow one.
+const probeWithin, longestProbe = 10 * time.Second, 2 * time.Minute
 
 // probeHop tests whether a hop takes mail. A transfer that moves proves that already, and a probe would only wait behind it.
 func (p *Pipeline) probeHop(ctx context.Context, hop mail.Hop) error {
 	if p.Queues.Moves(hop) {
 		return nil
 	}
+	ctx, cancel := deliver.WithPatience(ctx, probeWithin, p.Queues.Delay(hop))
+	defer cancel()
 	err := p.Agent.Probe(ctx, hop)
 	refusal, _ := errors.AsType[*deliver.ConnectError](err)
 	switch {

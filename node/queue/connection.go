@@ -305,13 +305,10 @@ func (f *connection) Progressed(p mail.TransferProgress) (giveUp bool) {
 	return giveUp
 }
 
-func (f *connection) Delay() (delay time.Duration) {
-	f.dispatcher.do(func(int64) { delay = f.dispatcher.sched.Delay(f.id) })
-	return delay
-}
+func (f *connection) Delay() time.Duration { return f.dispatcher.Delay(f.hop) }
 
 func (f *connection) Measured(roundTrip time.Duration) {
-	f.dispatcher.do(func(int64) { f.dispatcher.sched.Measured(f.id, roundTrip) })
+	f.dispatcher.do(func(now int64) { f.dispatcher.sched.Measured(f.id, roundTrip, now) })
 }
 
 func (f *connection) Stalled(reason string) {

@@ -50,12 +50,18 @@ func (d *dispatcher) LastConnection(connector mail.GUID) (failed bool, opened ti
 	return failed, opened
 }
 
-// Carries records that a long transfer from a node has moved.
-func (d *dispatcher) Carries(node mail.GUID) {
-	d.do(func(now int64) { d.sched.Carries(node, now) })
+// Receives records that a long transfer from a node has moved.
+func (d *dispatcher) Receives(node mail.GUID) {
+	d.do(func(now int64) { d.sched.Receives(node, now) })
 }
 
-// Moves reports whether a long transfer to or from the node of a hop is moving.
+// Delay returns the longest round trip that a new connection to the node of a hop should expect.
+func (d *dispatcher) Delay(h mail.Hop) (delay time.Duration) {
+	d.do(func(now int64) { delay = d.sched.Delay(h, now) })
+	return delay
+}
+
+// Moves reports whether a long transfer to the node of a hop is moving.
 func (d *dispatcher) Moves(h mail.Hop) (moves bool) {
 	d.do(func(now int64) { moves = d.sched.Moves(h, now) })
 	return moves

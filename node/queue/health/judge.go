@@ -152,7 +152,8 @@ type Connection struct {
 
 // Connected records the result of a connection for mail. A failure does not have to be a fault of the link; see [Judge.Failed].
 func (j *Judge) Connected(ok bool, now int64) {
-	if j.last.Failed = !ok; ok {
+	j.last.Failed = !ok
+	if ok {
 		j.last.OpenedAt = now
 	}
 }

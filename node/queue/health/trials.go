@@ -90,7 +90,8 @@ func (j *Judge) looked(fault *Verdict, now int64) {
 	var found Verdict
 	failed := j.failingSince != 0 || j.deferral.Reason != ""
 	if fault != nil && j.tookAt < j.triedAt && now-j.tookAt > second {
-		if found = *fault; failed || j.warned {
+		found = *fault
+		if failed || j.warned {
 			j.degrade(fault.Cause, fault.Reason, false, now)
 			return
 		}

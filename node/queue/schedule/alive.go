@@ -8,26 +8,54 @@ import (
 	"github.com/postroad/postroad/node/mail"
 )
 
-// A transfer that is being acknowledged proves that the node at its other end lives, in whichever direction it runs. Such a
-// transfer fills a thin line, so that other connections wait in the router's buffer. Their timeouts then say nothing about the link.
+// A long transfer fills a thin line, so that other connections wait in the router's buffer. While a node acknowledges such a transfer,
+// it lives and takes mail, whatever happens to those connections. A transfer from that node says nothing about the way there, and only
+// gives them more time.
 
-// Carries records that a long transfer to or from a node has moved.
-func (cs *connections) Carries(node mail.GUID, now int64) {
-	cs.carried[node] = now
-	for _, j := range cs.judges {
-		if j.hop.Kind == mail.HopNode && j.hop.Server == node {
-			j.Moved(now)
-		}
-	}
+const (
+	// fullBuffer is the round trip that is assumed while a node sends a long transfer. Mobile and satellite lines buffer that much.
+	fullBuffer = 3 * time.Second
+	// crowdedRetry is the wait (ms) of a link whose connection has not got past a transfer.
+	crowdedRetry = 5000
+)
+
+// traffic has the times (Unix ms) at which long transfers to and from a node last moved.
+type traffic struct{ out, in int64 }
+
+// sends records that a node has acknowledged more of a long transfer.
+func (cs *connections) sends(node mail.GUID, now int64) {
+	cs.traffic[node] = traffic{now, cs.traffic[node].in}
 }
 
-// Moves reports whether a long transfer to or from the node of a hop has moved so recently that it has not stalled.
+// Receives records that more of a long transfer from a node has arrived. It must be called about every second.
+func (cs *connections) Receives(node mail.GUID, now int64) {
+	cs.traffic[node] = traffic{cs.traffic[node].out, now}
+}
+
+// Moves reports whether a long transfer to the node of a hop has moved so recently that it has not stalled.
 func (cs *connections) Moves(h mail.Hop, now int64) bool {
-	at, known := cs.carried[h.Server]
-	return h.Kind == mail.HopNode && known && span(now-at) < cs.estimates.of(h).lineLimit()
+	at := cs.traffic[h.Server].out
+	return h.Kind == mail.HopNode && at != 0 && span(now-at) < cs.estimates.of(h).lineLimit()
 }
 
-// crowdedOut reports whether a connection has got no answer only because a transfer fills the line.
+// crowding is the time that a transfer from the node of a hop may add to each round trip.
+func (cs *connections) crowding(h mail.Hop, now int64) time.Duration {
+	at := cs.traffic[h.Server].in
+	if h.Kind != mail.HopNode || at == 0 || span(now-at) >= cs.estimates.of(h).lineLimit()+time.Second {
+		return 0
+	}
+	return fullBuffer
+}
+
+// Delay returns the longest round trip that a new connection over a hop should expect.
+func (cs *connections) Delay(h mail.Hop, now int64) time.Duration {
+	if h.Kind != mail.HopNode {
+		return 0
+	}
+	return max(cs.estimates.of(h).delay, cs.crowding(h, now))
+}
+
+// crowdedOut reports whether a connection has got no answer while a transfer fills the line.
 func (cs *connections) crowdedOut(l *link, end Ending, now int64) bool {
 	o := end.Refusal
 	return o != nil && o.Reply == nil && l.setbackOf(o) == ownTrouble && cs.Moves(l.hop, now)
@@ -35,18 +63,27 @@ func (cs *connections) crowdedOut(l *link, end Ending, now int64) bool {
 
 // Reached records that a probe has opened a connection to a node. A transfer to that node which has stalled then has a better way,
 // because TCP waits ever longer after an outage, and for good if a router has forgotten the connection. A long transfer that would
-// have to begin anew is left alone.
+// have to begin anew is left alone, and so is a link on which the last new connection got no further.
 func (cs *connections) Reached(node mail.GUID, now int64) {
 	for _, id := range slices.Sorted(maps.Keys(cs.conns)) {
 		c := cs.conns[id]
-		if c.broken || c.link.hop.Kind != mail.HopNode || c.link.hop.Server != node {
+		l := c.link
+		inVain := l.replacedAt != 0 && l.replacedAt != now
+		if c.broken || l.hop.Kind != mail.HopNode || l.hop.Server != node || inVain {
 			continue
 		}
-		if what, since, limit := c.waits(); what == forLine && now >= since+limit && (!c.isBulky() || c.underway[0].progress.Resumable) {
+		if what, since, limit := cs.waitOf(c, now); what == forLine && now >= since+limit && (!c.isBulky() || c.underway[0].progress.Resumable) {
 			c.replaced = true
+			l.replacedAt, l.replacedAfter = now, max(l.replacedAfter, c.underway[0].progress.Acked)
 			cs.breakOff(c, "the transfer has stalled, and a new connection gets through")
 		}
 	}
+}
+
+// waitOf is like c.waits, with more time while a transfer from the peer may fill the line.
+func (cs *connections) waitOf(c *conn, now int64) (what wait, since, limit int64) {
+	what, since, limit = c.waits()
+	return what, since, limit + 4*cs.crowding(c.link.hop, now).Milliseconds()
 }
 
 // isBulky reports whether the oldest message of a connection has octets that count.
@@ -72,16 +109,13 @@ func (cs *connections) IsLong(id ConnID, message mail.ID) bool {
 }
 
 // Measured records the round trip of a connection that is being opened.
-func (cs *connections) Measured(id ConnID, roundTrip time.Duration) {
-	if c := cs.conns[id]; c != nil {
-		c.roundTrip = min(roundTrip, slowestStandard)
+func (cs *connections) Measured(id ConnID, roundTrip time.Duration, now int64) {
+	c := cs.conns[id]
+	if c == nil {
+		return
 	}
-}
-
-// Delay returns the longest round trip that the line of a connection has had lately.
-func (cs *connections) Delay(id ConnID) time.Duration {
-	if c := cs.conns[id]; c != nil {
-		return c.link.estimate.delay
+	c.roundTrip = min(roundTrip, slowestStandard)
+	if cs.crowding(c.link.hop, now) > 0 { // so a queue explains it, and not a lost packet
+		c.link.estimate.noteDelay(mail.Line{Sent: 1, Delay: roundTrip})
 	}
-	return 0
 }

@@ -110,7 +110,7 @@ func (s *Scheduler) ClockStep(by, now int64) {
 			s.timers.set(&l.timer, now) // the link must check its schedule again
 		}
 	}
-	clear(s.carried)
+	clear(s.traffic)
 	for _, j := range s.judges {
 		j.Shift(by)
 		s.timers.set(&j.timer, j.Next())

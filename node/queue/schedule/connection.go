@@ -84,6 +84,7 @@ func (c *conn) answered(now int64) {
 	if l.verdict == nil {
 		l.failures = 0
 		l.earlyTries, l.earlyAt = 0, 0
+		l.replacedAt, l.replacedAfter = 0, 0
 		l.lastErr = ""
 	}
 }
@@ -185,10 +186,12 @@ func (cs *connections) conclude(c *conn, end Ending, now int64) {
 	case len(l.conns) > 0:
 		// Other connections are open, so the host is up but accepts no further connection.
 		l.concurrency.refused(l.setbackOf(end.Refusal), len(l.conns), now)
+	case cs.crowdedOut(l, end, now):
+		l.lastErr, l.nextTry = end.Err, now+crowdedRetry
+		cs.timers.set(&l.timer, l.nextTry)
 	default:
 		end.Err = cmp.Or(end.Err, "the connection ended without taking mail")
-		blameless := c.lostEnd || cs.crowdedOut(l, end, now)
-		if j := l.judged; j != nil && !blameless && l.setbackOf(end.Refusal) == ownTrouble {
+		if j := l.judged; j != nil && !c.lostEnd && l.setbackOf(end.Refusal) == ownTrouble {
 			j.Failed(reasonOf(end.Refusal), now)
 			cs.publish(j)
 		}

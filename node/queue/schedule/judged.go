@@ -95,6 +95,7 @@ func (s *Scheduler) tickJudge(j *judged, now int64) {
 	if w, ok := j.Tick(unanswered, now); ok {
 		w.Within = j.estimate.openingLimit(j.hop, w.Warned)
 		w.Within = max(w.Within, min(w.Within<<w.Late, slowestStandard)) // the host may have become slower for good
+		w.Within += 4 * s.crowding(j.hop, now)
 		s.effect(Effect{Kind: EffectTrial, Hop: j.hop, Trial: &w.Trial})
 	}
 	s.publish(j)

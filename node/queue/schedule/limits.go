@@ -99,7 +99,7 @@ type connections struct {
 	nextID       ConnID
 	estimates    estimates
 	judges       map[mail.GUID]*judged // by connector
-	carried      map[mail.GUID]int64   // when a long transfer last moved, by node
+	traffic      map[mail.GUID]traffic // by node
 	node         connLimit             // the limit for all connections to other hosts
 	arrivals     uint64                // links that ever joined a wait list
 	waitingLinks int                   // links on a wait list now

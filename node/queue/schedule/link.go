@@ -44,7 +44,11 @@ type link struct {
 	earlyAt    int64
 	earlyTries int
 	ailment    ailment
-	judged     *judged // nil if its connector is not judged
+	// replacedAt is when stalled connections were broken in favour of new ones (Unix ms), and replacedAfter how many octets they had
+	// carried. Both are 0 again once mail has got further.
+	replacedAt, replacedAfter int64
+
+	judged *judged // nil if its connector is not judged
 
 	lastErr  string
 	lastTry  int64
@@ -270,9 +274,7 @@ func (cs *connections) fail(l *link, end Ending, now int64) {
 	} else {
 		l.failures++
 		l.failedAt = now
-		if !cs.crowdedOut(l, end, now) {
-			cs.report(l, false, end.Err, now)
-		}
+		cs.report(l, false, end.Err, now)
 	}
 	l.earlyAt = 0
 	if why == ownTrouble && l.failures == 1 && l.configured() {

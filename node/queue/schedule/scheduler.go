@@ -32,7 +32,7 @@ func NewScheduler(all Senders) *Scheduler {
 			spareUntil: map[string]int64{}, heardUntil: map[string]int64{}, streaks: map[string]*Streak{},
 		}},
 		freezes:     freezes{frozenQueues: map[string]Note{}},
-		connections: connections{effects: out, node: connLimit{max: all.Connections}, links: map[string]*link{}, conns: map[ConnID]*conn{}, judges: map[mail.GUID]*judged{}, carried: map[mail.GUID]int64{}},
+		connections: connections{effects: out, node: connLimit{max: all.Connections}, links: map[string]*link{}, conns: map[ConnID]*conn{}, judges: map[mail.GUID]*judged{}, traffic: map[mail.GUID]traffic{}},
 		entries:     entries{effects: out, queues: queues{}, limits: all.Default.Limits, least: leastWindow, multi: map[mail.ID][]*entry{}},
 	}
 	s.setLines()

@@ -136,13 +136,14 @@ func (cs *connections) checkStall(c *conn, now int64) {
 	}
 	// A timer that fires late shows that this server is slow itself, and may only have missed the progress.
 	ourFault := c.lookAt != 0 && now-c.lookAt > stallsEvery
-	what, since, limit := c.waits()
+	what, since, limit := cs.waitOf(c, now)
 	c.lookAt = max(since+firstLook, now+stallsEvery)
 	if left := since + limit - now; left > 0 && left < stallsEvery {
 		c.lookAt = since + limit
 	}
 	cs.timers.set(&c.timer, c.lookAt)
-	switch j := c.link.judged; {
+	j := c.link.judged
+	switch {
 	case what == forNothing || ourFault:
 	case now >= since+limit:
 		cs.stalled(c, what, since, now)
@@ -161,7 +162,7 @@ func (cs *connections) checkLateFailure(c *conn, end Ending, now int64) {
 	if j == nil || c.opened || !c.watched() || !unanswered {
 		return
 	}
-	if _, since, limit := c.waits(); now >= since+limit-stallsEvery {
+	if _, since, limit := cs.waitOf(c, now); now >= since+limit-stallsEvery {
 		c.blame(j, opensLate, since, now)
 		cs.publish(j)
 	}

@@ -109,7 +109,10 @@ func (s *Scheduler) Progressed(id ConnID, p mail.TransferProgress, now int64) (g
 		t.movedAt, c.alive = now, now
 		c.setLeft(t, min(t.left, p.Size-p.Acked))
 		if h := &c.link.hop; h.Kind == mail.HopNode && bulk(p.Acked) > 0 {
-			s.Carries(h.Server, now)
+			s.sends(h.Server, now)
+		}
+		if p.Acked > c.link.replacedAfter+smallMessage {
+			c.link.replacedAt = 0
 		}
 	}
 	if p.Rate > 0 {
