@@ -235,7 +235,7 @@ REPEATS ?= 3
 YEAR_NEEDS := man $(TOOLS)/nfpm $(BIN)/$(PREVIOUS).deb
 
 # Each part is a target, so that a failed one can be repeated alone. Long ones come early, for `make -j`.
-NIGHTLY := $(addprefix nightly-,year repeats kills notices accidents properties worlds explain movein renewal secondcopy refusals moves certificates faults setup-cuts compose)
+NIGHTLY := $(addprefix nightly-,year repeats kills notices accidents properties worlds explain movein renewal secondcopy transfers refusals moves certificates faults setup-cuts compose)
 LONG = $(TEST) -count 1 -timeout 0
 .PHONY: $(NIGHTLY)
 
@@ -276,6 +276,8 @@ nightly-renewal:
 	$(LONG) ./test/e2e/renewal -long
 nightly-secondcopy:
 	$(LONG) ./test/e2e/secondcopy -long -kills $$(($(KILLS) / 50 + 1))
+nightly-transfers: previous
+	$(LONG) ./test/e2e/transfers -v -rounds $$(($(KILLS) / 3 + 1))
 nightly-refusals:
 	$(LONG) ./test/e2e/accounts -run TestRandomRefusalsLoseNoMail -rounds $(REFUSALS) -seed 0
 nightly-moves:
