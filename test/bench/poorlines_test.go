@@ -71,7 +71,8 @@ func BenchmarkPoorLines(b *testing.B) {
 	all := make([]*crossing, 2*len(rows)) // Each row has Postroad, and then Postfix.
 	sideBySide(b, len(all), func(i int) {
 		c := &crossing{b: b, row: rows[i/2], findings: map[string]bool{}}
-		if all[i] = c; i%2 == 1 {
+		all[i] = c
+		if i%2 == 1 {
 			c.Branch = sickhost.NewPostfixBranch(b, usualTimers()...)
 			return
 		}
