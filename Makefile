@@ -277,7 +277,7 @@ nightly-renewal:
 nightly-secondcopy:
 	$(LONG) ./test/e2e/secondcopy -long -kills $$(($(KILLS) / 50 + 1))
 nightly-transfers: previous
-	$(LONG) ./test/e2e/transfers -v -rounds $$(($(KILLS) / 3 + 1))
+	$(LONG) ./test/e2e/transfers -v -seed 0 -rounds $$(($(KILLS) / 3 + 1))
 nightly-refusals:
 	$(LONG) ./test/e2e/accounts -run TestRandomRefusalsLoseNoMail -rounds $(REFUSALS) -seed 0
 nightly-moves:

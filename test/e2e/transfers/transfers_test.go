@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	seed   = flag.Uint64("seed", 0, "seed of the messages and of their accidents; 0 draws a new one")
+	seed   = flag.Uint64("seed", 1, "seed of the messages and of their accidents; 0 draws a new one")
 	rounds = flag.Int("rounds", len(accidents), "how many batches of messages meet an accident in each organisation")
 )
 
