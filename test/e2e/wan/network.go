@@ -238,6 +238,7 @@ type packet struct {
 	octets []byte
 	to     netip.Addr
 	ports  [2]uint16 // of TCP; otherwise 0
+	opens  bool      // The packet asks for a new TCP connection.
 }
 
 // parse reads as much of RFC 791 and RFC 9293 as a firewall needs.
@@ -246,9 +247,10 @@ func parse(b []byte) (packet, error) {
 		return packet{}, fmt.Errorf("%d octets that are no IPv4 packet", len(b))
 	}
 	p := packet{octets: b, to: netip.AddrFrom4([4]byte(b[16:20]))}
-	const tcp = 6
+	const tcp, flagsAt, syn, ack = 6, 13, 0x02, 0x10
 	header := int(b[0]&0x0f) * 4
-	if fragment := binary.BigEndian.Uint16(b[6:]) & 0x1fff; b[9] == tcp && fragment == 0 && len(b) >= header+4 {
+	if fragment := binary.BigEndian.Uint16(b[6:]) & 0x1fff; b[9] == tcp && fragment == 0 && len(b) > header+flagsAt {
+		p.opens = b[header+flagsAt]&(syn|ack) == syn
 		p.ports = [2]uint16{binary.BigEndian.Uint16(b[header:]), binary.BigEndian.Uint16(b[header+2:])}
 	}
 	return p, nil

@@ -26,6 +26,11 @@ type Path struct {
 	Only []uint16
 	// Except names TCP ports that do not pass.
 	Except []uint16
+	// NoNewConnections drops the packets that open a TCP connection in this direction, as a NAT router does with those
+	// from outside. Connections that are open, or that the other side opens, work in both directions.
+	NoNewConnections bool
+	// Forwarded names the TCP ports to which connections open despite NoNewConnections.
+	Forwarded []uint16
 	// MTU, if not 0, is the size above which packets are dropped without a word of ICMP.
 	MTU int
 }
@@ -49,12 +54,17 @@ func (p Path) check() error {
 		return errors.New("the buffer has two sizes; give either Buffer or BufferOctets")
 	case p.Rate == 0 && (p.Buffer > 0 || p.BufferOctets > 0):
 		return errors.New("a buffer never fills without a rate; give a Rate too")
+	case len(p.Forwarded) > 0 && !p.NoNewConnections:
+		return errors.New("all ports are open, so Forwarded has no effect; set NoNewConnections too")
 	}
 	return nil
 }
 
 func (p Path) admits(k packet) bool {
 	if p.MTU > 0 && len(k.octets) > p.MTU {
+		return false
+	}
+	if p.NoNewConnections && k.opens && !slices.Contains(p.Forwarded, k.ports[1]) {
 		return false
 	}
 	of := func(port uint16) bool { return k.ports[0] == port || k.ports[1] == port }

@@ -113,6 +113,36 @@ func TestPaths(t *testing.T) {
 	}
 }
 
+func TestConnectionsOpenInOneDirection(t *testing.T) {
+	n, dial := pair(t)
+	works := func(port uint16) net.Conn {
+		t.Helper()
+		c, err := dial(port, 5*time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { c.Close() })
+		if _, err := echo(c, 5*time.Second); err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	n.OneWay("b", "a", Path{NoNewConnections: true})
+	open := works(25)
+
+	n.OneWay("a", "b", Path{NoNewConnections: true, Forwarded: []uint16{691}})
+	if _, err := dial(25, 300*time.Millisecond); err == nil {
+		t.Error("a connection has opened to a port that is not forwarded")
+	}
+	works(691)
+	if _, err := echo(open, 5*time.Second); err != nil {
+		t.Errorf("the connection that was open has broken: %v", err)
+	}
+	if (Path{Forwarded: []uint16{25}}).check() == nil {
+		t.Error("a path may forward ports although it blocks none")
+	}
+}
+
 // What is said of two hosts goes before what is said of their sites.
 func TestHostsGoBeforeSites(t *testing.T) {
 	n, dial := pair(t)
