@@ -26,6 +26,8 @@ import (
 type Examiner interface {
 	// Examine runs the node's checks with these codes, or all of them if there is no code.
 	Examine(ctx context.Context, codes []string) []*doctorv1.Finding
+	// HiddenHosts runs the check doctor.HostHidden. caller names the node that asks, or is empty.
+	HiddenHosts(ctx context.Context, caller string) []*doctorv1.Finding
 	// VirtualServers returns the objects of a server, as "VirtualServer/NAME".
 	VirtualServers(server string) []string
 	// Mailboxes counts those whose home is that server.
@@ -84,11 +86,15 @@ func (d *doctorService) heedMountedFiles(ctx context.Context, findings []*doctor
 func (d *doctorService) unfolded(ctx context.Context, req *doctorv1.ExamineRequest) *doctorv1.ExamineResponse {
 	resp := &doctorv1.ExamineResponse{BeganUnixMs: time.Now().UnixMilli(), Node: d.s.cfg.Node.Status().GetName()}
 	own := make(chan []*doctorv1.Finding, 1)
-	go func() { own <- d.s.cfg.Examiner.Examine(inOwnName(ctx), req.GetChecks()) }()
+	go func() { own <- d.ownFindings(ctx, resp.GetNode(), req) }()
 	resp.Examined = []string{resp.GetNode()}
 	if req.GetAllNodes() {
 		facts, answers := d.gather(ctx, resp.GetNode(), req.GetChecks())
 		mine := <-own
+		facts.Hidden = doctor.HiddenNodes(mine)
+		for _, a := range answers {
+			facts.Hidden = append(facts.Hidden, doctor.HiddenNodes(a.GetFindings())...)
+		}
 		judged := facts.Judge(time.Now())
 		resp.Findings = slices.Clone(mine)
 		// A node adds the failures that it remembers, and another node need not have any.

@@ -78,14 +78,15 @@ func Join(ctx context.Context, h *Host, token string) error {
 			return err
 		}
 		h.say("Started the node %s.", j.progress.Server)
+		ctl := newCtlRunner(h)
 		if err := j.awaitMember(ctx, l); err != nil {
+			ctl.warnIfHidden(ctx)
 			return err
 		}
 		j.progress.Done = true
 		if err := h.writeProgress(j.progress); err != nil {
 			return err
 		}
-		ctl := newCtlRunner(h)
 		ctl.showConsole(ctx, "", "NAME")
 		ctl.doctor(ctx, "--one")
 		return nil

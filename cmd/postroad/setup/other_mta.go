@@ -11,8 +11,16 @@ import (
 )
 
 // warnOfOtherMTA makes one check of doctor for a setup that does not end with all of them.
-func (c *ctlRunner) warnOfOtherMTA(ctx context.Context) {
-	cmd := c.command(ctx, "doctor", "--check", doctor.OtherMTA, "--output", "json")
+func (c *ctlRunner) warnOfOtherMTA(ctx context.Context) { c.warnOf(ctx, "--check", doctor.OtherMTA) }
+
+// warnIfHidden names NAT as the cause of a join that fails before it runs doctor.
+func (c *ctlRunner) warnIfHidden(ctx context.Context) {
+	c.warnOf(ctx, "--one", "--check", doctor.HostHidden)
+}
+
+// warnOf prints the faults that doctor finds with these flags.
+func (c *ctlRunner) warnOf(ctx context.Context, flags ...string) {
+	cmd := c.command(ctx, append([]string{"doctor", "--output", "json"}, flags...)...)
 	cmd.Stdout, cmd.Stderr = nil, nil
 	answer, _ := cmd.Output() // a failure leaves no findings
 	var diagnosis doctorv1.ExamineResponse

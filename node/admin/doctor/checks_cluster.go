@@ -45,6 +45,7 @@ const (
 
 // clusterChecks are the rows of the area Cluster.
 var clusterChecks = []Check{
+	hostHiddenCheck,
 	{Code: NetworkPartition, Area: Cluster, OfCluster: true, Limit: LongestLimit, NodeWide: true, Passed: "No host is cut off.",
 		Impact: Hurts, Title: "the host does not answer",
 		Explanation: "Neither the admin port nor the SMTP port of some hosts answers the node that you are connected to, not even with a refusal. " +
@@ -59,7 +60,7 @@ var clusterChecks = []Check{
 		Explanation: "A member of another etcd answers at the address of a member, as after a start with an empty disk. " +
 			"Nodes do not use it while one of their own members answers."},
 	{Code: EtcdDown, Area: Cluster, OfCluster: true, Limit: LongestLimit,
-		Causes: []string{CertExpired, CertWithdrawn, EtcdForeignMember, NetworkPartition, PathMTU},
+		Causes: []string{HostHidden, CertExpired, CertWithdrawn, EtcdForeignMember, NetworkPartition, PathMTU},
 		Passed: "etcd accepts changes.",
 		Impact: Endangers, Title: "etcd has lost its majority",
 		Consequence: "As seen from this side, etcd has lost its majority. The nodes that run still accept and deliver mail, " +
@@ -68,7 +69,7 @@ var clusterChecks = []Check{
 			"node has its own copy of the configuration, but the configuration cannot be changed. If the members that would make a " +
 			"majority are only late, for example because of a slow disk, the result is unknown and the check is skipped."},
 	{Code: EtcdMemberDown, Area: Cluster, OfCluster: true, Limit: LongestLimit,
-		Causes: []string{CertExpired, NetworkPartition, PathMTU, DiskSlow, NodeSilent},
+		Causes: []string{HostHidden, CertExpired, NetworkPartition, PathMTU, DiskSlow, NodeSilent},
 		Passed: "Every member of etcd answers.",
 		Impact: Endangers, Title: "a member of etcd does not work",
 		Explanation: "A member of etcd does not answer, or cannot take changes. The other members still have a majority."},
@@ -137,7 +138,7 @@ var clusterChecks = []Check{
 			"The neighbours of the server notice it within a minute. A restart or a new address does not cause this finding."},
 	nodeKilledCheck,
 	{Code: NodeSilent, Area: Cluster, OfCluster: true, Limit: LongestLimit, NodeWide: true,
-		Causes: []string{CertExpired, ClockWrong, NetworkPartition, PathMTU, DiskSlow},
+		Causes: []string{HostHidden, CertExpired, ClockWrong, NetworkPartition, PathMTU, DiskSlow},
 		Passed: "Every node answers.",
 		Impact: Hurts, Title: "the node does not answer",
 		Explanation: "A node does not answer on its admin port, so its own checks did not run. The cure is to start the node only if its host " +
@@ -167,7 +168,7 @@ var clusterChecks = []Check{
 	{Code: LedgerUnbalanced, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "Every ledger balances.",
 		Impact: Hurts, Title: "the spool does not match its ledger",
 		Explanation: "The spool of a node holds other mail than its ledger says, so mail was lost or the spool is damaged."},
-	{Code: SecondCopy, Area: Cluster, Limit: localLimit, Cheap: true, Causes: []string{NodeSilent, PortClosed, DiskFull, DiskSlow},
+	{Code: SecondCopy, Area: Cluster, Limit: localLimit, Cheap: true, Causes: []string{HostHidden, NodeSilent, PortClosed, DiskFull, DiskSlow},
 		Passed: "No waiting mail lacks a second copy that it should have.",
 		Impact: Hurts, OfWarning: Endangers, Title: "mail lacks its second copy",
 		Explanation: "Mail that should have a [second copy](../second-copy.md) has none, or a node keeps copies for a node that is away. " +
@@ -181,7 +182,7 @@ var clusterChecks = []Check{
 		Impact: Hurts, Title: "the node refuses mail",
 		Explanation: "A node has told the others that it takes no mail, for example because its disk hangs or its virtual server is " +
 			"paused. Mail goes round the node where it can, and mail for its mailboxes waits."},
-	{Code: NodeTakesNoMail, Area: Cluster, Limit: LongestLimit, Causes: []string{PortClosed, CertExpired, ClockWrong, NodeRefusesMail},
+	{Code: NodeTakesNoMail, Area: Cluster, Limit: LongestLimit, Causes: []string{HostHidden, PortClosed, CertExpired, ClockWrong, NodeRefusesMail},
 		Passed: "Every node takes mail from the others.",
 		Impact: Hurts, Title: "other nodes cannot hand mail to the node",
 		Explanation: "A node runs, but other nodes have failed to hand it mail for half a minute."},
@@ -198,26 +199,27 @@ var clusterChecks = []Check{
 		Impact: Hurts, OfWarning: Advice, Title: "a connector has none that leads back",
 		Explanation: "A connector leads from one routing group to another, and none leads back. Replies and bounces need another route, " +
 			"and the check fails if there is none."},
-	{Code: LinkDown, Area: Cluster, Limit: LongestLimit, Causes: []string{SmartHostRecovered, NodeSilent, PortClosed, NodeRefusesMail,
+	{Code: LinkDown, Area: Cluster, Limit: LongestLimit, Causes: []string{HostHidden, SmartHostRecovered, NodeSilent, PortClosed, NodeRefusesMail,
 		PathMTU, NodeTakesNoMail, CertExpired, PasswordFile, SecretExpired,
 		SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin, LMTP}, Passed: "Every link is up.",
 		Impact: Hurts, Title: "a connector is down",
 		Explanation: "A bridgehead cannot send over a connector. Mail takes another route if there is one. The bridgehead keeps " +
 			"trying, and puts the link back into service by itself."},
-	{Code: ServerDown, Area: Cluster, Limit: LongestLimit, Causes: []string{PathMTU, NodeSilent, PortClosed, CertExpired, GroupUnjoined, LinkDown},
+	{Code: ServerDown, Area: Cluster, Limit: LongestLimit, Causes: []string{HostHidden, PathMTU, NodeSilent, PortClosed, CertExpired, GroupUnjoined, LinkDown},
 		Passed: "Link state has every server as alive.",
 		Impact: Hurts, Title: "the other nodes see the server as down",
 		Explanation: "According to link state, a server is down or has never been heard of. No mail is routed through it."},
-	{Code: GroupCutOff, Area: Cluster, Limit: LongestLimit, Causes: []string{NodeSilent, GroupUnjoined, LinkOneWay, LinkDown, ServerDown},
+	{Code: GroupCutOff, Area: Cluster, Limit: LongestLimit, Causes: []string{HostHidden, NodeSilent, GroupUnjoined, LinkOneWay, LinkDown, ServerDown},
 		Passed: "Every routing group reaches every other.",
 		Impact: Hurts, Title: "a routing group is cut off",
 		Explanation: "No working route leads from one routing group to another, so the mail between them waits."},
-	{Code: NoWayOut, Area: Cluster, Limit: LongestLimit, Causes: []string{SmartHostRecovered, NodeSilent, GroupUnjoined, LinkDown, ServerDown, GroupCutOff},
+	{Code: NoWayOut, Area: Cluster, Limit: LongestLimit,
+		Causes: []string{HostHidden, SmartHostRecovered, NodeSilent, GroupUnjoined, LinkDown, ServerDown, GroupCutOff},
 		Passed: "Every routing group has a route to the Internet.",
 		Impact: Hurts, OfWarning: Advice, Title: "no route leads to the Internet",
 		Explanation: "A routing group reaches no working connector for the address space `*`. If the organisation has no such " +
 			"connector at all, as may be intended for an inside relay, this is only a warning."},
-	{Code: NodesDisagree, Area: Cluster, Limit: LongestLimit, Causes: []string{EtcdUnreachable, DirectoryRefused, NodeSilent, PortClosed,
+	{Code: NodesDisagree, Area: Cluster, Limit: LongestLimit, Causes: []string{HostHidden, EtcdUnreachable, DirectoryRefused, NodeSilent, PortClosed,
 		PathMTU, LinkDown, ServerDown, GroupUnjoined, DiskSlow}, Passed: "All nodes have the same link state and configuration.",
 		Impact: Endangers, Title: "the nodes disagree about routes or the configuration",
 		Explanation: "The nodes have had different link state or different revisions of the configuration for several seconds, " +
@@ -248,9 +250,9 @@ var clusterChecks = []Check{
 	linkDegradedCheck,
 	spareRefusesCheck,
 	{Code: MailStalled, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "No mail has stalled.",
-		Causes: []string{SmartHostRecovered, DiskFull, PasswordFile, PortClosed, NodeSilent, NodeRefusesMail, NodeTakesNoMail, Drained, LinkDown, ServerDown,
-			GroupCutOff, NoWayOut, Resolver, OutboundPort, SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin, Milter, LMTP, MailFolder, ProviderHold,
-			DiskSlow, LinkDegraded},
+		Causes: []string{HostHidden, SmartHostRecovered, DiskFull, PasswordFile, PortClosed, NodeSilent, NodeRefusesMail, NodeTakesNoMail, Drained,
+			LinkDown, ServerDown, GroupCutOff, NoWayOut, Resolver, OutboundPort, SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin, Milter, LMTP,
+			MailFolder, ProviderHold, DiskSlow, LinkDegraded},
 		Impact: Hurts, Title: "mail has stalled",
 		Explanation: "Mail waits, and the finding gives the reason of its queue. For your own nodes, mailbox stores and smart hosts, the " +
 			"check warns after a minute and fails after 15 minutes. For other people's mail hosts it warns after an hour and never fails, " +

@@ -27,6 +27,8 @@ type ClusterFacts struct {
 	// Silent has the reason for each node that gave no status, and Unchecked for each other node
 	// that did not run its checks.
 	Silent, Unchecked map[string]string
+	// Hidden names the nodes that are known to run, although their ports cannot be reached.
+	Hidden []string
 	// Paths has, for each other node, what a new connection to its admin port met.
 	Paths   map[string]phrase.Fault
 	Clocks  map[string]Offset

@@ -18,7 +18,7 @@ const (
 )
 
 var linkDegradedCheck = Check{Code: LinkDegraded, Area: Cluster, Limit: localLimit, Cheap: true,
-	Causes: []string{NodeSilent, PortClosed, NodeRefusesMail, PathMTU, NodeTakesNoMail, DiskSlow, CertExpired, LinkDown,
+	Causes: []string{HostHidden, NodeSilent, PortClosed, NodeRefusesMail, PathMTU, NodeTakesNoMail, DiskSlow, CertExpired, LinkDown,
 		SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin, LMTP, ProviderHold},
 	Passed: "No link is degraded.",
 	Impact: Endangers, Title: "a connector is degraded",

@@ -17,7 +17,7 @@ func (c ClusterFacts) network() (found []Finding) {
 		switch _, silent := c.Silent[name]; {
 		case c.Paths[name] == phrase.FaultStalls: // short answers may still arrive over an old connection
 			stalled = append(stalled, name)
-		case c.Paths[name] == phrase.FaultSilent && silent:
+		case c.Paths[name] == phrase.FaultSilent && silent && !slices.Contains(c.Hidden, name):
 			lost = append(lost, name)
 		}
 	}
@@ -94,6 +94,8 @@ func (c ClusterFacts) silent() (found []Finding) {
 		case fault.OfCertificate():
 			f.Cure = instruction(verify.CertificateAdvice(fault))
 			f.DependsOn = []string{server(c.Asked), ClusterCA}
+		case slices.Contains(c.Hidden, name): // A router's refusal is no reason to start the node.
+			f.Cure, f.Paste = silenceCure(phrase.FaultSilent)
 		case c.Paths[name] == phrase.FaultOther:
 			f.Cure, f.Paste = silenceCure(fault)
 		default:

@@ -32,6 +32,7 @@ type neighbour struct {
 	address string
 	session *session // nil: no stream
 	since   time.Time
+	heard   time.Time // when its last frame arrived
 	lastErr string
 
 	diverged time.Time // since; zero: not
@@ -113,6 +114,7 @@ func (r *Runner) attach(s *session) error {
 		r.stepLocked(func(m *linkstate.Machine, now time.Time) []linkstate.Effect { return m.PeerLost(s.peer, now) })
 	}
 	n.session = s
+	n.heard = r.conf.Now()
 	n.since = r.conf.Now()
 	r.log.Info("gossip_peer_up", r.server("peer", s.peer), zap.String("address", n.address), zap.String("carrier", string(s.carrier)))
 	r.stepLocked(func(m *linkstate.Machine, now time.Time) []linkstate.Effect {
@@ -150,7 +152,18 @@ func (r *Runner) receive(s *session, f linkstate.Frame) {
 	if n == nil || n.session != s {
 		return
 	}
+	n.heard = r.conf.Now()
 	r.stepLocked(func(m *linkstate.Machine, now time.Time) []linkstate.Effect { return m.Receive(s.peer, f, now) })
+}
+
+// Heard returns when a neighbour last sent something, or zero if there is no stream to it.
+func (r *Runner) Heard(server mail.GUID) time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if n := r.neighbours[linkstate.GUID(server)]; n != nil && n.session != nil {
+		return n.heard
+	}
+	return time.Time{}
 }
 
 // Neighbours lists the peers of this node, sorted by GUID.

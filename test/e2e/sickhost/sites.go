@@ -32,6 +32,8 @@ type Plan struct {
 	Links []Link
 	// Previous names a site, other than paris, whose relay runs the previous release.
 	Previous string
+	// Hidden names a site that joins from behind NAT. See [Sites.Hide]. NewSites then does not wait for the nodes to agree.
+	Hidden string
 }
 
 // Triangle adds a dearer way between paris and berlin, which leads through oslo.
@@ -68,6 +70,9 @@ func NewSites(t testing.TB, plan Plan) *Sites {
 		s.machines[m.Site] = m
 	}
 	s.SetPaths(Near)
+	if plan.Hidden != "" {
+		s.Hide(plan.Hidden)
+	}
 	s.Usual, s.Spare = s.serve("usual"), s.serve("spare")
 	s.start("paris", fmt.Sprintf("postroad init --type relay --domain example.test --hostname paris-1.example.test --group paris "+
 		"--smart-host [%s] --relay-networks 127.0.0.1", s.machines["usual"].Addr))
@@ -81,7 +86,9 @@ func NewSites(t testing.TB, plan Plan) *Sites {
 		objects += fmt.Sprintf(connector, l.From, l.To, l.Cost) + fmt.Sprintf(connector, l.To, l.From, l.Cost)
 	}
 	s.machines["paris"].Run(t, objects, "postroadctl apply -f -").OK(t)
-	s.Settle()
+	if plan.Hidden == "" {
+		s.Settle()
+	}
 	return s
 }
 
