@@ -8,7 +8,8 @@ type Effects struct {
 	Ways []Move
 	// Spaces are the address spaces for which mail of a group leaves otherwise.
 	Spaces []SpaceMove
-	// CutOff are the groups that lose their last way in or out.
+	// CutOff are the groups that lose their last way in or out. A group that is left without servers has no mail, so ways to it
+	// and from it do not count.
 	CutOff []Cut
 	// Takeovers are the connectors that mail would cross by other bridgeheads.
 	Takeovers []Takeover
@@ -65,6 +66,10 @@ func WhatIfSenders(before, after Topology, m *Message, senders []SenderSet) Effe
 	have, wouldHave := fitness(&before), fitness(&after)
 	var e Effects
 	reach := newReach(len(groups))
+	serverless := make(map[GUID]bool)
+	for _, g := range after.Groups {
+		serverless[g.GUID] = len(wouldHave[g.GUID]) == 0
+	}
 	for i, from := range groups {
 		one, other := speakers(have[from], wouldHave[from])
 		a := was.seenBy(one)
@@ -77,7 +82,9 @@ func WhatIfSenders(before, after Topology, m *Message, senders []SenderSet) Effe
 			}
 			p := x.to(to)
 			q := y.to(to)
-			reach.note(i, j, p.open(), q.open())
+			if !serverless[from] && !serverless[to] {
+				reach.note(i, j, p.open(), q.open())
+			}
 			if !p.equal(q) {
 				e.Ways = append(e.Ways, Move{From: from, To: to, Before: p.way(), After: q.way()})
 			}

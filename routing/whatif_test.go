@@ -105,6 +105,33 @@ func TestWhatIfHeld(t *testing.T) {
 	}
 }
 
+// TestWhatIfMerge: a group that loses its last server is not cut off, but a group that was reached through it is.
+func TestWhatIfMerge(t *testing.T) {
+	build := func(lines ...string) Topology {
+		s := &story{names: make(map[GUID]string)}
+		for _, line := range lines {
+			if err := s.line(line); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return s.top
+	}
+	merged := func(top Topology) Topology {
+		top.Servers = slices.Clone(top.Servers)
+		top.Servers[1].Group = guid("a")
+		top.Connectors = nil
+		return top
+	}
+	two := []string{"server a-1 a", "server b-1 b", "rgc ab a b 1 local=a-1 remote=b-1", "rgc ba b a 1 local=b-1 remote=a-1"}
+	if top := build(two...); len(WhatIf(top, merged(top), nil).CutOff) > 0 {
+		t.Errorf("the merge of two groups cuts off %v", WhatIf(top, merged(top), nil).CutOff)
+	}
+	top := build(append(two, "server c-1 c", "rgc bc b c 1 local=b-1 remote=c-1")...)
+	if got, want := WhatIf(top, merged(top), nil).CutOff, []Cut{{Group: guid("a"), Out: true}, {Group: guid("c"), In: true}}; !slices.Equal(got, want) {
+		t.Errorf("cut off: %v, want %v", got, want)
+	}
+}
+
 // TestWhatIfNewGroup: a group that only one map has is out of reach in the other.
 func TestWhatIfNewGroup(t *testing.T) {
 	s := lineMap(t)

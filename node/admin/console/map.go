@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/verify"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
@@ -119,6 +120,9 @@ func (p *picture) markFailing(lastErrors map[string]string) {
 func (p *picture) connectorState(k *topologyv1.Connector) state {
 	if _, fails := p.failing[k.GetName()]; fails {
 		return state{warning, "failing"}
+	}
+	if !k.GetDisabled() && verify.EmptyEnd(p.shown, k) != "" {
+		return state{idle, "no server"}
 	}
 	return connectorState(k)
 }

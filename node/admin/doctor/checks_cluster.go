@@ -193,8 +193,9 @@ var clusterChecks = []Check{
 		Impact: Endangers, Title: "a drain keeps new mail away",
 		Explanation: "A node or connector is drained, so new mail is routed away from it. The warning reminds you to end the drain."},
 	{Code: GroupUnjoined, Area: Cluster, Limit: LongestLimit, Passed: "Every routing group has connectors to others.",
-		Impact: Hurts, Title: "a routing group has no connectors",
-		Explanation: "No connector leads to a routing group or from it."},
+		Impact: Hurts, Title: "no connector joins two routing groups",
+		Explanation: "No chain of connectors joins two routing groups that have servers. Their nodes may run, but they exchange neither mail " +
+			"nor link state. `postroadctl group connect` joins the groups."},
 	{Code: LinkOneWay, Area: Cluster, Limit: LongestLimit, Passed: "Every connector between routing groups has one back.",
 		Impact: Hurts, OfWarning: Advice, Title: "a connector has none that leads back",
 		Explanation: "A connector leads from one routing group to another, and none leads back. Replies and bounces need another route, " +
@@ -226,7 +227,8 @@ var clusterChecks = []Check{
 			"so they may choose different routes."},
 	{Code: ConnectorUnused, Area: Cluster, Limit: LongestLimit, Passed: "Every connector can be used.",
 		Impact: Advice, Title: "no mail can take a connector",
-		Explanation: "No mail can take a connector, because it is disabled, has no bridgehead or leads nowhere."},
+		Explanation: "No mail can take a connector, because it is disabled, has no bridgehead or leads nowhere, " +
+			"or because a routing group at one of its ends has no server."},
 	{Code: LoadUneven, Area: Cluster, Limit: LongestLimit, Passed: "Connectors of equal cost share the load.",
 		Impact: Advice, Title: "connectors do not share the load",
 		Explanation: "One of several connectors of equal cost has carried less than a quarter of its share in the last day."},

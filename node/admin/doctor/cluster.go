@@ -124,8 +124,7 @@ var validations = map[verify.CheckName]validation{
 		"postroadctl linkstate list"},
 	verify.GroupsReachable: {GroupCutOff, Fail, "The routing group ", "Repair, enable or undrain a connector between them, or add one.",
 		"postroadctl topology show"},
-	verify.GroupsJoined: {GroupUnjoined, Fail, "The routing group is alone: ",
-		"Apply one RoutingGroupConnector for each direction. This command explains the fields:", "postroadctl explain RoutingGroupConnector"},
+	verify.GroupsJoined: {GroupUnjoined, Fail, "", "Connect the two routing groups:", ""},
 	verify.GroupsHaveExit: {NoWayOut, Fail, "The routing group ", "Repair, enable or undrain an SMTPConnector for the address space *, or add one.",
 		"postroadctl topology show"},
 	verify.LinksLeadBack:    {LinkOneWay, Warn, "The connector ", "Apply a RoutingGroupConnector for the other direction.", ""},
@@ -214,6 +213,13 @@ func (c ClusterFacts) finding(v validation, d verify.Detail, names dependencies)
 		}
 	case EtcdStorage:
 		f.Object = Etcd + " " + d.Object
+	}
+	switch {
+	case f.Code == GroupUnjoined: // The text has the command too, because `status` shows no cures.
+		f.Paste = fmt.Sprintf("postroadctl group connect %s %s", d.Group, d.Object)
+		f.Text = fmt.Sprintf("No connector joins the routing groups %s and %s. `%s` adds one.", d.Group, d.Object, f.Paste)
+	case f.Code == ConnectorUnused && d.Group != "":
+		f.Cure = fmt.Sprintf("Add a host with `postroadctl node add NAME --group %s`, or remove the routing group with `postroadctl group remove %[1]s`.", d.Group)
 	}
 	return f
 }

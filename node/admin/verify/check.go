@@ -53,6 +53,8 @@ type Detail struct {
 	Object string
 	// Bridgehead is set if the detail is about one bridgehead of the connector Object.
 	Bridgehead string
+	// Group is the routing group that the cure concerns: the one to connect Object with, or the one that lacks a server.
+	Group string
 	// Reason is set if the line only adds the name of the object to it. Otherwise Text is the line.
 	Reason, Text string
 	// StillWorks marks a failure that does no harm yet.

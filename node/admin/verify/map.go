@@ -16,7 +16,7 @@ import (
 // links together.
 func Map(top routing.Topology) []Check {
 	m := newMap(top)
-	unused, spare := m.unused()
+	unused, waiting, spare := m.unused()
 	return []Check{
 		{Name: ServersUp, Failures: m.dead(), Remarks: m.drained()},
 		refusals(top),
@@ -25,7 +25,7 @@ func Map(top routing.Topology) []Check {
 		{Name: GroupsJoined, Failures: m.unjoined()},
 		{Name: GroupsHaveExit, Failures: m.wayOut()},
 		{Name: LinksLeadBack, Failures: m.oneWay()},
-		{Name: ConnectorsUsable, Failures: unused, Remarks: spare},
+		{Name: ConnectorsUsable, Failures: unused, Warnings: waiting, Remarks: spare},
 	}
 }
 
@@ -40,6 +40,7 @@ type orgMap struct {
 	members []int   // servers of each group
 	now     [][]int // least cost from group to group over links that are up
 	plan    [][]int // the same if all were up
+	parts   parts   // which groups with servers are joined by connectors, up or not
 }
 
 func newMap(top routing.Topology) *orgMap {
@@ -56,6 +57,14 @@ func newMap(top routing.Topology) *orgMap {
 		if g, ok := m.group[s.Group]; ok {
 			m.members[g]++
 		}
+	}
+	m.parts = newParts(len(top.Groups))
+	for i := range top.Connectors {
+		m.edges(&top.Connectors[i], func(from, to, _ int) {
+			if m.members[from] > 0 && m.members[to] > 0 {
+				m.parts.join(from, to)
+			}
+		})
 	}
 	m.now = m.distances(m.up)
 	m.plan = m.distances(func(c *routing.Connector) bool { return !c.Disabled })
@@ -115,11 +124,17 @@ func (m *orgMap) dead() []Detail {
 		switch {
 		case !s.Up:
 			found = append(found, Detail{Object: s.Name, Reason: s.Reason})
-		case s.Unheard:
+		case s.Unheard && !m.apart(s):
 			found = append(found, Detail{Object: s.Name, Reason: "nothing is heard of it: it never ran, or no connector joins its group to this one"})
 		}
 	}
 	return found
+}
+
+// apart reports whether no news of a server can reach this node. [orgMap.unjoined] names that cause.
+func (m *orgMap) apart(s routing.Server) bool {
+	self := m.server[m.top.Self]
+	return self != nil && len(m.parts) > 0 && m.parts[m.group[s.Group]] != m.parts[m.group[self.Group]]
 }
 
 // drained is what mail is kept away from: no failure, but worth knowing.
@@ -144,6 +159,9 @@ func (m *orgMap) down() []Detail {
 	var found []Detail
 	for i := range m.top.Connectors {
 		c := &m.top.Connectors[i]
+		if m.emptyEnd(c) != "" {
+			continue
+		}
 		for _, b := range c.Bridgeheads {
 			// A dead server is told of by itself.
 			if s := m.server[b.Server]; !c.Disabled && !b.Up && s != nil && s.Up {
@@ -189,27 +207,37 @@ func (m *orgMap) islands() []Detail {
 	return found
 }
 
-// unjoined are groups with servers that no connector joins to another group, up or not.
-func (m *orgMap) unjoined() []Detail {
-	joined := make([]bool, len(m.top.Groups))
-	for i := range m.top.Connectors {
-		m.edges(&m.top.Connectors[i], func(from, to, _ int) { joined[from], joined[to] = true, true })
-	}
-	var alone []Detail
-	inhabited := 0
-	for i, g := range m.top.Groups {
-		if m.members[i] == 0 {
-			continue
-		}
-		inhabited++
-		if !joined[i] {
-			alone = append(alone, Detail{Object: g.Name, Reason: "no connector leads to it or from it; write RoutingGroupConnectors"})
-		}
-	}
-	if inhabited < 2 {
+// unjoined has a detail for each part of the organisation that no connector joins to the largest part, up or not.
+func (m *orgMap) unjoined() (alone []Detail) {
+	if len(m.parts) == 0 {
 		return nil
 	}
+	servers := make([]int, len(m.parts))
+	for i, first := range m.parts {
+		servers[first] += m.members[i]
+	}
+	largest := slices.Index(servers, slices.Max(servers))
+	other := m.top.Groups[largest].Name
+	for i, g := range m.top.Groups {
+		if servers[i] > 0 && i != largest {
+			alone = append(alone, Detail{Object: g.Name, Group: other, Text: fmt.Sprintf("no connector joins the routing groups %s and %s", other, g.Name)})
+		}
+	}
 	return alone
+}
+
+// emptyEnd is [EmptyEnd] for this map.
+func (m *orgMap) emptyEnd(c *routing.Connector) string {
+	ends := []routing.GUID{c.Group}
+	if c.Kind == routing.RoutingGroupConnector && len(c.Targets) > 0 {
+		ends = append(ends, c.Targets[0].Group)
+	}
+	for _, end := range ends {
+		if g, ok := m.group[end]; ok && m.members[g] == 0 {
+			return m.top.Groups[g].Name
+		}
+	}
+	return ""
 }
 
 func servesAll(c *routing.Connector) bool {
@@ -254,11 +282,15 @@ func (m *orgMap) oneWay() []Detail {
 	return found
 }
 
-// unused are connectors that no message can take, with the reason; spare are
-// those that one takes only while others are down.
-func (m *orgMap) unused() (unused []Detail, spare []string) {
+// unused are connectors that no message can take, with the reason; waiting are those whose routing
+// group has no server; spare are those that one takes only while others are down.
+func (m *orgMap) unused() (unused, waiting []Detail, spare []string) {
 	for i := range m.top.Connectors {
 		c := &m.top.Connectors[i]
+		if group := m.emptyEnd(c); group != "" && !c.Disabled {
+			waiting = append(waiting, Detail{Object: c.Name, Group: group, Text: c.Name + " carries no mail while the routing group " + group + " has no server"})
+			continue
+		}
 		if why := m.useless(c); why != "" {
 			unused = append(unused, Detail{Object: c.Name, Text: c.Name + " " + why})
 			continue
@@ -274,7 +306,7 @@ func (m *orgMap) unused() (unused []Detail, spare []string) {
 			}
 		})
 	}
-	return unused, spare
+	return unused, waiting, spare
 }
 
 func (m *orgMap) useless(c *routing.Connector) string {
@@ -282,9 +314,9 @@ func (m *orgMap) useless(c *routing.Connector) string {
 	case c.Disabled:
 		return "is disabled"
 	case len(c.Bridgeheads) == 0:
-		return "has no bridgehead: none of those named exists, or its group has no servers"
+		return "has no bridgehead: none of those named exists"
 	case c.Kind == routing.RoutingGroupConnector && len(c.Remote) == 0:
-		return "has no remote bridgehead: none of those named exists, or the target group has no servers"
+		return "has no remote bridgehead: none of those named exists"
 	case len(c.Targets) == 0 && len(c.AddressSpaces) == 0:
 		return "has no address space and leads to no group"
 	}

@@ -90,7 +90,14 @@ func TestMap(t *testing.T) {
 			top.Connectors = slices.DeleteFunc(top.Connectors, func(c routing.Connector) bool { return strings.Contains(c.Name, "oslo") })
 		}, []string{
 			island + "paris does not reach oslo; berlin does not reach oslo; oslo does not reach paris, berlin",
-			joined + "oslo: no connector leads to it or from it; write RoutingGroupConnectors", wayOut + "oslo reaches no connector for * that is up",
+			joined + "no connector joins the routing groups paris and oslo", wayOut + "oslo reaches no connector for * that is up",
+		}},
+		"a group without connectors is not blamed for its silence": {func(top *routing.Topology) {
+			top.Self, top.Servers[2].Unheard = guid("paris-1"), true
+			top.Connectors = slices.DeleteFunc(top.Connectors, func(c routing.Connector) bool { return strings.Contains(c.Name, "oslo") })
+		}, []string{
+			island + "paris does not reach oslo; berlin does not reach oslo; oslo does not reach paris, berlin",
+			joined + "no connector joins the routing groups paris and oslo", wayOut + "oslo reaches no connector for * that is up",
 		}},
 		"one group needs no connectors": {func(top *routing.Topology) {
 			top.Servers, top.Connectors = top.Servers[:1], top.Connectors[6:]
@@ -140,8 +147,8 @@ func TestUselessConnectors(t *testing.T) {
 	connector(&top, "paris-berlin").Remote = nil
 	connector(&top, "internet").AddressSpaces = nil
 	connector(&top, "berlin-oslo").Bridgeheads = nil
-	const want = used + "paris-berlin has no remote bridgehead: none of those named exists, or the target group has no servers; " +
-		"berlin-oslo has no bridgehead: none of those named exists, or its group has no servers; " +
+	const want = used + "paris-berlin has no remote bridgehead: none of those named exists; " +
+		"berlin-oslo has no bridgehead: none of those named exists; " +
 		"internet has no address space and leads to no group"
 	got := failures(Map(top))
 	if !slices.ContainsFunc(got, func(s string) bool { return strings.HasPrefix(s, want) }) {

@@ -45,6 +45,7 @@ type LinkHealth struct {
 	broken, resting                           []string // connectors that are down, and those that are drained
 	beyond                                    []string // connectors whose state a partition hides
 	up                                        []string // the other connectors
+	empty                                     []string // routing groups without servers, whose connectors are not counted
 	// degraded has the measure of each connector that is up, but half works.
 	degraded map[string]string
 }
@@ -52,19 +53,27 @@ type LinkHealth struct {
 // LinkHealthOf reads the link state of one node.
 func LinkHealthOf(m *topologyv1.ShowResponse) (h LinkHealth) {
 	h.degraded = make(map[string]string)
+	apart := verify.Apart(m)
 	for _, g := range m.GetGroups() {
 		for _, s := range g.GetServers() {
 			h.nodes++
 			lists := map[string]*[]string{"down": &h.down, "suspect": &h.suspect, "unknown": &h.unknown, "refuses mail": &h.refusing,
 				"drained hard": &h.drained, "drained soft": &h.drained, "slow disk": &h.slow}
 			_, word := ServerState(s)
-			if list := lists[word]; list != nil {
+			outOfEarshot := word == "unknown" && slices.Contains(apart, s.GetName()) // Only a question shows whether it answers.
+			if list := lists[word]; list != nil && !outOfEarshot {
 				*list = append(*list, s.GetName())
 			}
 		}
 	}
 	for _, c := range m.GetConnectors() {
 		if c.GetDisabled() {
+			continue
+		}
+		if group := verify.EmptyEnd(m, c); group != "" {
+			if !slices.Contains(h.empty, group) {
+				h.empty = append(h.empty, group)
+			}
 			continue
 		}
 		h.connectors++
@@ -270,6 +279,7 @@ func (o Overview) Verdict() Verdict {
 	troubles := len(all)
 	name(Idle, "/nodes", h.drained, "node", "is drained", "are drained")
 	name(Idle, "/map", h.resting, "connector", "is drained", "are drained")
+	name(Idle, "/map", h.empty, "routing group", "has no server", "have no server")
 	messages(Idle, w.Frozen, "is frozen", "are frozen")
 	messages(Idle, w.Retrying, "waits for another attempt", "wait for another attempt")
 	count(Idle, "/queues", w.Files, "file waits to be picked up", "files wait to be picked up")
