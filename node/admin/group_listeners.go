@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -49,17 +50,22 @@ func coverageOf(stored, objs []*directory.Object) coverage {
 		before[directory.KeyOf(o)] = o
 	}
 	after := maps.Clone(before)
+	former := map[string]string{} // A routing group that is only renamed asks nothing new of its nodes.
 	for _, o := range objs {
+		if g := directory.FormerSelf(o, before); g != nil {
+			former[directory.KeyOf(o).Name] = directory.KeyOf(g).Name
+		}
 		if o.GetServer() != nil || o.GetVirtualServer() != nil {
 			after[directory.KeyOf(o)] = o
 		}
 	}
+	differs := func(was, now string) bool { return was != cmp.Or(former[now], now) }
 	c := coverage{entering: map[string]directory.Key{}, groups: map[string]string{}}
 	covered := map[string]directory.Key{}
 	for key, o := range after {
 		if v := o.GetVirtualServer(); directory.OfGroup(v) {
 			covered[v.GetRoutingGroup()] = key
-			if before[key].GetVirtualServer().GetRoutingGroup() != v.GetRoutingGroup() {
+			if differs(before[key].GetVirtualServer().GetRoutingGroup(), v.GetRoutingGroup()) {
 				c.spreading = append(c.spreading, o)
 			}
 		}
@@ -70,7 +76,7 @@ func coverageOf(stored, objs []*directory.Object) coverage {
 			continue
 		}
 		c.groups[key.Name] = now.GetRoutingGroup()
-		moves := was != nil && (was.GetRoutingGroup() != now.GetRoutingGroup() || directory.Exposed(was))
+		moves := was != nil && (differs(was.GetRoutingGroup(), now.GetRoutingGroup()) || directory.Exposed(was))
 		if by, ok := covered[now.GetRoutingGroup()]; ok && moves {
 			c.entering[key.Name] = by
 		}

@@ -11,6 +11,24 @@ import (
 	"github.com/postroad/postroad/store/directory/document"
 )
 
+func TestARenameAsksNothingOfOlderNodes(t *testing.T) {
+	objects := func(group string) []*directory.Object {
+		objs, err := document.DecodeYAML(strings.NewReader(strings.ReplaceAll(`{kind: RoutingGroup, name: GROUP}
+---
+{kind: Server, name: a, spec: {routingGroup: GROUP}}
+---
+{kind: VirtualServer, name: mx, spec: {routingGroup: GROUP}}`, "GROUP", group)), "test")
+		if err != nil {
+			t.Fatal(err)
+		}
+		objs[0].Metadata.Guid, objs[0].Metadata.Revision = "01234567-89ab-cdef-0123-456789abcdef", 3
+		return objs
+	}
+	if c := coverageOf(objects("oslo"), objects("bergen")); len(c.spreading)+len(c.entering) > 0 {
+		t.Errorf("got %+v, want nothing that spreads or enters", c)
+	}
+}
+
 func TestOlderNodesAndVirtualServersOfAGroup(t *testing.T) {
 	decode := func(lines ...string) []*directory.Object {
 		objs, err := document.DecodeYAML(strings.NewReader(strings.Join(lines, "\n---\n")), "test")

@@ -362,7 +362,7 @@ func (s Stored) owners(c *checker, changes []Change, after map[string]*directory
 				c.addressTaken(i, a, owner)
 			}
 		}
-		if owner := s.GUIDOwner(ch.After.GetMetadata().GetGuid()); owner != "" && owner != c.at.String() {
+		if owner := s.GUIDOwner(ch.After.GetMetadata().GetGuid()); owner != "" && owner != c.at.String() && !takesOver(ch, changes) {
 			c.failf("guid", "is that of %s; leave it out to get a new one", owner)
 		}
 	}

@@ -81,6 +81,14 @@ func (d *Directory) plan(ctx context.Context, req request) (*plan, error) {
 			o = proto.CloneOf(o)
 			o.Metadata.Revision = 0
 		}
+		if former := directory.FormerSelf(o, p.config); former != nil && author.Apply.GetEdited() {
+			created, deleted, err := directory.Rename(former, o)
+			if err != nil {
+				return nil, err
+			}
+			p.changes, stale = append(p.changes, created), append(stale, deleted)
+			continue
+		}
 		change, err := directory.Merge(o, p.current(directory.KeyOf(o)))
 		if err != nil {
 			return nil, err

@@ -25,7 +25,7 @@ func covers(c Case, ch directory.Change) bool {
 	switch c.Permit.Method {
 	case directoryv1.DirectoryService_Apply_FullMethodName, directoryv1.DirectoryService_ApplyAll_FullMethodName,
 		directoryv1.DirectoryService_ApplyProvisionally_FullMethodName:
-		return requested && ch.After != nil
+		return requested && (ch.After != nil || c.Operation == Requested && directory.IsRenamed(ch, c.Changes))
 	case directoryv1.DirectoryService_ApplyLabelled_FullMethodName, directoryv1.DirectoryService_Undo_FullMethodName,
 		directoryv1.DirectoryService_Restore_FullMethodName:
 		return requested
