@@ -18,23 +18,23 @@ import (
 
 func groupCommand(c *cli) *cobra.Command {
 	cmd := group("group", "List, add and connect routing groups, which are the sites of an organisation",
-		groupList(c), groupAdd(c), groupRemove(c), groupConnect(c), groupDisconnect(c), groupCost(c), groupBridgeheads(c), groupMove(c))
+		groupList(c), groupAdd(c), groupRemove(c), groupConnect(c), groupDisconnect(c), groupCost(c), groupBridgeheads(c), groupMove(c), groupRename(c))
 	cmd.Long = `A routing group is a set of servers that deliver to each other directly, usually those of one
 site. Connectors carry mail between routing groups, over the route with the lowest total cost.
 
 Each change first shows which routes it affects. With --dry-run it also shows the objects as
-'diff' does, and changes nothing. A change that would leave mail without a route is refused with
-exit code 4, unless you give --force. With -o json or -o yaml, the output has the form of 'diff'.
+'diff' does, and changes nothing. A change that would leave mail without a route, or a server
+without a keeper for its second copies, is refused with exit code 4, unless you give --force.
+With -o json or -o yaml, the output has the form of 'diff'.
 
 Distribution groups are recipients, and these commands do not concern them.`
 	return cmd
 }
 
 // groupEdit completes a command that makes one edit.
-func groupEdit(c *cli, cmd *cobra.Command, mayCut bool, plan func(l layout.Layout, args []string) (layout.Edit, error)) *cobra.Command {
-	var how editing
+func groupEdit(c *cli, cmd *cobra.Command, how editing, plan func(l layout.Layout, args []string) (layout.Edit, error)) *cobra.Command {
 	how.flags(cmd)
-	if mayCut {
+	if how.mayCut {
 		how.forceFlag(cmd)
 	}
 	cmd.RunE = c.runLong(func(ctx context.Context, args []string) error {
@@ -107,7 +107,7 @@ func groupAdd(c *cli) *cobra.Command {
 		Long:    `Create a routing group without servers. 'node add --group' also creates a routing group if needed.`,
 		Example: "  postroadctl group add oslo --connect paris,berlin --cost 20",
 		Args:    needs("GROUP"),
-	}, false, func(l layout.Layout, args []string) (layout.Edit, error) {
+	}, editing{}, func(l layout.Layout, args []string) (layout.Edit, error) {
 		if cost != 0 && len(others) == 0 {
 			return layout.Edit{}, &failure{errors.New("--cost is the cost of the connectors that --connect creates; give both"), exitUsage}
 		}
@@ -124,14 +124,14 @@ func groupRemove(c *cli) *cobra.Command {
 		Use:   "remove GROUP",
 		Short: "Delete a routing group that has no servers, with its connectors to other routing groups",
 		Args:  needs("GROUP"),
-	}, true, func(l layout.Layout, args []string) (layout.Edit, error) { return l.RemoveGroup(args[0]) })
+	}, editing{mayCut: true}, func(l layout.Layout, args []string) (layout.Edit, error) { return l.RemoveGroup(args[0]) })
 }
 
 // linkEdit is groupEdit for the link between the routing groups of the first two arguments.
 func linkEdit(c *cli, cmd *cobra.Command, mayCut bool, plan func(l layout.Layout, k layout.Link, args []string) (layout.Edit, error)) *cobra.Command {
 	var oneWay bool
 	cmd.Flags().BoolVar(&oneWay, "one-way", false, "only the direction from GROUP to OTHER")
-	return groupEdit(c, cmd, mayCut, func(l layout.Layout, args []string) (layout.Edit, error) {
+	return groupEdit(c, cmd, editing{mayCut: mayCut}, func(l layout.Layout, args []string) (layout.Edit, error) {
 		return plan(l, layout.Link{From: args[0], To: args[1], OneWay: oneWay}, args)
 	})
 }
@@ -201,7 +201,7 @@ connector, such as the one to the Internet.`,
 			}
 			return nil
 		},
-	}, true, func(l layout.Layout, args []string) (layout.Edit, error) {
+	}, editing{mayCut: true}, func(l layout.Layout, args []string) (layout.Edit, error) {
 		choice.Group = args[0]
 		choice.Servers = nil
 		for _, arg := range args[1:] {
@@ -224,8 +224,29 @@ func groupMove(c *cli) *cobra.Command {
 		Use:   "move SERVER GROUP",
 		Short: "Move a server into another routing group",
 		Long: `Move a server into another routing group. The server keeps its mailboxes and its queued mail, and
-needs no restart. It is taken out of the lists of bridgeheads of its old group.`,
+needs no restart. It is taken out of the lists of bridgeheads of its old group.
+
+The server then runs the virtual servers of its new routing group. If those do not relay for all
+its present clients, a warning names these clients and the command that keeps them. Use --dry-run
+first, and run that command before the move.
+
+A move that takes the last keeper of second copies from this server or another needs --force.`,
 		Example: "  postroadctl group move paris-3 lyon",
 		Args:    needs("SERVER", "GROUP"),
-	}, true, func(l layout.Layout, args []string) (layout.Edit, error) { return l.MoveServer(args[0], args[1]) })
+	}, editing{mayCut: true}, func(l layout.Layout, args []string) (layout.Edit, error) { return l.MoveServer(args[0], args[1]) })
+}
+
+func groupRename(c *cli) *cobra.Command {
+	return groupEdit(c, &cobra.Command{
+		Use:   "rename GROUP NEW-NAME",
+		Short: "Give a routing group another name",
+		Long: `Give a routing group another name, in one change of the group and of all objects that name it.
+Routes, bridgeheads and keepers stay as they are, mail keeps flowing, and no node needs a restart.
+Servers, connectors and virtual servers keep their own names, such as oslo-1 and paris-oslo.
+
+If you keep the configuration in files, change the name there too. A routing group that the objects
+of a mounted file name cannot be renamed with this command.`,
+		Example: "  postroadctl group rename office paris",
+		Args:    needs("GROUP", "NEW-NAME"),
+	}, editing{renames: true}, func(l layout.Layout, args []string) (layout.Edit, error) { return l.RenameGroup(args[0], args[1]) })
 }

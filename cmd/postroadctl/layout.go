@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/verify"
@@ -23,6 +26,7 @@ import (
 type editing struct {
 	dryRun, force bool
 	mayCut        bool // the command can take routes away, and so has --force
+	renames       bool // the command changes only a name, and so no route
 	reason        string
 }
 
@@ -33,7 +37,7 @@ func (e *editing) flags(cmd *cobra.Command) {
 
 func (e *editing) forceFlag(cmd *cobra.Command) {
 	e.mayCut = true
-	cmd.Flags().BoolVar(&e.force, "force", false, "make the change although some mail would have no route left")
+	cmd.Flags().BoolVar(&e.force, "force", false, "make the change although some mail would have no route left, or a server no keeper")
 }
 
 // readLayout reads what an edit is planned against.
@@ -66,6 +70,22 @@ func (e editing) keepsRoutes(effects *topologyv1.WhatIfResponse, after layout.La
 		exitConflict}
 }
 
+// keepsKeepers refuses a change that takes the last keeper from a server, unless it is forced.
+func (e editing) keepsKeepers(l layout.Layout, edit layout.Edit) error {
+	if e.force || !e.mayCut {
+		return nil
+	}
+	lost, err := l.LostKeepers(edit)
+	if len(lost) == 0 {
+		return err
+	}
+	text := "nothing was changed, because a server would be left without a keeper; give it one first, or use --force"
+	for _, k := range lost {
+		text += "\n  " + k.String()
+	}
+	return &failure{errors.New(text), exitConflict}
+}
+
 // edited is an edit that was made, or with --dry-run only checked.
 type edited struct {
 	apply   *directoryv1.ApplyResponse
@@ -85,17 +105,24 @@ func (e editing) shows(effects *topologyv1.WhatIfResponse) bool {
 // editLayout shows on w what an edit does to objects and routes, and then makes it.
 func (c *cli) editLayout(ctx context.Context, w io.Writer, l layout.Layout, e layout.Edit, how editing) (edited, error) {
 	preview, err := client.Edit(ctx, c.timeout, c.conn, e, how.reason, true)
-	if err != nil {
+	if how.renames && status.Code(err) == codes.Aborted {
+		return edited{}, &failure{fmt.Errorf("nothing was changed; if nobody else is changing the configuration, the node or a member of etcd "+
+			"is too old to rename a routing group, so upgrade it: %w", failed(err)), exitConflict}
+	} else if err != nil {
 		return edited{}, refused(err)
 	}
-	effects, unknown := c.effectsOn(ctx, l, preview.GetChanges())
+	var effects *topologyv1.WhatIfResponse
+	var unknown error
+	if !how.renames {
+		effects, unknown = c.effectsOn(ctx, l, preview.GetChanges())
+	}
 	if unknown != nil && how.mayCut && !how.force {
 		return edited{}, fmt.Errorf("nothing was changed, because the effect on routes is not known; --force makes the change anyway: %w", failed(unknown))
 	} else if unknown != nil {
 		c.warn([]string{fmt.Sprintf("the effect on routes is not known: %v", failed(unknown))})
 	}
 	done := edited{preview, effects}
-	c.warn(preview.GetWarnings())
+	c.warn(slices.Concat(preview.GetWarnings(), e.Warnings))
 	if changed(preview) == 0 {
 		return done, printText(w, "Nothing changes.\n")
 	}
@@ -105,7 +132,7 @@ func (c *cli) editLayout(ctx context.Context, w io.Writer, l layout.Layout, e la
 	if how.shows(done.effects) {
 		err = cmp.Or(err, c.printEffects(w, done.effects), printText(w, "\n"))
 	}
-	if err = cmp.Or(err, how.keepsRoutes(done.effects, l.After(e))); err != nil {
+	if err = cmp.Or(err, errors.Join(how.keepsRoutes(done.effects, l.After(e)), how.keepsKeepers(l, e))); err != nil {
 		return done, err
 	}
 	if !how.dryRun {

@@ -31,6 +31,12 @@ type Edit struct {
 	Put, Delete []*directory.Object
 	// Notes are sentences that tell the administrator what was decided for them, or is left to do.
 	Notes []string
+	// Warnings name harm that the administrator can avert before the edit is made.
+	Warnings []string
+}
+
+func (e *Edit) warnf(format string, args ...any) {
+	e.Warnings = append(e.Warnings, fmt.Sprintf(format, args...))
 }
 
 func (e *Edit) notef(format string, args ...any) {
@@ -52,7 +58,11 @@ func (l Layout) After(e Edit) Layout {
 	for _, o := range slices.Concat(e.Put, e.Delete) {
 		touched[directory.KeyOf(o)] = true
 	}
-	kept := slices.DeleteFunc(slices.Clone(l), func(o *directory.Object) bool { return touched[directory.KeyOf(o)] })
+	renamed := Layout(e.Put).Of(directory.KindRoutingGroup)
+	kept := slices.DeleteFunc(slices.Clone(l), func(o *directory.Object) bool {
+		guid := o.GetMetadata().GetGuid()
+		return touched[directory.KeyOf(o)] || guid != "" && slices.ContainsFunc(renamed, func(g *directory.Object) bool { return g.GetMetadata().GetGuid() == guid })
+	})
 	return append(kept, e.Put...)
 }
 

@@ -1,7 +1,7 @@
 package layout
 
 import (
-	"fmt"
+	"errors"
 	"slices"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -36,6 +36,7 @@ func (l Layout) keepListening(e *Edit, before, after *directory.Object) {
 		v := o.GetVirtualServer()
 		if i := slices.IndexFunc(offered, func(other *directory.Object) bool { return directory.Displaces(v, other.GetVirtualServer()) }); i >= 0 {
 			e.notef("%s runs %s of its new routing group in place of %s.", server, directory.KeyOf(offered[i]), directory.KeyOf(o))
+			l.warnOfLostClients(e, after, o, offered[i])
 			continue
 		}
 		name := l.After(*e).freeName(server+"-"+nameOf(o), directory.KindVirtualServer)
@@ -80,7 +81,8 @@ func (l Layout) RemoveServer(server string) (Edit, error) {
 	if err := l.unused(e); err != nil {
 		return Edit{}, err
 	}
-	return e, l.keepersRemain(e)
+	err = l.keepersRemain(&e)
+	return e, err
 }
 
 // StopVirtualServers ends the SMTP sessions of a server's own virtual servers, each after its current message.
@@ -91,22 +93,17 @@ func (l Layout) StopVirtualServers(server string) (e Edit) {
 	return e
 }
 
-// keepersRemain refuses an edit that takes the last keeper from a server that requires second copies.
-func (l Layout) keepersRemain(e Edit) error {
-	before, err := directory.NewConfiguration(0, l)
-	if err != nil {
-		return err
-	}
-	after, err := directory.NewConfiguration(0, l.After(e))
-	if err != nil {
-		return err
-	}
-	for _, s := range after.Servers() {
-		if why := after.NoKeeper(s); why != "" && before.NoKeeper(s) == "" && slices.ContainsFunc(after.SecondCopies(s), directory.SecondCopy.Required) {
-			return fmt.Errorf("%s requires second copies and would refuse all mail: %s", s.Name, why)
+// keepersRemain refuses a removal that takes the last keeper from a server that requires second copies. Other servers only get
+// a note, because a host that is gone must be removable.
+func (l Layout) keepersRemain(e *Edit) error {
+	lost, err := l.LostKeepers(*e)
+	for _, k := range lost {
+		if k.Required {
+			return errors.New(k.String())
 		}
+		e.notef("%s is left without a keeper for its second copies: %s.", k.Server, k.Why)
 	}
-	return nil
+	return err
 }
 
 func (l Layout) noteEmptied(e *Edit, leaving *directory.Object) {
