@@ -24,7 +24,7 @@ site. Connectors carry mail between routing groups, over the route with the lowe
 
 Each change first shows which routes it affects. With --dry-run it also shows the objects as
 'diff' does, and changes nothing. A change that would leave mail without a route, or a server
-without a keeper for its second copies, is refused with exit code 4, unless you give --force.
+without the keeper that it requires, is refused with exit code 4, unless you give --force.
 With -o json or -o yaml, the output has the form of 'diff'.
 
 Distribution groups are recipients, and these commands do not concern them.`
@@ -230,7 +230,7 @@ The server then runs the virtual servers of its new routing group. If those do n
 its present clients, a warning names these clients and the command that keeps them. Use --dry-run
 first, and run that command before the move.
 
-A move that takes the last keeper of second copies from this server or another needs --force.`,
+A move that takes the last keeper from a server that requires second copies needs --force.`,
 		Example: "  postroadctl group move paris-3 lyon",
 		Args:    needs("SERVER", "GROUP"),
 	}, editing{mayCut: true}, func(l layout.Layout, args []string) (layout.Edit, error) { return l.MoveServer(args[0], args[1]) })

@@ -70,20 +70,25 @@ func (e editing) keepsRoutes(effects *topologyv1.WhatIfResponse, after layout.La
 		exitConflict}
 }
 
-// keepsKeepers refuses a change that takes the last keeper from a server, unless it is forced.
-func (e editing) keepsKeepers(l layout.Layout, edit layout.Edit) error {
-	if e.force || !e.mayCut {
+// keepsKeepers refuses a change after which a server would refuse mail for lack of a keeper, unless it is forced. Of servers that
+// only prefer second copies, it warns.
+func (c *cli) keepsKeepers(l layout.Layout, edit layout.Edit, how editing) error {
+	if how.force || !how.mayCut {
 		return nil
 	}
 	lost, err := l.LostKeepers(edit)
-	if len(lost) == 0 {
+	refusing := ""
+	for _, k := range lost {
+		if k.Required {
+			refusing += "\n  " + k.String()
+		} else {
+			c.warn([]string{k.String()})
+		}
+	}
+	if refusing == "" {
 		return err
 	}
-	text := "nothing was changed, because a server would be left without a keeper; give it one first, or use --force"
-	for _, k := range lost {
-		text += "\n  " + k.String()
-	}
-	return &failure{errors.New(text), exitConflict}
+	return &failure{errors.New("nothing was changed, because a server would be left without a keeper; give it one first, or use --force" + refusing), exitConflict}
 }
 
 // edited is an edit that was made, or with --dry-run only checked.
@@ -132,7 +137,7 @@ func (c *cli) editLayout(ctx context.Context, w io.Writer, l layout.Layout, e la
 	if how.shows(done.effects) {
 		err = cmp.Or(err, c.printEffects(w, done.effects), printText(w, "\n"))
 	}
-	if err = cmp.Or(err, errors.Join(how.keepsRoutes(done.effects, l.After(e)), how.keepsKeepers(l, e))); err != nil {
+	if err = cmp.Or(err, errors.Join(how.keepsRoutes(done.effects, l.After(e)), c.keepsKeepers(l, e, how))); err != nil {
 		return done, err
 	}
 	if !how.dryRun {

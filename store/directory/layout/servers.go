@@ -81,8 +81,7 @@ func (l Layout) RemoveServer(server string) (Edit, error) {
 	if err := l.unused(e); err != nil {
 		return Edit{}, err
 	}
-	err = l.keepersRemain(&e)
-	return e, err
+	return e, l.keepersRemain(e)
 }
 
 // StopVirtualServers ends the SMTP sessions of a server's own virtual servers, each after its current message.
@@ -93,15 +92,13 @@ func (l Layout) StopVirtualServers(server string) (e Edit) {
 	return e
 }
 
-// keepersRemain refuses a removal that takes the last keeper from a server that requires second copies. Other servers only get
-// a note, because a host that is gone must be removable.
-func (l Layout) keepersRemain(e *Edit) error {
-	lost, err := l.LostKeepers(*e)
+// keepersRemain refuses a removal that takes the last keeper from a server that requires second copies.
+func (l Layout) keepersRemain(e Edit) error {
+	lost, err := l.LostKeepers(e)
 	for _, k := range lost {
 		if k.Required {
 			return errors.New(k.String())
 		}
-		e.notef("%s is left without a keeper for its second copies: %s.", k.Server, k.Why)
 	}
 	return err
 }

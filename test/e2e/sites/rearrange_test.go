@@ -95,7 +95,7 @@ func TestSitesAreRearranged(t *testing.T) {
 		r.arriveOnce("scan")
 	})
 	step("LastKeeper", func(r relays) {
-		r.says("group move berlin-1 lyon", 4, "nothing was changed", "berlin-1 would have no second copies", "paris-1 would have no second copies")
+		r.says("group move berlin-1 lyon --dry-run", 0, "berlin-1 would have no second copies", "paris-1 would have no second copies")
 		r.says("patch Organization secondCopy.mode=require", 0)
 		r.says("group move berlin-1 lyon", 4, "paris-1 requires second copies and would refuse all mail", "--force")
 		r.says("group move berlin-1 lyon --force", 0, "Server/berlin-1 changed")
