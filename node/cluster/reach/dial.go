@@ -31,6 +31,9 @@ type Config struct {
 
 // Dialer opens connections to hosts of the organisation. It is safe for many goroutines.
 type Dialer struct {
+	// Lines measures all connections that Dial has opened.
+	Lines transport.Lines
+
 	file    string
 	log     *zap.Logger
 	lookUp  func(ctx context.Context, network, name string) ([]netip.Addr, error)
@@ -84,6 +87,10 @@ func (d *Dialer) Close() {
 // [transport.Watch]. The error names DNS whenever DNS may be the cause, and does so after its
 // last colon, because link state keeps only that part of a long reason.
 func (d *Dialer) Dial(ctx context.Context, address string) (net.Conn, error) {
+	return d.Lines.Measuring(d.dial)(ctx, address)
+}
+
+func (d *Dialer) dial(ctx context.Context, address string) (net.Conn, error) {
 	name, port, ok := named(address)
 	if !ok {
 		return d.connect(ctx, address)

@@ -24,7 +24,12 @@ type DialFunc func(ctx context.Context, address string) (net.Conn, error)
 // It also stalls if the server's process hangs, because the kernel accepts connections for it.
 // A second connection, which needs only small packets, tells the two apart.
 func Try(ctx context.Context, dial DialFunc, address string, config *tls.Config, within time.Duration) phrase.Fault {
-	ctx, cancel := context.WithTimeout(ctx, within)
+	return (*Lines)(nil).Try(ctx, dial, address, config, within)
+}
+
+// Try is the function [Try] with a limit that follows the line.
+func (l *Lines) Try(ctx context.Context, dial DialFunc, address string, config *tls.Config, within time.Duration) phrase.Fault {
+	ctx, cancel := l.Within(ctx, address, within)
 	defer cancel()
 	conn, err := dial(ctx, address)
 	if err != nil {
