@@ -354,7 +354,7 @@ func (n *Node) startPipeline(p *parts, with pipelineParts) (*pipeline.Pipeline, 
 	pipe, err := pipeline.New(pipeline.Config{
 		Self: with.self, Version: n.deps.Version, Data: n.cfg.Data, Spool: with.spool, Pressure: with.pressure, Catalog: with.catalog,
 		Tracking: with.tracking, Top: n.top.Add, Devices: n.devices, Identity: n.identity, Connections: n.connections,
-		Gossip: l, Dial: n.hosts.Dial, Metrics: with.metrics, Logger: n.log,
+		Gossip: l, Dial: n.hosts.Dial, Lines: &n.hosts.Lines, Metrics: with.metrics, Logger: n.log,
 		Memory:         n.memory,
 		Listen:         n.deps.ListenSMTP,
 		MaySend:        n.maySend(with.spool),
@@ -394,7 +394,7 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 	a, err := admin.New(admin.Config{
 		Socket: n.cfg.AdminSocket, Listener: l, TLS: n.identity.ServerTLS(), Admits: n.admits(v.catalog), Verify: n.identity.Verify, FromNode: n.fromNode,
 		Delegated: n.delegated(v), Hashed: v.hashed, Certificate: n.identity.Certificate, Console: web.forAPI(),
-		ClientTLS: n.identity.ClientTLS, Dial: n.hosts.Dial, Node: v, Directory: changes.Client{Directory: v.directory},
+		ClientTLS: n.identity.ClientTLS, Dial: n.hosts.Dial, Lines: &n.hosts.Lines, Node: v, Directory: changes.Client{Directory: v.directory},
 		Catalog: catalogView{v.catalog}, Logger: n.log.Named("admin"), Top: n.topOf(v.stages.Tracking), ACME: v.stages.ACME, Restart: n.deps.Restart,
 		DeviceRecords: n.deviceRecords(v.catalog), Configuration: v.catalog.Config, TakenAway: v.takenAway,
 		Memory: n.memory, Channels: v.stages.Channels, TestWebhook: v.stages.Webhooks.Test, Receipt: v.stages.API.Receipt, Name: n.cfg.Name,

@@ -225,7 +225,8 @@ func (l *live[L]) listen(ctx context.Context, node string, after uint64, emit fu
 	}
 	ctx, cancel := context.WithCancelCause(onBehalf(ctx))
 	defer cancel(nil)
-	watchdog := time.AfterFunc(l.s.peers.timeout, func() { cancel(errNoPulse) })
+	slow := l.s.peers.lines.Longest(to.Address, l.s.peers.timeout)
+	watchdog := time.AfterFunc(min(slow, max(l.s.peers.timeout, handshakeTimeout)), func() { cancel(errNoPulse) })
 	defer watchdog.Stop()
 	recv, err := l.ask(ctx, redialing{conn}, node, after)
 	for err == nil {
@@ -237,7 +238,7 @@ func (l *live[L]) listen(ctx context.Context, node string, after uint64, emit fu
 		if !emit(b) {
 			return ctx.Err()
 		}
-		watchdog.Reset(max(3*pulse, l.s.peers.timeout))
+		watchdog.Reset(max(3*pulse, l.s.peers.timeout, min(slow, 6*pulse)))
 	}
 	if errors.Is(context.Cause(ctx), errNoPulse) {
 		return errNoPulse

@@ -27,8 +27,8 @@ type Notices interface {
 }
 
 const (
-	// surveyWithin is the time that `postroadctl doctor` has.
-	surveyWithin = 15 * time.Second
+	// surveyWithin has room for the checks of a node behind a full line. The notifier takes a survey of a minute for hung.
+	surveyWithin = 45 * time.Second
 	// relayWithin is longer than the slowest channel may take.
 	relayWithin = 50 * time.Second
 )

@@ -16,7 +16,10 @@ import (
 // node. A failed call cannot tell them: it says "no answer" for a cut line, a small MTU and a hung process alike.
 func (p *peers) paths(ctx context.Context, to []Peer, within time.Duration) map[string]phrase.Fault {
 	return faultsOf(to, func(n Peer) phrase.Fault {
-		return transport.Try(ctx, p.dialer(), n.Address, p.tls(n.Name), spared(ctx, within))
+		within := spared(ctx, within)
+		ctx, release := leavingTime(ctx, within)
+		defer release()
+		return p.lines.Try(ctx, p.dialer(), n.Address, p.tls(n.Name), within)
 	})
 }
 
@@ -33,9 +36,10 @@ func (p *peers) pathsToHosts(ctx context.Context, m *topologyv1.ShowResponse) ma
 		}
 	}
 	maps.Copy(faults, faultsOf(mailPorts, func(n Peer) phrase.Fault {
-		ctx, cancel := context.WithTimeout(ctx, spared(ctx, p.timeout))
-		defer cancel()
-		conn, err := p.dialer()(ctx, n.Address)
+		within := spared(ctx, p.timeout)
+		ctx, release := leavingTime(ctx, within)
+		defer release()
+		conn, err := p.lines.Limiting(p.dialer(), within)(ctx, n.Address)
 		if err == nil {
 			conn.Close()
 		} else if transport.DialFault(err) != phrase.FaultRefused {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"strings"
@@ -23,18 +24,23 @@ import (
 	"github.com/postroad/postroad/node/cluster/transport"
 )
 
-// peerTimeout is how long one node may take to answer another's question.
+// peerTimeout is how long one node may take to answer another's question. Like all limits for other nodes, it grows
+// with the line, see [transport.Lines].
 const peerTimeout = 2 * time.Second
 
-// connectTimeout bounds one attempt to connect. The next attempt looks the name up again, so a
+// connectTimeout bounds one attempt to open a TCP connection. The next attempt looks the name up again, so a
 // long one at an address that a host has left would keep commands from the new address.
 const connectTimeout = 5 * time.Second
+
+// handshakeTimeout bounds that attempt together with the handshakes of TLS and gRPC. It is long enough for any line.
+const handshakeTimeout = 30 * time.Second
 
 // peers keeps a connection to each node that was asked before.
 type peers struct {
 	list    func() []Peer
 	tls     func(node string) *tls.Config
 	dial    func(ctx context.Context, address string) (net.Conn, error)
+	lines   *transport.Lines
 	open    *cutoff.Set
 	timeout time.Duration
 	most    int64 // the memory that one answer may take
@@ -44,7 +50,7 @@ type peers struct {
 }
 
 func newPeers(c Config, timeout time.Duration) *peers {
-	return &peers{list: c.Node.Peers, tls: c.ClientTLS, dial: c.Dial, open: c.Connections, most: c.Memory.Most(),
+	return &peers{list: c.Node.Peers, tls: c.ClientTLS, dial: c.Dial, lines: c.Lines, open: c.Connections, most: c.Memory.Most(),
 		timeout: cmp.Or(c.PeerTimeout, timeout), conns: make(map[Peer]*grpc.ClientConn)}
 }
 
@@ -57,7 +63,8 @@ func (p *peers) conn(to Peer) (*grpc.ClientConn, error) {
 	again := backoff.DefaultConfig
 	again.MaxDelay = time.Second // else a node that was away for long stays silent for minutes more
 	c, err := grpc.NewClient("passthrough:///"+to.Address, grpc.WithTransportCredentials(p.open.Credentials(p.tls(to.Name))),
-		grpc.WithContextDialer(p.dial), grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: connectTimeout}),
+		grpc.WithContextDialer(p.lines.Limiting(p.dialer(), connectTimeout)),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: handshakeTimeout}),
 		intake.BoundAnswers(p.most/2, p.most))
 	if err != nil {
 		return nil, err
@@ -126,7 +133,10 @@ func forward[T any](ctx context.Context, s *Server, field, node string, within t
 
 // oneWithin asks one node.
 func oneWithin[T any](ctx context.Context, p *peers, to Peer, within time.Duration, ask question[T]) (T, error) {
-	ctx, cancel := context.WithTimeout(onBehalf(ctx), within)
+	began := time.Now()
+	ctx, release := leavingTime(onBehalf(ctx), within)
+	defer release()
+	ctx, cancel := p.lines.Within(ctx, to.Address, within)
 	defer cancel()
 	c, err := p.conn(to)
 	if err != nil {
@@ -134,8 +144,24 @@ func oneWithin[T any](ctx context.Context, p *peers, to Peer, within time.Durati
 		return none, err
 	}
 	answer, err := ask(ctx, redialing{c})
+	if waited := time.Since(began).Truncate(time.Second); status.Code(err) == codes.DeadlineExceeded && waited > within {
+		return answer, lateError{err, waited}
+	}
 	return answer, unknownRole(ctx, to.Name, err)
 }
+
+// leavingTime keeps a slow line from extending a limit into the time that the caller needs for its own reply.
+func leavingTime(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, max(limit, spared(ctx, limit+transport.LongestExtension)))
+}
+
+// lateError is the timeout of a question whose limit has grown with the line.
+type lateError struct {
+	error
+	waited time.Duration
+}
+
+func (e lateError) GRPCStatus() *status.Status { return status.Convert(e.error) }
 
 // redialing hides that a host has died and returned since the last call. Its connection looks
 // sound until something is sent; that call fails, and gRPC dials again for the next.
@@ -202,6 +228,9 @@ func spared(ctx context.Context, d time.Duration) time.Duration {
 // plain is why a node did not answer, without gRPC's frame and without the
 // address, which everybody who asked knows.
 func plain(err error, within time.Duration) string {
+	if late, ok := errors.AsType[lateError](err); ok {
+		within = late.waited
+	}
 	s := status.Convert(err)
 	if s.Code() == codes.DeadlineExceeded {
 		return fmt.Sprintf("no answer within %v", within.Round(100*time.Millisecond))

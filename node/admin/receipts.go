@@ -60,7 +60,9 @@ func (s *Server) FindReceipt(name string, mayBeUp func(directory.GUID) bool) (re
 			continue
 		}
 		all.Go(func() {
-			m, _ := oneWithin(context.Background(), s.peers, Peer{other.Name, directory.AdminAddress(other.Spec)}, receiptWithin, ask)
+			ctx, cancel := context.WithTimeout(context.Background(), receiptWithin) // A client waits, so a slow line gets no more time.
+			defer cancel()
+			m, _ := oneWithin(ctx, s.peers, Peer{other.Name, directory.AdminAddress(other.Spec)}, receiptWithin, ask)
 			mu.Lock()
 			defer mu.Unlock()
 			underWay = underWay || m.GetUnderWay()

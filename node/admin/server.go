@@ -26,6 +26,7 @@ import (
 	"github.com/postroad/postroad/internal/intake"
 	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/cluster/cutoff"
+	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/mail/dialog"
 	"github.com/postroad/postroad/node/observe/livelog"
 	acmev1 "github.com/postroad/postroad/proto/postroad/acme/v1"
@@ -72,6 +73,8 @@ type Config struct {
 	ClientTLS func(node string) *tls.Config
 	// Dial connects to the "host:port" of another node; nil: gRPC's own way.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Lines extends the time limits for nodes behind slow lines. It may be nil.
+	Lines *transport.Lines
 	// Connections ends the connections of withdrawn certificates. It may be nil.
 	Connections *cutoff.Set
 	// Memory is the node's budget for requests. It may be nil.

@@ -27,6 +27,7 @@ import (
 	"github.com/postroad/postroad/node/cluster/gossip"
 	"github.com/postroad/postroad/node/cluster/mailports"
 	"github.com/postroad/postroad/node/cluster/rollback"
+	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/inbound/checkpoint"
 	"github.com/postroad/postroad/node/inbound/httpd"
 	"github.com/postroad/postroad/node/inbound/localsenders"
@@ -90,6 +91,8 @@ type Config struct {
 	Gossip net.Listener
 	// Dial connects to the "host:port" of another node; nil: as to any other host.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Lines extends the time limits for nodes behind slow lines. It may be nil.
+	Lines *transport.Lines
 	// MaySend is called before each outbound connection. It may wait, and fails if the node must send nothing. It may be nil.
 	MaySend func(context.Context) error
 	// HearsDirectory says whether etcd answers.
@@ -204,6 +207,7 @@ func (p *Pipeline) wireLinks() (err error) {
 		Identify:     p.member.identify,
 		ClientTLS:    p.member.gossipTLS,
 		Dial:         c.Dial,
+		Lines:        c.Lines,
 		Connections:  c.Connections,
 		DialMail:     p.dialMail,
 		StatePath:    filepath.Join(c.Data, "linkstate"),

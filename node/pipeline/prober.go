@@ -16,6 +16,7 @@ import (
 	"github.com/postroad/postroad/node/outbound/deliver"
 	"github.com/postroad/postroad/node/queue"
 	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // wireProber makes the part that sends test messages and watches them pass.
@@ -79,7 +80,7 @@ func (p *Pipeline) nodeBehind(m *queue.Message) (mail.Hop, bool) {
 }
 
 const (
-	// handshakeWithin is ten round trips on a line between continents.
+	// handshakeWithin is the limit for a node in the same network. It grows with the line.
 	handshakeWithin = 4 * time.Second
 	// handshakeKept is how long the result of a handshake serves all probes for that node.
 	handshakeKept = 30 * time.Second
@@ -89,7 +90,8 @@ const (
 // that drops them not even a small probe gets a new connection, and link state sees only a timeout.
 func (p *Pipeline) handshakeStalls(hop mail.Hop) bool {
 	stalls, known := p.handshakes.LoadOrStore(hop.Server, sync.OnceValue(func() bool {
-		ctx, cancel := context.WithTimeout(p.ctx, handshakeWithin)
+		s, _ := p.Catalog.Config().ServerByGUID(hop.Server)
+		ctx, cancel := p.Lines.Within(p.ctx, directory.SMTPAddress(s.Spec), handshakeWithin)
 		defer cancel()
 		return p.Agent.Check(ctx, hop, nil).Failed == deliver.PhaseTLS && ctx.Err() != nil
 	}))

@@ -21,6 +21,7 @@ func (p *Pipeline) wireCopies() {
 		Identify:      p.member.identify,
 		ClientTLS:     p.member.gossipTLS,
 		Dial:          p.Dial,
+		Lines:         p.Lines,
 		Connections:   p.Connections,
 		Alive:         p.Alive,
 		CutOff:        p.cutOff,

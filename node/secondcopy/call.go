@@ -75,13 +75,13 @@ func (o *owner) call(ctx context.Context, p *peer) error {
 		}
 		p.hangUp, p.mustRelist = hangUp, false
 	})
-	conn, err := o.c.dial(p.server)
+	c := &call{owner: o, keeper: p.server, wake: p.wake, hangUp: hangUp, dead: time.AfterFunc(deadAfter, func() { hangUp(errSilent) })}
+	defer c.dead.Stop()
+	conn, err := o.c.dial(p.server, c.dialWatched(ctx))
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	c := &call{owner: o, keeper: p.server, wake: p.wake, hangUp: hangUp, dead: time.AfterFunc(deadAfter, func() { hangUp(errSilent) })}
-	defer c.dead.Stop()
 	c.unpassed = map[mail.ID]bool{}
 	if c.stream, err = secondcopyv1.NewSecondCopyServiceClient(conn).Keep(ctx); err == nil {
 		err = c.list(ctx)

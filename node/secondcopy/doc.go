@@ -12,7 +12,8 @@
 // creates. A mark is a position in the write history of the owner's spool. If that spool has passed (contains) a copy's
 // mark but lacks the message, the message was finished, not lost.
 //
-//	both    runner.go is the entry point, status.go reports the state, wire.go has the gRPC settings and conversions
+//	both    runner.go is the entry point, status.go reports the state, wire.go has the gRPC settings and conversions,
+//	        moving.go tells a slow line from a silent peer
 //	owner   store.go intercepts writes to the spool, settings.go reads the settings, owner.go tracks the keepers,
 //	        call.go keeps a stream open to each keeper, request.go builds the requests,
 //	        handover.go gives the mail of a node that leaves to its keepers

@@ -12,12 +12,13 @@ import (
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/cluster/cutoff"
+	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/spool"
 )
 
-// Config configures a Runner. All fields except Dial, Connections and Saved are required.
+// Config configures a Runner. All fields except Dial, Lines, Connections and Saved are required.
 type Config struct {
 	Self      mail.GUID
 	Directory func() *directory.Configuration // the organisation's current configuration
@@ -28,6 +29,8 @@ type Config struct {
 	Identify  func(tls.ConnectionState) (mail.GUID, error)
 	ClientTLS func(mail.GUID) (*tls.Config, error)
 	Dial      func(ctx context.Context, address string) (net.Conn, error)
+	// Lines extends the time limits for nodes behind slow lines. It may be nil.
+	Lines *transport.Lines
 	// Connections closes connections whose certificates are withdrawn. It may be nil.
 	Connections *cutoff.Set
 
@@ -78,7 +81,7 @@ const (
 	// tickEvery is how often owner and keeper check their time limits.
 	tickEvery = 250 * time.Millisecond
 	heartbeat = time.Second
-	// deadAfter is how long a stream may be silent before it is closed.
+	// deadAfter is how long a stream may be silent before it is closed. moving.go extends it for a slow line.
 	deadAfter = 10 * time.Second
 )
 

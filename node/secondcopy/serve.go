@@ -58,8 +58,11 @@ func (k *keeper) Keep(stream secondcopyv1.SecondCopyService_KeepServer) error {
 	k.own.heardOf(g)
 	ctx, hangUp := context.WithCancelCause(stream.Context())
 	s := &session{keeper: k, w: k.ownerState(g), stream: stream, bodies: map[mail.ID]*spool.Body{}}
-	s.dead = time.AfterFunc(deadAfter, func() { hangUp(errSilent) })
-	defer s.dead.Stop()
+	s.heard = time.Now()
+	go func() {
+		s.awaitSilence(ctx)
+		hangUp(errSilent)
+	}()
 	k.locked(func() {
 		s.w.hangUp(errors.New("a newer stream has taken its place"))
 		s.w.hangUp = hangUp
@@ -84,7 +87,7 @@ type session struct {
 	*keeper
 	w      *ownerState
 	stream secondcopyv1.SecondCopyService_KeepServer
-	dead   *time.Timer
+	heard  time.Time // The last request arrived at this time. keeper.mu guards it.
 
 	bodies    map[mail.ID]*spool.Body // bodies that are still being received
 	fullUntil time.Time
@@ -98,7 +101,7 @@ func (s *session) exchange(res *secondcopyv1.KeepResponse) (*secondcopyv1.KeepRe
 	if err := s.stream.Send(res); err != nil {
 		return nil, err
 	}
-	defer s.dead.Reset(deadAfter)
+	defer s.locked(func() { s.heard = time.Now() })
 	return s.stream.Recv()
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/postroad/postroad/node/mail/codec"
 	"github.com/postroad/postroad/node/secondcopy/custody"
 	secondcopyv1 "github.com/postroad/postroad/proto/postroad/secondcopy/v1"
+	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/spool"
 )
 
@@ -64,9 +65,10 @@ func (k *keeper) run(ctx context.Context) {
 
 // remind asks an owner to connect, since it may have forgotten this keeper when it lost its disk. run repeats the call.
 func (k *keeper) remind(ctx context.Context, owner mail.GUID) {
-	ctx, cancel := context.WithTimeout(ctx, dialLimit)
+	s, _ := k.c.server(owner)
+	ctx, cancel := k.c.Lines.Within(ctx, directory.GossipAddress(s.Spec), dialLimit)
 	defer cancel()
-	if conn, err := k.c.dial(owner); err == nil {
+	if conn, err := k.c.dial(owner, k.c.Dial); err == nil {
 		defer conn.Close()
 		_, _ = secondcopyv1.NewSecondCopyServiceClient(conn).Remind(ctx, &secondcopyv1.RemindRequest{})
 	}

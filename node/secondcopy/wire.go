@@ -24,7 +24,7 @@ const (
 	MaxRequest = 256 << 20
 	// inFlight is gRPC's flow-control window. It is fixed, because a dynamic window costs a ping for each request.
 	inFlight = 2 * fullWindow * pieceSize
-	// dialLimit is how long a node that starts waits for a keeper that is down.
+	// dialLimit is how long a node that starts waits for a keeper that is down. It grows with the line.
 	dialLimit = 3 * time.Second
 	// page is the maximum number of items of one kind in a request or response. A list has up to ten times as many copies.
 	page = 1000
@@ -38,7 +38,7 @@ var (
 )
 
 // dial opens a separate connection to a server, so that message bodies do not delay link state.
-func (c *Config) dial(server mail.GUID) (*grpc.ClientConn, error) {
+func (c *Config) dial(server mail.GUID, connect transport.DialFunc) (*grpc.ClientConn, error) {
 	s, ok := c.server(server)
 	if !ok {
 		return nil, errUnknown
@@ -47,9 +47,10 @@ func (c *Config) dial(server mail.GUID) (*grpc.ClientConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return grpc.NewClient("passthrough:///"+directory.GossipAddress(s.Spec),
-		grpc.WithTransportCredentials(c.Connections.Credentials(tls)), grpc.WithContextDialer(c.Dial),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: dialLimit}),
+	address := directory.GossipAddress(s.Spec)
+	return grpc.NewClient("passthrough:///"+address,
+		grpc.WithTransportCredentials(c.Connections.Credentials(tls)), grpc.WithContextDialer(c.Lines.Limiting(connect, dialLimit)),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: c.Lines.Longest(address, dialLimit)}),
 		grpc.WithStaticStreamWindowSize(inFlight), grpc.WithStaticConnWindowSize(inFlight),
 		intake.BoundAnswers(MaxRequest, MaxRequest))
 }

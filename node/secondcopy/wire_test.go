@@ -42,7 +42,7 @@ func piece(name string) []*secondcopyv1.Piece {
 // tell sends requests to b in the name of a, in one stream.
 func (c *cluster) tell(requests ...*request) error {
 	conf := c.a.config()
-	conn, err := conf.dial(c.b.guid)
+	conn, err := conf.dial(c.b.guid, conf.Dial)
 	c.must(err)
 	defer sleep(0)
 	defer conn.Close()

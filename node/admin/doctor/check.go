@@ -16,7 +16,7 @@ const (
 	FiltersAndStores = doctorv1.Area_AREA_FILTERS_AND_STORES
 )
 
-// LongestLimit is the most time that a check may have, so that the whole command ends within 15 s.
+// LongestLimit is the most time that a check may have, so that the whole command ends within 15 s unless a line is slow.
 const LongestLimit = 10 * time.Second
 
 // Check is one row of the table of checks.
@@ -26,6 +26,8 @@ type Check struct {
 	Area doctorv1.Area
 	// Limit is how long the check may take, at most LongestLimit.
 	Limit time.Duration
+	// FollowsLine says that the check asks other hosts, and gives a host behind a slow line more time than Limit.
+	FollowsLine bool
 	// Cheap marks a check that opens no connection, and that each node therefore runs by itself.
 	Cheap bool
 	// OfCluster marks a check that the asked node judges for all, from [ClusterFacts]. The checks that

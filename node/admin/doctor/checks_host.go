@@ -119,7 +119,7 @@ var hostChecks = []Check{
 		Explanation: "Postfix, Exim, Sendmail, OpenSMTPD or chasquid is stopped, but systemd will start it at the next boot. If it gets " +
 			"port 25 first, the node receives no mail. The check does not read the configuration of that mail server, and it accepts " +
 			"one that runs beside the node."},
-	{Code: PortClosed, Area: Host, Limit: 4 * time.Second, Causes: []string{HostAddress, HostHidden, NodeSilent, NodeRefusesMail},
+	{Code: PortClosed, Area: Host, Limit: 4 * time.Second, FollowsLine: true, Causes: []string{HostAddress, HostHidden, NodeSilent, NodeRefusesMail},
 		Passed: "The nodes reach each other's ports.",
 		Impact: Hurts, Title: "a port of the node cannot be reached",
 		Explanation: "A node cannot connect to a port of another node. Each node tries the SMTP and link state ports of its own routing " +

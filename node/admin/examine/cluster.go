@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/cluster/transport"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -107,9 +108,10 @@ func (n *Node) holds() []doctor.Finding {
 func (n *Node) ports(ctx context.Context, m *topologyv1.ShowResponse) (found []doctor.Finding) {
 	var mu sync.Mutex
 	var dialling sync.WaitGroup
+	check, _ := doctor.Lookup(doctor.PortClosed)
 	try := func(node, address string, smtp bool) {
 		dialling.Go(func() {
-			conn, err := n.Stages.Dial(ctx, address)
+			conn, err := n.Stages.Lines.Limiting(n.Stages.Dial, check.Limit)(ctx, address)
 			var f doctor.Finding
 			switch {
 			case err != nil:
@@ -117,7 +119,7 @@ func (n *Node) ports(ctx context.Context, m *topologyv1.ShowResponse) (found []d
 			case !smtp:
 				conn.Close()
 				return
-			case greets(conn):
+			case greets(ctx, n.Stages.Lines, conn, address):
 				return
 			default:
 				f = doctor.NoGreeting(node, address)
@@ -164,9 +166,12 @@ const greetWithin = 2 * time.Second
 
 // greets waits for a greeting, because the kernel also accepts connections for a node that hangs. It ends the
 // session properly, so that the other node logs no broken connection.
-func greets(conn net.Conn) bool {
+func greets(ctx context.Context, lines *transport.Lines, conn net.Conn, address string) bool {
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(greetWithin))
+	ctx, cancel := lines.Within(ctx, address, greetWithin)
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stop()
 	if _, err := conn.Read(make([]byte, 512)); err != nil {
 		return false
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/cluster/transport"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 )
 
@@ -36,6 +37,9 @@ func Run(ctx context.Context, node string, exams []Exam, wanted func(doctor.Chec
 			if check, _ := doctor.Lookup(code); wanted(check) {
 				codes = append(codes, code)
 				limit = max(limit, check.Limit)
+				if check.FollowsLine { // The exam limits the time of each host itself.
+					limit = max(limit, check.Limit+transport.LongestExtension)
+				}
 			}
 		}
 		if len(codes) > 0 {

@@ -118,7 +118,7 @@ func TestASilentPortHasNotGreeted(t *testing.T) {
 			if greeting != "" {
 				go far.Write([]byte(greeting))
 			}
-			if got := greets(near); got != (greeting != "") {
+			if got := greets(t.Context(), nil, near, ""); got != (greeting != "") {
 				t.Errorf("%q: %v", greeting, got)
 			}
 		}

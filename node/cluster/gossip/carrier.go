@@ -32,7 +32,7 @@ var errOtherCarrier = errors.New("the connector asks for another carrier now")
 const grpcPatience = 2
 
 // mailDialTimeout bounds the way to an open stream over the mail port: connect,
-// greet, TLS, AUTH.
+// greet, TLS, AUTH. It grows with the line.
 const mailDialTimeout = 20 * time.Second
 
 // SetCarriers says what streams may go over, for each peer; gRPC alone for those
@@ -94,7 +94,7 @@ func (r *Runner) carrierOf(n *neighbour) Carrier {
 // is tried again from time to time, and takes over as soon as it works; then the
 // reason is that for which it ended.
 func (r *Runner) dialMail(ctx context.Context, n *neighbour, unreached *int) (opened bool, err error) {
-	dialling, cancel := context.WithTimeout(ctx, mailDialTimeout)
+	dialling, cancel := r.conf.Lines.Within(ctx, r.addressOf(n), mailDialTimeout)
 	conn, err := r.conf.DialMail(dialling, mail.GUID(n.guid))
 	cancel()
 	if err != nil {
@@ -158,7 +158,7 @@ func (r *Runner) regain() time.Duration {
 func withDeadline(ctx context.Context, conn net.Conn, handshake func() (greeting, error)) (greeting, error) {
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
-	if err := conn.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(busyTimeout)); err != nil {
 		return greeting{}, err
 	}
 	with, err := handshake()

@@ -208,7 +208,7 @@ func TestSilentCallerOnTheMailPort(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	r.ServeMail(ctx, serverB, there) // the end of the context comes before that of the handshake
-	if took := time.Since(began); took > handshakeTimeout {
+	if took := time.Since(began); took > connectTimeout {
 		t.Errorf("it took %v", took)
 	}
 	if _, err := here.Read(make([]byte, 1)); err != io.EOF {
@@ -270,7 +270,7 @@ func TestMailPortIsLostWhileTheOwnIsTried(t *testing.T) {
 		}
 		return nil
 	})
-	if took := time.Since(began); took > handshakeTimeout*4/5 {
+	if took := time.Since(began); took > connectTimeout*4/5 {
 		t.Errorf("it took %v", took)
 	}
 }

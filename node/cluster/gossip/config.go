@@ -14,6 +14,7 @@ import (
 	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/node/cluster/cutoff"
+	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/mail"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 )
@@ -44,6 +45,8 @@ type Config struct {
 	Connections *cutoff.Set
 	// Dial connects to the "host:port" of a peer; nil: plain TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Lines extends the time limits for nodes behind slow lines. It may be nil.
+	Lines *transport.Lines
 
 	// DialMail opens a connection to a peer's mail port on which this server has
 	// authenticated and which the peer has turned over to link state. nil: streams
@@ -88,8 +91,9 @@ type Load struct {
 
 const (
 	defaultProbeTimeout = 10 * time.Second
-	handshakeTimeout    = 5 * time.Second
-	// busyTimeout replaces handshakeTimeout once the TCP connection is open. After a power cut all sites call
+	// connectTimeout is for the TCP connection. At the calling side, it and busyTimeout grow with the line.
+	connectTimeout = 5 * time.Second
+	// busyTimeout replaces connectTimeout once the TCP connection is open. After a power cut all sites call
 	// their hub at once, and a site that gave up early would only make the hub begin the same work again.
 	busyTimeout = 20 * time.Second
 	maxProbes   = 64 // at a time

@@ -120,16 +120,17 @@ func (r *Runner) dialGRPC(ctx context.Context, n *neighbour) (opened bool, err e
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// The handshake has a deadline, the stream has none.
-	giveUp := func(after time.Duration) { cancel(fmt.Errorf("no answer within %v", after)) }
-	unreached := time.AfterFunc(handshakeTimeout, func() {
+	began := time.Now()
+	giveUp := func() { cancel(fmt.Errorf("no answer within %v", time.Since(began).Truncate(time.Second))) }
+	stopUnreached := r.afterLimit(n, connectTimeout, func() {
 		if !reached.Load() {
-			giveUp(handshakeTimeout)
+			giveUp()
 		}
 	})
-	defer unreached.Stop()
-	busy := time.AfterFunc(busyTimeout, func() { giveUp(busyTimeout) })
+	defer stopUnreached()
+	stopBusy := r.afterLimit(n, busyTimeout, giveUp)
 	stream, with, err := r.open(ctx, conn, n.guid)
-	busy.Stop()
+	stopBusy()
 	if ctx.Err() != nil {
 		return false, context.Cause(ctx)
 	}
@@ -147,11 +148,25 @@ func (r *Runner) dialGRPC(ctx context.Context, n *neighbour) (opened bool, err e
 	return true, cause
 }
 
+// afterLimit is [time.AfterFunc] with a time that follows the line to a neighbour.
+func (r *Runner) afterLimit(n *neighbour, base time.Duration, f func()) (stop func()) {
+	limit, cancel := r.conf.Lines.Within(context.Background(), r.addressOf(n), base)
+	keepFrom := context.AfterFunc(limit, f)
+	return func() {
+		keepFrom()
+		cancel()
+	}
+}
+
+func (r *Runner) addressOf(n *neighbour) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return n.address
+}
+
 // connect prepares a connection, which sets reached when TCP has got through.
 func (r *Runner) connect(n *neighbour, reached *atomic.Bool) (*grpc.ClientConn, error) {
-	r.mu.Lock()
-	address := n.address
-	r.mu.Unlock()
+	address := r.addressOf(n)
 	if address == "" {
 		return nil, errors.New("the directory gives no gossip address")
 	}
@@ -173,7 +188,7 @@ func (r *Runner) connect(n *neighbour, reached *atomic.Bool) (*grpc.ClientConn, 
 	return grpc.NewClient("passthrough:///"+address,
 		grpc.WithTransportCredentials(creds), grpc.WithContextDialer(dial), grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
 		intake.BoundAnswers(maxFrame, maxFrameWeight),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: 2 * busyTimeout}))
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: 2*busyTimeout + transport.LongestExtension}))
 }
 
 // open begins a stream and makes sure that it leads to the expected server.

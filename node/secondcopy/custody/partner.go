@@ -51,6 +51,7 @@ type streamState struct {
 
 	unanswered  int       // This many requests wait for their responses.
 	silentSince time.Time // The wait for the next response began at this time.
+	movingUntil time.Time // The line explains the keeper's silence until this time.
 
 	inFlight fifo // These copies were handed out for sending, and the keeper has not confirmed them yet.
 
@@ -233,13 +234,21 @@ func (o *Owner) Answered(keeper mail.GUID, full bool, now time.Time) {
 	p.full = full
 }
 
+// Moving records that octets have crossed the line to a keeper, and that the next ones may take until the given time.
+// Silence before that time does not count for Stall. It counts for Slow, so that a keeper on a better line is preferred.
+func (o *Owner) Moving(keeper mail.GUID, until time.Time) {
+	if p := o.partner(keeper); p != nil {
+		p.movingUntil = until
+	}
+}
+
 // Tick applies the time limits Penalty, Stall and Grace. The caller calls it regularly.
 func (o *Owner) Tick(now time.Time) {
 	for _, p := range o.partners {
 		if now.After(p.slowUntil) {
 			p.slowUntil = time.Time{}
 		}
-		silentTooLong := p.unanswered > 0 && now.Sub(p.silentSince) >= Stall
+		silentTooLong := p.unanswered > 0 && now.Sub(p.silentSince) >= Stall && now.Sub(p.movingUntil) >= Stall
 		if silentTooLong && !p.stalled {
 			p.stalled = true
 			p.slowUntil = now.Add(Penalty)
