@@ -85,7 +85,7 @@ func (c *cli) flags(f *pflag.FlagSet) {
 func (c *cli) run(ask handler, formats ...string) func(*cobra.Command, []string) error {
 	return c.connected(append(formats, "table", "wide", "json", "yaml", "name"), true, func(whole context.Context, args []string) error {
 		once := func() error {
-			ctx, cancel := context.WithTimeout(whole, c.timeout)
+			ctx, cancel := c.within(whole, c.timeout)
 			defer cancel()
 			return ask(ctx, args)
 		}
@@ -137,6 +137,7 @@ func (c *cli) connected(formats []string, repeats bool, work handler) func(*cobr
 		if c.watch && !repeats {
 			return errors.New("--watch: this command does not repeat")
 		}
+		c.timeoutGiven = c.cmd.Flags().Changed("timeout")
 		if err := c.chooseContext(c.cmd.Flags().Changed); err != nil {
 			return failed(err)
 		}

@@ -22,8 +22,7 @@ import (
 	"github.com/postroad/postroad/node/authority/trust"
 )
 
-// greetWithin is how long one of several endpoints may take to answer. It has room for a TLS
-// handshake over a slow line.
+// greetWithin is how long one of several endpoints may take to answer. It grows with the line.
 const greetWithin = 3 * time.Second
 
 // chooseContext sets d.context to the context that the command uses, if it uses one. A flag wins
@@ -109,16 +108,18 @@ func (d *dialer) dialContext(ctx context.Context, warn func([]string)) (*grpc.Cl
 
 // greet connects to an endpoint if a node answers there and accepts the certificate.
 func (d *dialer) greet(ctx context.Context, endpoint string) (*grpc.ClientConn, error) {
+	limit := d.timeout
+	if !d.timeoutGiven {
+		limit = min(limit, questionWithin)
+	}
 	if len(d.context.Endpoints) > 1 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, greetWithin)
-		defer cancel()
+		limit = min(limit, greetWithin)
 	}
 	conn, err := d.dialTo(ctx, endpoint)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, d.timeout)
+	ctx, cancel := d.within(ctx, limit)
 	defer cancel()
 	_, err = healthv1.NewHealthClient(conn).Check(ctx, &healthv1.HealthCheckRequest{})
 	if code := status.Code(err); code == codes.Unavailable || code == codes.DeadlineExceeded {

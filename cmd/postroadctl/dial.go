@@ -39,6 +39,18 @@ type dialer struct {
 	endpoint    string // --endpoint
 	data        string // --data
 	contextName string // --context
+
+	timeoutGiven bool
+	lines        transport.Lines
+	address      string // the "host:port" that was dialled last, or "" for a socket
+}
+
+// within limits an exchange with the node. Over TCP the limit grows with the line, unless it is fixed by --timeout.
+func (d *dialer) within(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	if d.address == "" || d.timeoutGiven {
+		return context.WithTimeout(ctx, limit)
+	}
+	return d.lines.Within(ctx, d.address, limit)
 }
 
 // dial connects to the first place of the documented order that is there.
@@ -145,6 +157,7 @@ func socketOf(endpoint string) (string, bool) {
 }
 
 func (d *dialer) dialTo(ctx context.Context, endpoint string) (*grpc.ClientConn, error) {
+	d.address = ""
 	if socket, ok := socketOf(endpoint); ok {
 		conn, err := connect(socket, insecure.NewCredentials())
 		if err != nil {
@@ -164,19 +177,10 @@ func (d *dialer) dialTo(ctx context.Context, endpoint string) (*grpc.ClientConn,
 		return nil, fmt.Errorf("endpoint %s: over TCP the admin API wants your certificate: choose a context with "+
 			"--context ('postroadctl user add' makes one), or give --ca, --cert and --key", endpoint)
 	}
-	return connect("passthrough:///"+endpoint, watched{credentials.NewTLS(id.ClientTLS(""))}, client.Signing(id, "")...)
-}
-
-// watched ends a command that waits or follows when the node's host is gone.
-type watched struct {
-	credentials.TransportCredentials
-}
-
-func (w watched) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	if err := transport.Watch(conn); err != nil {
-		return nil, nil, err
-	}
-	return w.TransportCredentials.ClientHandshake(ctx, authority, conn)
+	d.address = endpoint
+	// transport.Dial also ends a command that waits or follows when the node's host is gone.
+	return connect("passthrough:///"+endpoint, credentials.NewTLS(id.ClientTLS("")),
+		append(client.Signing(id, ""), grpc.WithContextDialer(d.lines.Measuring(transport.Dial)))...)
 }
 
 // access holds the user's certificate, and knows where the certificate authority is.

@@ -16,8 +16,9 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// doctorTimeout replaces the default of --timeout, which is shorter than the limits of the checks.
-const doctorTimeout = 15 * time.Second
+// doctorTimeout replaces the default of --timeout, which is shorter than the limits of the checks. The node
+// needs so long only if it has to ask others over a line that is full.
+const doctorTimeout = time.Minute
 
 func doctorCommand(c *cli) *cobra.Command {
 	var all, oneNode bool

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,6 +46,16 @@ and drains leave it good. "findings" has all failures and warnings, and next ste
 }
 
 func (c *cli) showStatus(ctx context.Context, _ []string) error {
+	// The node answers this question alone, so a node that hangs does not get the time that slow lines need.
+	alone, cancel := ctx, func() {}
+	if !c.timeoutGiven {
+		alone, cancel = c.within(ctx, questionWithin)
+	}
+	defer cancel()
+	links, err := topologyv1.NewTopologyServiceClient(c.conn).Show(alone, &topologyv1.ShowRequest{})
+	if err != nil {
+		return err
+	}
 	var o view.Overview
 	var queues *queuev1.ListResponse
 	var uncounted error
@@ -58,10 +67,9 @@ func (c *cli) showStatus(ctx context.Context, _ []string) error {
 		o.Hour, _ = trackingv1.NewTopServiceClient(c.conn).Top(ctx, &trackingv1.TopRequest{AllNodes: true, Seconds: 3600, Limit: 1,
 			Tables: []trackingv1.TopTableKind{trackingv1.TopTableKind_TOP_TABLE_KIND_CONNECTORS}})
 	})
-	links, linksErr := topologyv1.NewTopologyServiceClient(c.conn).Show(ctx, &topologyv1.ShowRequest{})
 	findings, err := c.quickFindings(ctx)
 	asked.Wait()
-	if err := cmp.Or(linksErr, err); err != nil {
+	if err != nil {
 		return err
 	}
 	o.Links = view.LinkHealthOf(links)
