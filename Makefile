@@ -235,7 +235,7 @@ REPEATS ?= 3
 YEAR_NEEDS := man $(TOOLS)/nfpm $(BIN)/$(PREVIOUS).deb
 
 # Each part is a target, so that a failed one can be repeated alone. Long ones come early, for `make -j`.
-NIGHTLY := $(addprefix nightly-,year repeats kills notices accidents properties worlds explain movein renewal secondcopy transfers refusals moves certificates faults setup-cuts compose)
+NIGHTLY := $(addprefix nightly-,year repeats kills notices accidents properties worlds explain movein renewal secondcopy transfers refusals moves certificates faults setup-cuts full-lines compose)
 LONG = $(TEST) -count 1 -timeout 0
 .PHONY: $(NIGHTLY)
 
@@ -288,6 +288,8 @@ nightly-faults:
 	$(LONG) ./store/spool -run EveryOperation -args -each
 nightly-setup-cuts:
 	$(LONG) ./test/e2e/setup -run TestCutAtEachWrite -v -power-cuts -cut-share $(CUT_SHARE)
+nightly-full-lines:
+	$(LONG) ./test/e2e/setup -run TestWellWhileAScanFillsTheLine -v -full-lines
 nightly-compose: test-docker
 
 FUZZTIME ?= 20s

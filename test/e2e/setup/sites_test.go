@@ -20,14 +20,16 @@ func guide(t *testing.T) []string {
 	return regexp.MustCompile(`(?m)^(sudo postroad|postroadctl) .*$`).FindAllString(strings.ReplaceAll(steps, "example.com", "example.test"), -1)
 }
 
-// The commands of the guide set up six hosts in three sites, with three members of etcd.
-func TestThreeSites(t *testing.T) {
-	t.Parallel()
-	names := []string{"paris-1", "paris-2", "berlin-1", "berlin-2", "oslo-1", "oslo-2"}
-	hosts := newHosts(t, names...)
-	first := hosts["paris-1"]
-	lines := map[string]string{}
-	running := map[string]*process{}
+// hostsOfGuide names the hosts that the guide sets up, beginning with the first.
+func hostsOfGuide() []string {
+	return []string{"paris-1", "paris-2", "berlin-1", "berlin-2", "oslo-1", "oslo-2"}
+}
+
+// followGuide runs the guide's commands. It returns the line that starts each host, and the processes.
+func followGuide(t *testing.T, hosts map[string]*host) (lines map[string]string, running map[string]*process) {
+	t.Helper()
+	names, first := hostsOfGuide(), hosts["paris-1"]
+	lines, running = map[string]string{}, map[string]*process{}
 	commands := 0
 	for _, line := range guide(t) {
 		words := strings.Fields(line)
@@ -58,6 +60,16 @@ func TestThreeSites(t *testing.T) {
 	if len(running) != 6 || commands > 15 {
 		t.Errorf("%d hosts took %d commands; want 6 hosts and at most 15", len(running), commands)
 	}
+	return lines, running
+}
+
+// The commands of the guide set up six hosts in three sites, with three members of etcd.
+func TestThreeSites(t *testing.T) {
+	t.Parallel()
+	names := hostsOfGuide()
+	hosts := newHosts(t, names...)
+	first := hosts["paris-1"]
+	lines, running := followGuide(t, hosts)
 	voters := func(h *host) {
 		t.Helper()
 		harness.Eventually(t, time.Minute, func() error {
