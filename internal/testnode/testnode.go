@@ -21,6 +21,7 @@ import (
 	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/cluster/cutoff"
+	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/observe/pressure"
 	"github.com/postroad/postroad/node/observe/track"
@@ -51,6 +52,7 @@ type Parts struct {
 	Metrics        prometheus.Registerer
 	Gossip         net.Listener
 	Dial           func(ctx context.Context, address string) (net.Conn, error)
+	Lines          *transport.Lines
 	MaySend        func(context.Context) error
 	HearsDirectory func() bool
 	Logger         *zap.Logger

@@ -15,7 +15,7 @@ func TestCopyCrossesAThinLineOnce(t *testing.T) {
 	const size = 600_000
 	s := sickhost.NewSites(t, sickhost.Plan{})
 	s.Ctl("paris", "patch Organization secondCopy.mode=prefer secondCopy.keptIn=[paris,berlin]").OK(t)
-	s.Ctl("paris", "node outbound disable paris-1 --reason test").OK(t)
+	s.Ctl("paris", "node outbound disable paris-1 --reason test --yes").OK(t)
 	copies := func(want string) func() error {
 		return func() error { return s.Ctl("paris", "queue list --node paris-1").Says(0, want+" on berlin-1") }
 	}

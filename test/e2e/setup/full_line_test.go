@@ -76,12 +76,12 @@ func scanCrosses(t *testing.T, from, to *host, mailbox string) {
 	})
 }
 
-// well returns an error unless the first line of status is good, and all checks were made.
+// well returns an error unless status has made all its checks, and has found nothing but standing advice.
 func (h *host) well() error {
 	began := time.Now()
-	r := h.run("sudo postroadctl status")
+	r := h.run("sudo postroadctl status -o json")
 	h.t.Logf("%s answered in %v", h.Name, time.Since(began).Round(100*time.Millisecond))
-	if err := r.Says(0, "All is well."); err != nil {
+	if err := r.Matches(0, `^\{\s*"level":\s*"good"`); err != nil {
 		return fmt.Errorf("status at %s: %w", h.Name, err)
 	}
 	return nil
