@@ -24,9 +24,9 @@ func TestEachExamHasItsLimit(t *testing.T) {
 		began := time.Now()
 		found := Run(t.Context(), "a", []Exam{
 			{[]string{doctor.DiskFull, doctor.Overloaded}, func(context.Context) []doctor.Finding { <-release; return nil }},
-			{[]string{doctor.PortClosed}, func(ctx context.Context) []doctor.Finding {
+			{[]string{doctor.NameUnresolved}, func(ctx context.Context) []doctor.Finding {
 				<-ctx.Done()
-				return []doctor.Finding{{Code: doctor.PortClosed, Result: doctor.Fail, Text: "b is silent."}}
+				return []doctor.Finding{{Code: doctor.NameUnresolved, Result: doctor.Fail, Text: "b is silent."}}
 			}},
 			{[]string{doctor.Drained}, func(context.Context) []doctor.Finding { panic("bug") }},
 			{[]string{doctor.PortTaken}, func(context.Context) []doctor.Finding { return nil }},

@@ -59,7 +59,8 @@ func (l *Lines) Measuring(dial DialFunc) DialFunc {
 		defer l.mu.Unlock()
 		to := l.lineTo(address)
 		if err != nil {
-			if to.failed = time.Now(); to.failingSince.IsZero() {
+			to.failed = time.Now()
+			if to.failingSince.IsZero() {
 				to.failingSince = began
 			}
 			return nil, err

@@ -41,8 +41,9 @@ func TestWellWhileAScanFillsTheLine(t *testing.T) {
 			for name, p := range running {
 				logged[name] = len(p.log.String())
 			}
-			scanCrosses(t, paris, oslo, "ola@example.test")
-			scanCrosses(t, oslo, paris, "ada@example.test")
+			berlin := hosts["berlin-1"] // Mail between Paris and Oslo passes Berlin, so the line that fills ends there.
+			scanCrosses(t, paris, oslo, berlin, "ola@example.test")
+			scanCrosses(t, oslo, paris, berlin, "ada@example.test")
 			for name, p := range running {
 				for _, event := range []string{"gossip_peer_lost", "connector_failed", "keeper_away", "doctor_finding\t", `doctor_finding"`} {
 					for _, line := range harness.With(strings.Split(p.log.String()[logged[name]:], "\n"), event) {
@@ -54,8 +55,8 @@ func TestWellWhileAScanFillsTheLine(t *testing.T) {
 	}
 }
 
-// scanCrosses sends 10 MB to a mailbox, and asks both hosts for the status until the message is there.
-func scanCrosses(t *testing.T, from, to *host, mailbox string) {
+// scanCrosses sends 10 MB to a mailbox, and asks all three hosts for the status until the message is there.
+func scanCrosses(t *testing.T, from, to, via *host, mailbox string) {
 	t.Helper()
 	const text = "A stagecoach carries mail on the post road, change of horses included.\r\n"
 	from.Visit(t, func() {
@@ -64,7 +65,8 @@ func scanCrosses(t *testing.T, from, to *host, mailbox string) {
 	harness.Eventually(t, 5*time.Minute, func() error {
 		other := make(chan error)
 		go func() { other <- to.well() }()
-		for _, err := range []error{from.well(), <-other} {
+		go func() { other <- via.well() }()
+		for _, err := range []error{from.well(), <-other, <-other} {
 			if err != nil {
 				t.Errorf("during the scan from %s: %v", from.Name, err)
 			}
