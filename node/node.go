@@ -358,7 +358,7 @@ func (n *Node) startPipeline(p *parts, with pipelineParts) (*pipeline.Pipeline, 
 		Memory:         n.memory,
 		Listen:         n.deps.ListenSMTP,
 		MaySend:        n.maySend(with.spool),
-		HearsDirectory: func() bool { return time.Since(with.directory.LastContact()) < connectedWithin },
+		HearsDirectory: with.directory.Connected,
 	})
 	if err != nil {
 		l.Close()

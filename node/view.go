@@ -35,16 +35,12 @@ type view struct {
 	self      directory.Server
 }
 
-// connectedWithin: etcd counts as connected if it answered within this time;
-// three of the directory's heartbeats.
-const connectedWithin = 15 * time.Second
-
 func (v view) Status() *nodev1.StatusResponse {
 	level, _ := v.pressure.Level()
 	s := &nodev1.StatusResponse{
 		Name: v.node.cfg.Name, Guid: v.self.GUID.String(), Group: v.Group(), Version: v.node.deps.Version,
 		StartedUnixMs: v.node.started.UnixMilli(), DirectoryRevision: v.catalog.Revision(), CatalogAgeMs: v.CatalogAge(),
-		DirectoryConnected: time.Since(v.directory.LastContact()) < connectedWithin, DirectoryRefused: v.directory.Refused(),
+		DirectoryConnected: v.directory.Connected(), DirectoryRefused: v.directory.Refused(),
 		ClosedMailPorts: v.stages.ClosedMailPorts(), Refusal: v.stages.Refusal(v.self.GUID), SecondCopy: v.SecondCopy(),
 		LinkStateDigest: v.Digest(), TableVersion: v.stages.Table.Newest(),
 		LedgerImbalance: v.imbalance(), Certificates: v.node.certificates(), Renewal: v.node.renewer.Status(),

@@ -25,9 +25,6 @@ import (
 // removed while it was off, and others may have sent that mail. It cannot tell that from being cut off.
 const sendWithin = 10 * time.Second
 
-// recheckWithin is the time for a new connection to etcd and one request.
-const recheckWithin = 5 * time.Second
-
 // maySend returns the function that a connection calls before it sends mail. That function fails if
 // the node's certificate is withdrawn.
 func (n *Node) maySend(s *spool.Spool) func(context.Context) error {
@@ -47,8 +44,6 @@ func (n *Node) maySend(s *spool.Spool) func(context.Context) error {
 // connection, because an older one may have shown an earlier certificate. It takes only the word of
 // a member that has shown a certificate itself.
 func (n *Node) recheck(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, recheckWithin)
-	defer cancel()
 	unauthenticated := func(url string) bool { return !strings.HasPrefix(url, "https://") }
 	to := etcd.Config{Dial: n.hosts.Dial, Organization: n.cfg.Organization}
 	to.Endpoints = slices.DeleteFunc(slices.Clone(n.cfg.etcdEndpoints()), unauthenticated)

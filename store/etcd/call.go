@@ -19,19 +19,19 @@ func (d *Directory) Call(ctx context.Context, try func(ctx context.Context, conn
 	attempt := func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		ctx, stop := context.WithCancelCause(ctx)
 		defer stop(nil)
-		silence := time.AfterFunc(d.requestTimeout, func() { stop(context.DeadlineExceeded) })
+		silence := time.AfterFunc(d.line.allow(d.requestTimeout), func() { stop(context.DeadlineExceeded) })
 		defer silence.Stop()
 		err := try(ctx, conn, func() {
 			served = true
 			d.touched()
-			silence.Reset(patience * d.requestTimeout)
+			silence.Reset(d.line.allow(patience * d.requestTimeout))
 		})
 		if err != nil && ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		return err
 	}
-	within, cancel := context.WithTimeout(ctx, d.requestTimeout)
+	within, cancel := d.line.within(ctx, d.requestTimeout)
 	defer cancel()
 	temporary := func(err error) bool { return !served && status.Code(err) == codes.Unavailable }
 	tries := 0

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/postroad/postroad/internal/pace"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -118,8 +117,11 @@ func (d *Directory) UndoUnconfirmed(ctx context.Context, leads func() bool) {
 	var known int64
 	var due time.Time
 	for starting := true; ; {
-		pause := every
+		pause, quietAt := every, d.quietRevision()
 		u, err := d.Unconfirmed(ctx)
+		if err != nil || u != nil {
+			quietAt = 0
+		}
 		if err == nil {
 			if u.GetRevision() != known {
 				known = u.GetRevision()
@@ -138,7 +140,7 @@ func (d *Directory) UndoUnconfirmed(ctx context.Context, leads func() bool) {
 				d.takeBack(ctx, u)
 			}
 		}
-		if !pace.Sleep(ctx, pause) {
+		if !d.rest(ctx, quietAt, pause, longestRest) {
 			return
 		}
 	}

@@ -38,15 +38,16 @@ type Config struct {
 	CurrentTLS func() *tls.Config
 	// Credentials, if not nil, make the handshakes instead.
 	Credentials credentials.TransportCredentials
-	// Dial connects to the "host:port" of a member; nil: plain TCP.
+	// Dial connects to the "host:port" of a member, and decides when such a connection is dead; nil: plain TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Organization is the key prefix, for several organisations in one etcd;
 	// empty: "default".
 	Organization string
-	// RequestTimeout bounds one request; 0: 3 s. A caller's shorter deadline wins.
+	// RequestTimeout bounds one request to an etcd nearby; 0: 3 s. A slow line adds some of its
+	// round trips. A caller's shorter deadline wins.
 	RequestTimeout time.Duration
-	// Heartbeat is how often Watch asks etcd whether it has seen everything;
-	// 0: 5 s. Three missed answers make it connect anew.
+	// Heartbeat is the time in which Watch asks etcd twice whether it has seen everything;
+	// 0: 5 s. After three heartbeats without an answer, it connects anew.
 	Heartbeat time.Duration
 	// Logger; nil: none.
 	Logger *zap.Logger
@@ -61,8 +62,8 @@ const (
 const maxRedial = time.Second
 
 const (
-	// dialTimeout bounds one attempt to open a TCP connection.
-	dialTimeout = 2 * time.Second
+	// dialTimeout bounds one attempt to open a TCP connection. It is enough for a satellite link with a full buffer.
+	dialTimeout = 5 * time.Second
 	// handshakeTimeout bounds the attempt with its handshake. After a power cut all nodes connect at
 	// once, and a node that gave up early would only make the member begin the same work again.
 	handshakeTimeout = 20 * time.Second
@@ -78,6 +79,8 @@ type Directory struct {
 	heartbeat      time.Duration
 	log            *zap.Logger
 	contact        atomic.Int64 // Unix ns of the last answer; 0: none yet
+	line           line
+	lull           atomic.Pointer[lull] // nil: no watch confirms etcd's revision
 	refused        atomic.Pointer[refusal]
 	streams        atomic.Int64 // watch streams opened so far
 	salt           lastSalt
@@ -104,13 +107,13 @@ func Open(ctx context.Context, c Config) (*Directory, error) {
 		TLS:                  c.TLS,
 		DialTimeout:          dialTimeout,
 		DialKeepAliveTime:    d.heartbeat,
-		DialKeepAliveTimeout: 2 * d.heartbeat, // gRPC makes it the limit for unacknowledged packets, too
+		DialKeepAliveTimeout: 3 * d.heartbeat,
 		// The client's own retries would outlast the caller's patience: Watch
 		// has its own, and people prefer an error to a hanging command.
 		MaxUnaryRetries: 2,
 		// By default gRPC waits up to two minutes before it tries again, however
 		// long etcd has been back.
-		DialOptions: []grpc.DialOption{grpc.WithNoProxy(), grpc.WithContextDialer(c.dialer()), grpc.WithConnectParams(grpc.ConnectParams{
+		DialOptions: []grpc.DialOption{grpc.WithNoProxy(), grpc.WithContextDialer(c.dialer(&d.line)), grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: firstPause, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxRedial},
 			MinConnectTimeout: handshakeTimeout,
 		}), grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
@@ -127,8 +130,10 @@ func Open(ctx context.Context, c Config) (*Directory, error) {
 	return d, nil
 }
 
+type dialFunc = func(ctx context.Context, address string) (net.Conn, error)
+
 // dialer is Dial, except for the unix sockets on which an etcd of the user's own may listen.
-func (c Config) dialer() func(context.Context, string) (net.Conn, error) {
+func (c Config) dialer(l *line) dialFunc {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
@@ -136,10 +141,19 @@ func (c Config) dialer() func(context.Context, string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "unix", strings.TrimPrefix(path, "//"))
 		}
 		if c.Dial == nil {
-			return new(net.Dialer).DialContext(ctx, "tcp", address)
+			return l.measuring(dialTCP)(ctx, address)
 		}
-		return c.Dial(ctx, address)
+		conn, err := l.measuring(c.Dial)(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+		// On a bare TCP connection, gRPC would replace Dial's limit for unacknowledged packets with a fixed one.
+		return struct{ net.Conn }{conn}, nil
 	}
+}
+
+func dialTCP(ctx context.Context, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
 // countStreams lets a session see that the client has resumed its watch by itself, maybe
@@ -169,6 +183,11 @@ func (d *Directory) LastContact() time.Time {
 	return time.Unix(0, ns)
 }
 
+// Connected reports whether etcd has answered within three heartbeats, and the time that a slow line adds.
+func (d *Directory) Connected() bool { return time.Since(d.LastContact()) < d.silenceLimit() }
+
+func (d *Directory) silenceLimit() time.Duration { return d.line.allow(3 * d.heartbeat) }
+
 func (d *Directory) touched() { d.contact.Store(time.Now().UnixNano()) }
 
 // limitKey is the key of a time.Duration in a context, which takes the place of the request timeout.
@@ -185,7 +204,7 @@ func (d *Directory) txn(ctx context.Context, cmps []clientv3.Cmp, ops []clientv3
 	if len(ops) > manyOps {
 		timeout *= patience
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := d.line.within(ctx, timeout)
 	defer cancel()
 	cmps, ops, ticket := d.withTicket(cmps, ops)
 	resp, err := d.client.Txn(ctx).If(cmps...).Then(ops...).Commit()
@@ -200,7 +219,7 @@ func (d *Directory) txn(ctx context.Context, cmps []clientv3.Cmp, ops []clientv3
 }
 
 func (d *Directory) get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, d.limit(ctx))
+	ctx, cancel := d.line.within(ctx, d.limit(ctx))
 	defer cancel()
 	resp, err := d.client.Get(ctx, key, opts...)
 	if err != nil {

@@ -123,7 +123,10 @@ func (d *Directory) FollowMembers(ctx context.Context, folder string, configured
 		d.avoidForeign(ctx)
 	}
 	saved, complained := known, false
-	for ok := true; ok; ok = pace.Sleep(ctx, pace.Aligned(d.heartbeat)) {
+	// A change of the members leaves the revision as it is, so a lull makes this pause only a little longer.
+	var quietAt int64
+	for ok := true; ok; ok = d.rest(ctx, quietAt, d.heartbeat, 3*d.heartbeat) {
+		quietAt = 0
 		if d.doubtsMembers() {
 			d.avoidForeign(ctx)
 		}
@@ -141,6 +144,9 @@ func (d *Directory) FollowMembers(ctx context.Context, folder string, configured
 		}
 		known = known.with(list.GetMembers()).listedBy(list, known)
 		d.use(known)
+		if !d.doubtsMembers() && !slices.ContainsFunc(list.GetMembers(), (*pb.Member).GetIsLearner) {
+			quietAt = d.quietRevision()
+		}
 		if len(known.Members) == 0 || slices.Equal(saved.Members, known.Members) && slices.Equal(saved.IDs, known.IDs) {
 			continue
 		}
@@ -163,7 +169,7 @@ func (k knownMembers) save(folder string) error {
 
 // listMembers asks a majority, so that a member that is cut off cannot undo what was learned.
 func (d *Directory) listMembers(ctx context.Context) (list *pb.MemberListResponse, embedded bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, d.requestTimeout)
+	ctx, cancel := d.line.within(ctx, d.requestTimeout)
 	defer cancel()
 	var header metadata.MD
 	list, err = pb.NewClusterClient(d.client.ActiveConnection()).MemberList(ctx,

@@ -112,7 +112,7 @@ func (s ownStream) RecvMsg(m any) error {
 func (d *Directory) avoidForeign(ctx context.Context) (found bool) {
 	d.own.mu.Lock()
 	defer d.own.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, membersWithin)
+	ctx, cancel := d.line.within(ctx, membersWithin)
 	defer cancel()
 	known := d.own.known.Load()
 	before := d.own.avoided

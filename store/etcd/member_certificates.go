@@ -14,14 +14,14 @@ import (
 // MemberCertificates returns the chain that each member shows to clients, by the member's name.
 // missing says why a member has shown none. Members without TLS are in neither map.
 func (d *Directory) MemberCertificates(ctx context.Context) (chains map[string][]*x509.Certificate, missing map[string]string) {
-	ctx, cancel := context.WithTimeout(ctx, membersWithin)
+	ctx, cancel := d.line.within(ctx, membersWithin)
 	defer cancel()
 	chains = map[string][]*x509.Certificate{}
 	missing = map[string]string{}
 	list, err := d.client.MemberList(ctx, clientv3.WithSerializable())
 	if err != nil {
 		for _, e := range d.client.Endpoints() {
-			missing[protocol.HostPort(e)] = why(err)
+			missing[protocol.HostPort(e)] = d.why(err)
 		}
 		return chains, missing
 	}
@@ -33,7 +33,7 @@ func (d *Directory) MemberCertificates(ctx context.Context) (chains map[string][
 	answers := d.statuses(ctx, slices.Compact(addresses))
 	for _, m := range list.Members {
 		described := memberOf(m)
-		describe(described, m, answers, list.Header.GetClusterId())
+		d.describeMember(described, m, answers, list.Header.GetClusterId())
 		name := cmp.Or(described.GetName(), described.GetId())
 		if described.GetRole() == "" {
 			missing[name] = described.GetError()

@@ -32,13 +32,13 @@ import (
 	"github.com/postroad/postroad/store/etcd/protocol"
 )
 
-// membersWithin is how long all members together may take to say how they are.
+// membersWithin is how long all members together may take to say how they are, if they are nearby.
 const membersWithin = 2 * time.Second
 
 // Members asks each member of etcd how it is, sorted by name. If none says who the members
 // are, they are the configured endpoints, with the reason.
 func (d *Directory) Members(ctx context.Context) []*directoryv1.Member {
-	ctx, cancel := context.WithTimeout(ctx, membersWithin)
+	ctx, cancel := d.line.within(ctx, membersWithin)
 	defer cancel()
 	// An etcd of the user's own may announce addresses that lead nowhere from here, so the
 	// configured ones are asked, too; the answers say whose they are.
@@ -52,7 +52,7 @@ func (d *Directory) Members(ctx context.Context) []*directoryv1.Member {
 		answers := <-configured
 		for _, e := range endpoints {
 			// The client only says that it has waited in vain; the address's own error says why.
-			members = append(members, &directoryv1.Member{Address: protocol.HostPort(e), Error: why(cmp.Or(answers[e].err, err))})
+			members = append(members, &directoryv1.Member{Address: protocol.HostPort(e), Error: d.why(cmp.Or(answers[e].err, err))})
 		}
 		return members
 	}
@@ -65,7 +65,7 @@ func (d *Directory) Members(ctx context.Context) []*directoryv1.Member {
 	answers := d.statuses(ctx, slices.DeleteFunc(announced, func(u string) bool { return slices.Contains(endpoints, u) }))
 	maps.Copy(answers, <-configured)
 	for i, m := range list.Members {
-		describe(members[i], m, answers, list.Header.GetClusterId())
+		d.describeMember(members[i], m, answers, list.Header.GetClusterId())
 	}
 	slices.SortFunc(members, func(a, b *directoryv1.Member) int {
 		return cmp.Or(cmp.Compare(a.GetName(), b.GetName()), cmp.Compare(a.GetId(), b.GetId()))
@@ -75,7 +75,7 @@ func (d *Directory) Members(ctx context.Context) []*directoryv1.Member {
 
 // Clusters asks these endpoints, and groups the addresses that answer by the ID of their cluster.
 func (d *Directory) Clusters(ctx context.Context, endpoints []string) map[uint64][]string {
-	ctx, cancel := context.WithTimeout(ctx, membersWithin)
+	ctx, cancel := d.line.within(ctx, membersWithin)
 	defer cancel()
 	answers := d.statuses(ctx, endpoints)
 	clusters := map[uint64][]string{}
@@ -90,7 +90,7 @@ func (d *Directory) Clusters(ctx context.Context, endpoints []string) map[uint64
 // LocalPosition returns the identity and the revision that one member has. It needs no majority, so
 // the answer may be outdated. The Directory must have been opened with that member's endpoint alone.
 func (d *Directory) LocalPosition(ctx context.Context) (at directory.Position, err error) {
-	ctx, cancel := context.WithTimeout(ctx, membersWithin)
+	ctx, cancel := d.line.within(ctx, membersWithin)
 	defer cancel()
 	resp, err := d.client.Get(ctx, d.keys.Identity(), clientv3.WithSerializable())
 	if err == nil && len(resp.Kvs) > 0 {
@@ -102,7 +102,7 @@ func (d *Directory) LocalPosition(ctx context.Context) (at directory.Position, e
 // HasMajority reports whether etcd confirms a read with a majority of its members, as it does a
 // change. It asks over the connections that changes take, which outlast expired certificates.
 func (d *Directory) HasMajority(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, membersWithin)
+	ctx, cancel := d.line.within(ctx, membersWithin)
 	defer cancel()
 	// The members take turns to answer. With one read for each, a member with a slow disk does not decide.
 	reads := max(1, len(d.client.Endpoints()))
@@ -131,10 +131,10 @@ func memberOf(m *pb.Member) *directoryv1.Member {
 }
 
 // why is the reason of an error without gRPC's code.
-func why(err error) string {
+func (d *Directory) why(err error) string {
 	s := status.Convert(err)
 	if errors.Is(err, context.DeadlineExceeded) || s.Code() == codes.DeadlineExceeded {
-		return string(phrase.NoAnswerWithin) + membersWithin.String()
+		return string(phrase.NoAnswerWithin) + d.line.allow(membersWithin).Round(time.Second).String()
 	}
 	return s.Message()
 }
@@ -193,8 +193,8 @@ func (d *Directory) status(ctx context.Context, address string) (a answer) {
 	return a
 }
 
-// describe completes a member with what it answered itself, and the alarms with what anybody did.
-func describe(to *directoryv1.Member, m *pb.Member, answers map[string]answer, cluster uint64) {
+// describeMember completes a member with what it answered itself, and the alarms with what anybody did.
+func (d *Directory) describeMember(to *directoryv1.Member, m *pb.Member, answers map[string]answer, cluster uint64) {
 	for _, a := range answers {
 		if a.err != nil || a.Header.GetClusterId() != cluster {
 			continue
@@ -239,7 +239,7 @@ func describe(to *directoryv1.Member, m *pb.Member, answers map[string]answer, c
 		to.Error = "another etcd answers there"
 		to.Foreign = answers[u].err == nil && answers[u].Header.GetClusterId() != cluster
 		if err := answers[u].err; err != nil {
-			to.Error = why(err)
+			to.Error = d.why(err)
 			return
 		}
 	}
@@ -248,7 +248,7 @@ func describe(to *directoryv1.Member, m *pb.Member, answers map[string]answer, c
 // RemoveMember takes a member, by its name or ID, out of etcd for good, and returns it and how
 // many are left. etcd refuses where that would cost the majority.
 func (d *Directory) RemoveMember(ctx context.Context, name string) (*directoryv1.Member, int, error) {
-	ctx, cancel := context.WithTimeout(ctx, d.requestTimeout)
+	ctx, cancel := d.line.within(ctx, d.requestTimeout)
 	defer cancel()
 	list, err := d.client.MemberList(ctx)
 	if err != nil {

@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"fmt"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -24,7 +25,7 @@ func exactProgress(version string) bool {
 // memberVersion asks for the version of the member that serves a watch; empty: it is not
 // known. Which member answers is the balancer's choice, they take turns.
 func (d *Directory) memberVersion(ctx context.Context, member uint64) string {
-	ctx, cancel := context.WithTimeout(ctx, d.requestTimeout)
+	ctx, cancel := d.line.within(ctx, d.requestTimeout)
 	defer cancel()
 	c := pb.NewMaintenanceClient(d.client.ActiveConnection())
 	for range 2 * len(d.client.Endpoints()) {
@@ -39,6 +40,9 @@ func (d *Directory) memberVersion(ctx context.Context, member uint64) string {
 	return ""
 }
 
+// beatEvery is the pause between two beats. A beat is the cheapest question, and its answer saves the others, see [lull].
+func (d *Directory) beatEvery() time.Duration { return d.heartbeat / 2 }
+
 // beat asks etcd for a sign of life: how far the watch has come, or, where the answer to
 // that cannot be trusted, only whether it is the same directory still.
 func (f *follower) beat(ctx context.Context) error {
@@ -52,9 +56,10 @@ func (f *follower) beat(ctx context.Context) error {
 	case f.stream != 0 && !exactProgress(f.version):
 		return f.contact(ctx)
 	}
-	if f.missed++; f.missed > 3 {
-		return fmt.Errorf("%w: no heartbeat for %s", directory.ErrUnavailable, 3*f.d.heartbeat)
+	if silence := time.Duration(f.missed) * f.d.beatEvery(); silence >= f.d.silenceLimit() {
+		return fmt.Errorf("%w: no heartbeat for %s", directory.ErrUnavailable, silence)
 	}
+	f.missed++
 	if err := f.d.client.RequestProgress(clientv3.WithRequireLeader(ctx)); err != nil {
 		return classify(err)
 	}

@@ -95,7 +95,7 @@ func (d *Directory) NewestBackup(ctx context.Context) (name string, file []byte,
 			if name, file, err = d.backupOf(ctx, m.GetAddress()); err == nil {
 				return name, file, nil
 			}
-			reason = why(err)
+			reason = d.why(err)
 		}
 		reasons = append(reasons, cmp.Or(m.GetName(), m.GetAddress())+": "+reason)
 	}

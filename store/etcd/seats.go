@@ -19,7 +19,7 @@ type Seat struct {
 
 // Seats lists the members by ID. It needs one member that answers, but no majority.
 func (d *Directory) Seats(ctx context.Context) ([]Seat, error) {
-	listing, cancel := context.WithTimeout(ctx, membersWithin)
+	listing, cancel := d.line.within(ctx, membersWithin)
 	defer cancel()
 	list, err := d.client.MemberList(listing, clientv3.WithSerializable())
 	if err != nil {
@@ -30,7 +30,7 @@ func (d *Directory) Seats(ctx context.Context) ([]Seat, error) {
 		addresses = append(addresses, m.GetClientURLs()...)
 	}
 	slices.Sort(addresses)
-	asking, cancel := context.WithTimeout(ctx, membersWithin)
+	asking, cancel := d.line.within(ctx, membersWithin)
 	defer cancel()
 	answers := d.statuses(asking, slices.Compact(addresses))
 	var seats []Seat

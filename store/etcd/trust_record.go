@@ -2,13 +2,13 @@ package etcd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -51,8 +51,8 @@ func (d *Directory) ChangeTrustRecord(ctx context.Context, change func(old []byt
 	return fmt.Errorf("%w: gave up after %d attempts", directory.ErrConflict, maxAttempts)
 }
 
-// lookAtTrustRecord is the pause between two looks, lookAgain the pause after a failure, and lookWithin the time
-// that a member has to answer. The members take turns, so a withdrawal arrives within ten seconds even if two hang.
+// lookAtTrustRecord is the least pause between two looks, lookAgain the pause after a failure, and lookWithin the time
+// that a member nearby has to answer. The members take turns, so a withdrawal arrives within ten seconds even if one hangs.
 const (
 	lookAtTrustRecord = 2 * time.Second
 	lookAgain         = time.Second
@@ -64,39 +64,47 @@ const (
 //
 // It polls instead of watching. The record only grows, so a member without a majority may answer
 // too, no history is needed, and a server with hashedRecipients needs no second kind of watch.
+// It does not ask while [Directory.Watch] confirms that nothing in etcd has changed.
 func (d *Directory) FollowTrustRecord(ctx context.Context, fn func(record []byte, err error)) {
 	const unknown = -1
 	known := int64(unknown)
-	for pause := time.Duration(0); pace.Sleep(ctx, pause); {
-		value, revision, err := d.lookAtTrustRecord(ctx, clientv3.WithKeysOnly())
-		pause = pace.Aligned(lookAtTrustRecord)
-		if err == nil && revision == known {
+	var seen trustLook
+	for pause := time.Duration(0); d.rest(ctx, seen.revision, pause, longestRest); {
+		var err error
+		seen, err = d.lookAtTrustRecord(ctx, clientv3.WithKeysOnly())
+		pause = lookAtTrustRecord
+		if err == nil && seen.changed == known {
 			continue
 		}
 		if err == nil {
-			value, revision, err = d.lookAtTrustRecord(ctx)
+			seen, err = d.lookAtTrustRecord(ctx)
 		}
-		known = revision
+		known = seen.changed
 		if err != nil {
 			known, pause = unknown, lookAgain // another etcd may come up at the same address
 		}
 		if ctx.Err() == nil {
-			fn(value, err)
+			fn(seen.record, err)
 		}
 	}
 }
 
+// trustLook is what one member has shown.
+type trustLook struct {
+	record []byte
+	// changed is the revision of the record, and revision that of the member.
+	changed, revision int64
+}
+
 // lookAtTrustRecord asks one member. Its answer does not count as contact with the directory,
 // because the member may be cut off from the others.
-func (d *Directory) lookAtTrustRecord(ctx context.Context, opts ...clientv3.OpOption) (value []byte, revision int64, err error) {
-	ctx, cancel := context.WithTimeout(context.WithValue(ctx, saltless{}, true), lookWithin)
+func (d *Directory) lookAtTrustRecord(ctx context.Context, opts ...clientv3.OpOption) (trustLook, error) {
+	ctx, cancel := d.line.within(context.WithValue(ctx, saltless{}, true), lookWithin)
 	defer cancel()
 	resp, err := d.client.Get(ctx, d.keys.TrustRecord(), append(opts, clientv3.WithSerializable())...)
 	if err != nil {
-		return nil, 0, classify(err)
+		return trustLook{}, classify(err)
 	}
-	if len(resp.Kvs) == 0 {
-		return nil, 0, nil
-	}
-	return resp.Kvs[0].Value, resp.Kvs[0].ModRevision, nil
+	kv := cmp.Or(resp.Kvs...)
+	return trustLook{record: kv.GetValue(), changed: kv.GetModRevision(), revision: resp.Header.GetRevision()}, nil
 }

@@ -88,7 +88,7 @@ type follower struct {
 	member  uint64
 	version string
 	stream  int64   // the watch's; 0: it is not open yet
-	missed  int     // heartbeats without an answer
+	missed  int     // beats without an answer
 	salt    *string // of all answers in this session
 	// lastChange is the revision up to which the follower has to come to catch up.
 	lastChange int64
@@ -142,8 +142,9 @@ func (f *follower) session(ctx context.Context) error {
 	}
 	watching := watch()
 	tries := 2 * len(f.d.client.Endpoints())
-	tick := time.NewTicker(f.d.heartbeat)
+	tick := time.NewTicker(f.d.beatEvery())
 	defer tick.Stop()
+	defer f.d.lull.Store(nil)
 	f.stream, f.missed = 0, 0
 	for {
 		select {
@@ -286,6 +287,7 @@ func (f *follower) response(ctx context.Context, resp clientv3.WatchResponse) er
 		// A watch that catches up comes in batches, each with etcd's newest
 		// revision in its header; only the events tell how far it has come.
 		e.Position.Revision = resp.Events[n-1].Kv.ModRevision
+		f.d.lull.Store(nil)
 		for _, ev := range slices.Backward(resp.Events) {
 			if m, ok := markOf(f.d.keys, ev.Kv, ev.Type == clientv3.EventTypeDelete); ok {
 				e.Position.Last = m
@@ -294,6 +296,7 @@ func (f *follower) response(ctx context.Context, resp clientv3.WatchResponse) er
 		}
 	} else if resp.IsProgressNotify() && exactProgress(f.version) {
 		e.Position.Revision = max(f.at.Revision, resp.Header.Revision)
+		f.d.lull.Store(&lull{revision: resp.Header.Revision, heard: time.Now()})
 	}
 	f.fill(&e, resp.Events)
 	if f.at.Identity == "" && len(resp.Events) > 0 {
