@@ -6,22 +6,38 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/postroad/postroad/internal/pace"
 )
 
 // The kernel probes a connection after it has been idle for probeAfter, and gives it up when
-// probes or data stay unacknowledged for deadAfter. Data that is sent just before the probes
-// would have failed starts the count again, so a dead peer is noticed within twice deadAfter.
+// probes or data stay unacknowledged for the time that [patience] allows. Data that is sent just before
+// the probes would have failed starts the count again, so a dead peer is noticed within twice that time.
+//
+// An idle connection does not measure its round trip, and so does not know that the line has filled.
+// Five of its probes can still be answered in time over a satellite link with a full buffer.
 //
 // gRPC's own pings cannot do this: a server of an earlier release, or an etcd of the user's
 // own, closes a connection that pings more often than its policy allows.
 const (
 	probeAfter = 6 * time.Second
-	probeEvery = 2 * time.Second
-	deadAfter  = 12 * time.Second
+	probeEvery = time.Second
+	deadAfter  = 14 * time.Second
+	// deadAtLast bounds the patience on any line.
+	deadAtLast = time.Minute
+	// measureEvery is how often the patience follows the round trip.
+	measureEvery = 3 * time.Second
 )
+
+// patience is how long packets may stay unacknowledged on a line with this round trip. TCP doubles
+// its pause after each loss, so the fourth attempt is answered after eight round trips.
+func patience(roundTrip time.Duration) time.Duration {
+	return min(deadAfter+(8*roundTrip).Truncate(time.Second), deadAtLast)
+}
 
 // Dial opens a TCP connection that is watched, see [Watch].
 func Dial(ctx context.Context, address string) (net.Conn, error) {
@@ -41,6 +57,8 @@ func Dial(ctx context.Context, address string) (net.Conn, error) {
 //
 // Linux also gives up a peer whose receive window stays closed for that long, so Watch is only
 // for peers that keep reading.
+//
+// The limit follows the connection's round trip until the caller sets a TCP_USER_TIMEOUT of its own.
 func Watch(conn net.Conn) error {
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok {
@@ -50,16 +68,45 @@ func Watch(conn net.Conn) error {
 	if err != nil {
 		return err
 	}
+	var limit int
 	var set error
-	err = raw.Control(func(fd uintptr) { set = watch(int(fd)) })
-	return errors.Join(err, set)
+	if err := raw.Control(func(fd uintptr) { limit, set = watch(int(fd)) }); err != nil || set != nil {
+		return errors.Join(err, set)
+	}
+	follow(raw, limit)
+	return nil
 }
 
-func watch(fd int) error {
-	return errors.Join(
+// follow keeps the limit in step with the line, until the connection is closed or has another limit than the last one from here.
+func follow(raw syscall.RawConn, last int) {
+	time.AfterFunc(pace.Aligned(measureEvery), func() {
+		_ = raw.Control(func(fd uintptr) { // It fails for a closed connection.
+			if limit, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT); err != nil || limit != last {
+				return
+			}
+			if limit, err := fitLimit(int(fd)); err == nil {
+				follow(raw, limit)
+			}
+		})
+	})
+}
+
+// fitLimit sets the limit for the round trip that the kernel has measured, and returns it in milliseconds.
+func fitLimit(fd int) (int, error) {
+	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err != nil {
+		return 0, err
+	}
+	// The odd millisecond tells this limit from a caller's own.
+	limit := int(patience(time.Duration(info.Rtt+info.Rttvar)*time.Microsecond).Milliseconds()) - 1
+	return limit, unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, limit)
+}
+
+func watch(fd int) (limit int, err error) {
+	limit, err = fitLimit(fd)
+	return limit, errors.Join(err,
 		unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, int(probeAfter.Seconds())),
 		unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, int(probeEvery.Seconds())),
-		unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(deadAfter.Milliseconds())),
 		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1),
 	)
 }
@@ -75,7 +122,7 @@ func KeepAlive() net.KeepAliveConfig {
 // until ctx ends. It is for a library that shows its connections to nobody: etcd waits for
 // minutes on those between its members.
 func WatchProcess(ctx context.Context) error {
-	tick := time.NewTicker(probeAfter / 2)
+	tick := time.NewTicker(measureEvery)
 	defer tick.Stop()
 	for {
 		open, err := os.ReadDir("/proc/self/fd")
@@ -85,8 +132,12 @@ func WatchProcess(ctx context.Context) error {
 		for _, entry := range open {
 			fd, _ := strconv.Atoi(entry.Name())
 			// Only TCP sockets have this option. One that is closed meanwhile needs no watching.
-			if idle, err := unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE); err == nil && idle != int(probeAfter.Seconds()) {
-				_ = watch(fd)
+			switch idle, err := unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE); {
+			case err != nil:
+			case idle == int(probeAfter.Seconds()):
+				_, _ = fitLimit(fd)
+			default:
+				_, _ = watch(fd)
 			}
 		}
 		select {

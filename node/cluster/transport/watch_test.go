@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -50,5 +51,16 @@ func watched(t *testing.T, conn net.Conn) bool {
 		return value
 	}
 	return option(unix.SOL_SOCKET, unix.SO_KEEPALIVE) == 1 && option(unix.IPPROTO_TCP, unix.TCP_KEEPIDLE) == int(probeAfter.Seconds()) &&
-		option(unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT) == int(deadAfter.Milliseconds())
+		option(unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT) >= int(deadAfter.Milliseconds())-1
+}
+
+func TestPatienceFollowsTheRoundTrip(t *testing.T) {
+	for roundTrip, want := range map[time.Duration]time.Duration{
+		80 * time.Millisecond: 14 * time.Second, 600 * time.Millisecond: 18 * time.Second,
+		3600 * time.Millisecond: 42 * time.Second, time.Minute: time.Minute,
+	} {
+		if got := patience(roundTrip); got != want {
+			t.Errorf("a round trip of %v gets %v, want %v", roundTrip, got, want)
+		}
+	}
 }
