@@ -50,7 +50,7 @@ func (c Config) whereToJoin(ctx context.Context) ([]string, error) {
 
 // isEmpty reports whether the member at a client URL says that it has no database.
 func (c Config) isEmpty(ctx context.Context, url string) bool {
-	ctx, cancel := context.WithTimeout(ctx, lookAtMembers)
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	dialer := tls.Dialer{Config: c.Identity.EtcdTLS()}
 	dialer.Config.NextProtos = []string{emptyProtocol}

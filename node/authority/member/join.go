@@ -30,8 +30,14 @@ import (
 )
 
 const (
-	joinPause   = time.Second
-	joinTimeout = 10 * time.Second // of one attempt
+	joinPause = time.Second
+	// answerWithin is enough for a new connection and one answer over a round trip of a second. Over a
+	// longer one, etcd's own timers keep no member.
+	answerWithin = 4 * time.Second
+	// joinTimeout bounds one request that needs the majority.
+	joinTimeout = 10 * time.Second
+	// attemptWithin bounds one attempt to join, which takes about fifteen round trips.
+	attemptWithin = 25 * time.Second
 )
 
 // join makes a member with an empty folder part of an etcd that runs already. What it had
@@ -49,7 +55,7 @@ func (c Config) join(ctx context.Context, cfg *embed.Config) error {
 		return err
 	}
 	_ = l.Close()
-	ask, err := rafthttp.NewRoundTripper(cfg.PeerTLSInfo, joinPause)
+	ask, err := rafthttp.NewRoundTripper(cfg.PeerTLSInfo, answerWithin/2)
 	if err != nil {
 		return err
 	}
@@ -205,7 +211,7 @@ func askEach(members int) grpc.UnaryClientInterceptor {
 // takePlace removes the predecessors and adds the new member. etcd refuses either where
 // it would cost the majority.
 func (c Config) takePlace(ctx context.Context, cfg *embed.Config, p memberPlace, peerURL string) error {
-	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	ctx, cancel := context.WithTimeout(ctx, attemptWithin)
 	defer cancel()
 	client, err := c.client(ctx, cfg, p.endpoints)
 	if err != nil {

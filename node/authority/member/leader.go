@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/embed"
@@ -60,12 +61,16 @@ func (r *leaderReport) clientURLsBeside(member uint64) (urls []string) {
 // askLeader returns nil if no leader answers soon. Every start waits for it, also while the other
 // members are away.
 func (c Config) askLeader(ctx context.Context, cfg *embed.Config, cluster pb.ClusterClient) *leaderReport {
-	ctx, cancel := context.WithTimeout(ctx, lookAtMembers)
-	defer cancel()
-	list, err := cluster.MemberList(ctx, &pb.MemberListRequest{})
+	began := time.Now()
+	listing, listed := context.WithTimeout(ctx, answerWithin)
+	defer listed()
+	list, err := cluster.MemberList(listing, &pb.MemberListRequest{})
 	if err != nil {
 		return nil
 	}
+	// The leader may be farther away than the member that has answered, and its page is longer.
+	ctx, cancel := context.WithTimeout(ctx, answerWithin+time.Since(began))
+	defer cancel()
 	transport := &http.Transport{DisableKeepAlives: true}
 	if c.TLS != nil {
 		if transport.TLSClientConfig, err = cfg.ClientTLSInfo.ClientConfig(); err != nil {

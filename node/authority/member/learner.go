@@ -200,7 +200,7 @@ var errSoon = errors.New("not yet")
 // persist repeats an attempt until it succeeds or ctx ends, and logs each new reason to wait.
 func (c Config) persist(ctx context.Context, attempt func(context.Context) error) error {
 	for said := ""; ; {
-		limited, cancel := context.WithTimeout(ctx, joinTimeout)
+		limited, cancel := context.WithTimeout(ctx, attemptWithin)
 		err := attempt(limited)
 		cancel()
 		pause := joinPause

@@ -37,7 +37,7 @@ import (
 
 const (
 	// greetWithin is the time for a TLS handshake, and for the header of a request.
-	greetWithin = 10 * time.Second
+	greetWithin = 20 * time.Second
 	// reservedFiles is how many file descriptors clients must leave to etcd's own data.
 	reservedFiles = 150
 	// maxStreams bounds the requests of one connection, and maxHeader has room for the permits that a node shows.
@@ -105,6 +105,7 @@ func listen(a *admission, client, peer url.URL) (*ports, error) {
 func (p *ports) servePeers(s *etcdserver.EtcdServer) {
 	peers := etcdhttp.NewPeerHandler(s.Logger(), s)
 	greet := func(hello *tls.ClientHelloInfo, shown *presented) error {
+		p.admitted.roster.meet(shown)
 		err := p.admitted.refusePeer(hello.Context(), shown)
 		if err != nil && !errors.As(err, new(departedError)) {
 			return err

@@ -22,8 +22,10 @@ import (
 )
 
 const (
-	// lookAtMembers is how often the other members are asked for their certificates.
+	// lookAtMembers is how often a member is asked for its certificate while that is in doubt.
 	lookAtMembers = 2 * time.Second
+	// askAgainAfter is how often a member is asked without a reason. Each question costs a TLS handshake.
+	askAgainAfter = 10 * time.Minute
 	// returnWithin is how long a member that has removed its lost predecessor may take to add itself.
 	returnWithin = 10 * time.Minute
 )
@@ -31,6 +33,9 @@ const (
 // roster knows the certificates of etcd's members. etcd stores only their addresses, and a
 // hand-made certificate does not name its member, so the roster looks at the certificate that
 // each member shows at its peer address.
+//
+// The roster asks again when a peer shows an unknown certificate, and when this member's own
+// certificate or trust changes. Its question shows the own certificate, so the others hear of a renewal.
 type roster struct {
 	id   *trust.Identity
 	etcd *etcdserver.EtcdServer
@@ -38,12 +43,18 @@ type roster struct {
 	mu        sync.Mutex
 	shown     map[types.ID]*presented // the last valid chain at each member's address
 	returning map[string]time.Time    // by public key: until when it may add itself
+	answered  map[types.ID]time.Time  // when the question began that each member has last answered
+	asking    map[types.ID]bool
+	doubted   time.Time // earlier answers may be outdated
 
 	cut map[types.ID]bool // used by cutWithdrawn and mend alone
 }
 
 func newRoster(id *trust.Identity, s *etcdserver.EtcdServer) *roster {
-	return &roster{id: id, etcd: s, shown: map[types.ID]*presented{}, returning: map[string]time.Time{}, cut: map[types.ID]bool{}}
+	return &roster{
+		id: id, etcd: s, shown: map[types.ID]*presented{}, returning: map[string]time.Time{},
+		answered: map[types.ID]time.Time{}, asking: map[types.ID]bool{}, cut: map[types.ID]bool{},
+	}
 }
 
 func (r *roster) others() []*membership.Member {
@@ -115,28 +126,86 @@ func (r *roster) added(c caller) {
 	}
 }
 
-// follow asks the other members for their certificates until ctx ends.
+// meet notes the certificate of a caller at the peer port. An unknown one may be a member's new certificate.
+func (r *roster) meet(caller *presented) {
+	r.mu.Lock()
+	known := slices.ContainsFunc(slices.Collect(maps.Values(r.shown)), func(p *presented) bool { return p.chain[0].Equal(caller.chain[0]) })
+	r.mu.Unlock()
+	if !known && caller.issued(r.id) == nil {
+		r.doubt()
+	}
+}
+
+// doubt has all members asked again.
+func (r *roster) doubt() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.doubted = time.Now()
+}
+
+// follow asks the other members for their certificates until ctx ends. A silent member does not delay the questions to the others.
 func (r *roster) follow(ctx context.Context) {
+	var asked sync.WaitGroup
+	defer asked.Wait()
+	changed := r.id.Changed()
 	pace.NowAndEvery(ctx, lookAtMembers, func() {
-		others := r.others()
-		var asked sync.WaitGroup
-		for _, m := range others {
-			asked.Go(func() { r.ask(ctx, m) })
+		select {
+		case <-changed:
+			changed = r.id.Changed()
+			r.doubt()
+		default:
 		}
-		asked.Wait()
+		others := r.others()
+		for _, m := range others {
+			if r.beginAsking(m) {
+				asked.Go(func() {
+					began := time.Now()
+					r.endAsking(m.ID, began, r.ask(ctx, m))
+				})
+			}
+		}
+		gone := func(id types.ID) bool {
+			return !slices.ContainsFunc(others, func(m *membership.Member) bool { return m.ID == id })
+		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		maps.DeleteFunc(r.shown, func(id types.ID, _ *presented) bool {
-			return !slices.ContainsFunc(others, func(m *membership.Member) bool { return m.ID == id })
-		})
+		maps.DeleteFunc(r.shown, func(id types.ID, _ *presented) bool { return gone(id) })
+		maps.DeleteFunc(r.answered, func(id types.ID, _ time.Time) bool { return gone(id) })
 	})
 }
 
-func (r *roster) ask(ctx context.Context, m *membership.Member) {
-	if len(m.PeerURLs) == 0 {
-		return
+// beginAsking reports whether a member is to be asked now. If so, endAsking must follow.
+func (r *roster) beginAsking(m *membership.Member) bool {
+	valid := false
+	if shown := r.shownBy(m.ID); shown != nil {
+		_, err := shown.verify(r.id)
+		valid = err == nil && isForAll(shown.chain[0], m.PeerURLs)
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookAtMembers)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	current := r.answered[m.ID].After(r.doubted) && time.Since(r.answered[m.ID]) < askAgainAfter
+	if r.asking[m.ID] || valid && current {
+		return false
+	}
+	r.asking[m.ID] = true
+	return true
+}
+
+func (r *roster) endAsking(id types.ID, began time.Time, shown *presented) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.asking, id)
+	if shown != nil {
+		r.shown[id], r.answered[id] = shown, began
+	}
+}
+
+// ask returns the chain that a member shows, or nil if it shows none that is valid for its address.
+func (r *roster) ask(ctx context.Context, m *membership.Member) *presented {
+	if len(m.PeerURLs) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	dialer := tls.Dialer{Config: &tls.Config{
 		MinVersion:           tls.VersionTLS12,
@@ -145,18 +214,17 @@ func (r *roster) ask(ctx context.Context, m *membership.Member) {
 	}}
 	conn, err := dialer.DialContext(ctx, "tcp", protocol.HostPort(m.PeerURLs[0]))
 	if err != nil {
-		return
+		return nil
 	}
 	defer conn.Close()
 	shown := &presented{chain: conn.(*tls.Conn).ConnectionState().PeerCertificates, at: time.Now()}
 	if known := r.shownBy(m.ID); known != nil && known.chain[0].Equal(shown.chain[0]) {
-		return
+		return known
 	}
-	if shown.issued(r.id) == nil && isForAll(shown.chain[0], m.PeerURLs) {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.shown[m.ID] = shown
+	if shown.issued(r.id) != nil || !isForAll(shown.chain[0], m.PeerURLs) {
+		return nil
 	}
+	return shown
 }
 
 // cutWithdrawn stops the traffic with the members whose certificates are withdrawn. It covers the
