@@ -39,9 +39,10 @@ func (j *joiner) checkEtcd(ctx context.Context) error {
 		return err
 	}
 	defer d.Close()
-	ctx, cancel := context.WithTimeout(ctx, obstacleLasts)
-	defer cancel()
-	return pace.Retry(ctx, 250*time.Millisecond, nil, func(ctx context.Context) error {
+	// A question that is under way is not cut short, because a slow line may need longer for it.
+	began := time.Now()
+	mayPass := func(error) bool { return time.Since(began) < obstacleLasts }
+	return pace.Retry(ctx, 250*time.Millisecond, mayPass, func(ctx context.Context) error {
 		return obstacle(d.Members(ctx), j.progress.Server, exists(j.etc("etcd.env")))
 	})
 }

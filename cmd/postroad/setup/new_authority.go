@@ -80,10 +80,9 @@ func NewAuthority(ctx context.Context, h *Host, options Recovery) error {
 
 // awaitMajority outlasts an election, and the restart of a member whose CA file an interrupted run has changed.
 func awaitMajority(ctx context.Context, d *etcd.Directory) bool {
-	ctx, cancel := context.WithTimeout(ctx, obstacleLasts)
-	defer cancel()
+	began := time.Now()
 	for !d.HasMajority(ctx) {
-		if !pace.Sleep(ctx, 250*time.Millisecond) {
+		if time.Since(began) > obstacleLasts || !pace.Sleep(ctx, 250*time.Millisecond) {
 			return false
 		}
 	}

@@ -33,7 +33,7 @@ import (
 // A host that takes no connection within connectWithin counts as lost. A survivor has answerWithin
 // for each question, because it asks the lost hosts too.
 const (
-	connectWithin = 5 * time.Second
+	connectWithin = 10 * time.Second
 	answerWithin  = 30 * time.Second
 )
 

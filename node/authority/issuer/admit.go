@@ -27,7 +27,7 @@ const (
 	maxTokenLife     = 30 * 24 * time.Hour
 	secretLength     = 16
 	// serverWithin is how long a Server that was just applied may take to reach this node.
-	serverWithin = 3 * time.Second
+	serverWithin = 5 * time.Second
 )
 
 // CreateToken makes the token for a Server, and ends any earlier one.

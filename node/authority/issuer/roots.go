@@ -2,7 +2,6 @@ package issuer
 
 import (
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"slices"
 	"sync"
@@ -14,15 +13,11 @@ import (
 // sorted. addresses has the admin address of each node by its name. It sends no petition, because
 // the handshake already shows a node's roots; see [Issuer.TLSFor].
 func Distrusting(ctx context.Context, id *trust.Identity, root *x509.Certificate, addresses map[string]string) (lacking, silent []string) {
-	ctx, cancel := context.WithTimeout(ctx, connectWithin)
-	defer cancel()
 	var mu sync.Mutex
 	var asked sync.WaitGroup
 	for name, address := range addresses {
 		asked.Go(func() {
-			dialer := tls.Dialer{Config: id.ClientTLS(name)}
-			dialer.Config.NextProtos = []string{protocol}
-			conn, err := dialer.DialContext(ctx, "tcp", address)
+			conn, err := connect(ctx, dialDirectly, address, id.ClientTLS(name))
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -30,7 +25,7 @@ func Distrusting(ctx context.Context, id *trust.Identity, root *x509.Certificate
 				return
 			}
 			defer conn.Close()
-			if !slices.ContainsFunc(conn.(*tls.Conn).ConnectionState().PeerCertificates, root.Equal) {
+			if !slices.ContainsFunc(conn.ConnectionState().PeerCertificates, root.Equal) {
 				lacking = append(lacking, name)
 			}
 		})

@@ -45,7 +45,7 @@ func (i *Issuer) Serve(conn net.Conn, s tls.ConnectionState) {
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), petitionWithin)
 	defer cancel()
-	_ = conn.SetReadDeadline(time.Now().Add(connectWithin))
+	_ = conn.SetReadDeadline(time.Now().Add(greetWithin))
 	_ = conn.SetWriteDeadline(time.Now().Add(petitionWithin))
 	p := new(issuerv1.Petition)
 	if (protodelim.UnmarshalOptions{MaxSize: maxPetition}).UnmarshalFrom(bufio.NewReader(conn), p) != nil {

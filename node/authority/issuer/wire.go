@@ -23,8 +23,11 @@ const (
 	maxPetition = 8 << 10
 	maxReply    = 16 << 20 // the reply to a join has the whole record
 	// connectWithin is short, so that a dead host does not delay the next one for long.
-	connectWithin  = 5 * time.Second
-	petitionWithin = 20 * time.Second
+	connectWithin = 5 * time.Second
+	// greetWithin is for the handshake with a host that has taken the connection, and petitionWithin for the
+	// whole exchange. Both are enough for a satellite link with a full buffer, which also loses a packet.
+	greetWithin    = 20 * time.Second
+	petitionWithin = 45 * time.Second
 )
 
 // Dial connects to a "host:port".
@@ -39,26 +42,38 @@ type refusal string
 
 func (r refusal) Error() string { return string(r) }
 
-// petition sends one petition, but only after config has accepted the server.
-func petition(ctx context.Context, dial Dial, address string, config *tls.Config, p *issuerv1.Petition) (*issuerv1.Reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, petitionWithin)
-	defer cancel()
+// connect opens a connection for a petition, to a server that config accepts.
+func connect(ctx context.Context, dial Dial, address string, config *tls.Config) (*tls.Conn, error) {
 	connecting, connected := context.WithTimeout(ctx, connectWithin)
 	defer connected()
 	raw, err := dial(connecting, address)
 	if err != nil {
 		return nil, err
 	}
-	defer raw.Close()
-	defer context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Now()) })()
 	config.NextProtos = []string{protocol}
 	conn := tls.Client(raw, config)
-	if err := conn.HandshakeContext(connecting); err != nil {
+	greeting, greeted := context.WithTimeout(ctx, greetWithin)
+	defer greeted()
+	if err := conn.HandshakeContext(greeting); err != nil {
+		_ = raw.Close()
 		if strings.Contains(err.Error(), "no application protocol") {
 			return nil, errors.New("the program there is not a node, or its version is too old")
 		}
 		return nil, err
 	}
+	return conn, nil
+}
+
+// petition sends one petition, but only after config has accepted the server.
+func petition(ctx context.Context, dial Dial, address string, config *tls.Config, p *issuerv1.Petition) (*issuerv1.Reply, error) {
+	ctx, cancel := context.WithTimeout(ctx, petitionWithin)
+	defer cancel()
+	conn, err := connect(ctx, dial, address, config)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.NetConn().Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
 	if _, err := protodelim.MarshalTo(conn, p); err != nil {
 		return nil, err
 	}
