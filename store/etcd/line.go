@@ -3,7 +3,9 @@ package etcd
 import (
 	"context"
 	"net"
+	"os"
 	"slices"
+	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -15,9 +17,15 @@ import (
 // member's question to the majority, and a lost packet.
 const roundTrips = 6
 
+// longestRoundTrip is more than a satellite link with a full buffer takes. No peer can make a request wait longer by answering slowly.
+const longestRoundTrip = 5 * time.Second
+
 // line knows how far away etcd is, so that a dead etcd nearby is reported soon and a slow line gets
 // its time. The zero value has no connections, and adds no time.
 type line struct {
+	// inMember says that the process is a member of etcd, which shows its connections to nobody. All its sockets count.
+	inMember bool
+
 	mu    sync.Mutex
 	conns []syscall.RawConn
 	// unknownUntil is when the first attempt to connect is over. Before that, silence says nothing about etcd.
@@ -50,17 +58,30 @@ func (l *line) measuring(dial dialFunc) dialFunc {
 // roundTrip is the longest that the kernel has measured on an open connection, with its variation.
 // The farthest member counts, because a near member may have to ask it.
 func (l *line) roundTrip() (longest time.Duration) {
+	if l.inMember {
+		open, _ := os.ReadDir("/proc/self/fd") // Without the list, the line counts as short.
+		for _, entry := range open {
+			fd, _ := strconv.Atoi(entry.Name())
+			longest = max(longest, roundTripOf(fd))
+		}
+		return longest
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.conns = slices.DeleteFunc(l.conns, func(raw syscall.RawConn) bool {
-		closed := raw.Control(func(fd uintptr) {
-			if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-				longest = max(longest, time.Duration(info.Rtt+info.Rttvar)*time.Microsecond)
-			}
-		})
+		closed := raw.Control(func(fd uintptr) { longest = max(longest, roundTripOf(int(fd))) })
 		return closed != nil
 	})
 	return longest
+}
+
+// roundTripOf is 0 for a file that is no open TCP connection.
+func roundTripOf(fd int) time.Duration {
+	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err != nil || info.State != unix.BPF_TCP_ESTABLISHED {
+		return 0
+	}
+	return min(time.Duration(info.Rtt+info.Rttvar)*time.Microsecond, longestRoundTrip)
 }
 
 // allow adds the line's share to a time that is enough for an etcd nearby.

@@ -17,7 +17,7 @@ import (
 // directory must not be closed. The methods that ask other members do not work.
 func Over(client *clientv3.Client, organization string, log *zap.Logger) *Directory {
 	return &Directory{
-		client: client, keys: protocol.KeysOf(organization),
+		client: client, keys: protocol.KeysOf(organization), line: line{inMember: true},
 		requestTimeout: defaultRequestTimeout, heartbeat: defaultHeartbeat, log: cmp.Or(log, zap.NewNop()),
 	}
 }
