@@ -174,8 +174,9 @@ func runEtcd(ctx context.Context, c member.Config, id *trust.Identity, offsite r
 
 // reachMembers gives the connections between members what those between nodes have: they notice
 // a dead peer, and use last known addresses. etcd takes no dialer for them, so both is done for
-// the whole process, which runs nothing else.
+// the whole process, which runs nothing else. The pace of etcd's probes also belongs to the process.
 func reachMembers(ctx context.Context, c *member.Config) (stop func()) {
+	member.ProbeRarely()
 	go func() {
 		if err := transport.WatchProcess(ctx); err != nil {
 			c.Logger.Warn("etcd_connections_unwatched", zap.Error(err))

@@ -308,6 +308,7 @@ func (c Config) server() (*embed.Config, string, error) {
 	cfg.MaxRequestBytes = maxRequest
 	cfg.SnapshotCatchUpEntries = entriesInMemory
 	cfg.WarningApplyDuration = slowRequest
+	cfg.WarningUnaryRequestDuration = slowRequest
 	// A node that was away for a day follows from where it was.
 	cfg.AutoCompactionMode = embed.CompactorModePeriodic
 	cfg.AutoCompactionRetention = "24h"
@@ -421,10 +422,14 @@ func (e *Member) Stop() {
 // that is not there.
 var (
 	// always: we serve gRPC and health on one port, and clients authenticate by
-	// certificate, not by token.
+	// certificate, not by token. Over a long line every read takes longer than etcd expects, and still
+	// succeeds. The prober's verdict is minutes old (see ProbeRarely), and etcd reports a lost peer anyway.
 	always = []string{
 		"Running http and grpc server on single port. This is not recommended for production.",
 		"simple token is not cryptographically signed",
+		"waiting for ReadIndex response took too long, retrying",
+		"ignored out-of-date read index response",
+		"prober detected unhealthy status",
 	}
 	// whenNew: a folder that was just made has no schema version yet, and a member that
 	// has not read of itself in its log is not elected until it has.
