@@ -25,7 +25,8 @@ func TestRestEndsWhenEtcdMayHaveChanged(t *testing.T) {
 						d.lull.Store(&lull{revision: c.confirmed, heard: time.Now()})
 					}
 				}()
-				if d.rest(t.Context(), 7, 2*time.Second, time.Minute); time.Since(began) != c.want {
+				d.rest(t.Context(), 7, 2*time.Second, time.Minute)
+				if time.Since(began) != c.want {
 					t.Errorf("the rest took %v, want %v", time.Since(began), c.want)
 				}
 				time.Sleep(2 * time.Hour)

@@ -1,0 +1,9 @@
+package branches
+
+import (
+	"testing"
+
+	"github.com/postroad/postroad/test/e2e/harness"
+)
+
+func TestMain(m *testing.M) { harness.Isolate(m, harness.LocalResolver) }
