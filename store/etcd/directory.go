@@ -221,7 +221,7 @@ func (d *Directory) txn(ctx context.Context, cmps []clientv3.Cmp, ops []clientv3
 func (d *Directory) get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
 	ctx, cancel := d.line.within(ctx, d.limit(ctx))
 	defer cancel()
-	resp, err := d.client.Get(ctx, key, opts...)
+	resp, err := d.client.Get(ctx, key, d.locally(key, opts...)...)
 	if err != nil {
 		return nil, classify(err)
 	}
@@ -376,7 +376,7 @@ func (d *Directory) getAll(ctx context.Context, keys map[string]bool, revision i
 	for chunk := range slices.Chunk(slices.Sorted(maps.Keys(keys)), protocol.BatchOps) {
 		ops := make([]clientv3.Op, len(chunk))
 		for i, k := range chunk {
-			ops[i] = clientv3.OpGet(k, clientv3.WithRev(revision))
+			ops[i] = clientv3.OpGet(k, d.locally(k, clientv3.WithRev(revision))...)
 		}
 		resp, err := d.txn(ctx, nil, ops)
 		if err != nil {

@@ -22,6 +22,15 @@ func Over(client *clientv3.Client, organization string, log *zap.Logger) *Direct
 	}
 }
 
+// locally lets a member answer a read at a given revision from its own store. A revision never changes, and
+// the member has learned of it by a read that the majority confirmed. To ask again would cost up to four round trips.
+func (d *Directory) locally(key string, opts ...clientv3.OpOption) []clientv3.OpOption {
+	if !d.line.inMember || clientv3.OpGet(key, opts...).Rev() <= 0 {
+		return opts
+	}
+	return append(slices.Clip(opts), clientv3.WithSerializable())
+}
+
 // Commission is one change that a member makes for a node.
 type Commission struct {
 	// Judge sees each plan before it is committed, with the configuration that it was made for.
