@@ -124,7 +124,7 @@ func (t hostTrial) knock(ctx context.Context, ports []doctor.Port) []error {
 			}
 			done()
 			if p.SMTP {
-				greets(conn)
+				greets(context.WithoutCancel(ctx), nil, conn, p.Address)
 			}
 			conn.Close()
 		})
