@@ -35,6 +35,8 @@ func LongQueue(delay, least time.Duration) bool {
 type Trial struct {
 	// Within bounds the opening of the connection, and each later step.
 	Within time.Duration
+	// Delay is the round trip that the connection should expect.
+	Delay time.Duration
 	// From and To are offered with MAIL and RCPT, unless To is empty. The first recipient that meets no trouble ends the offer.
 	From Address
 	To   []Address

@@ -23,7 +23,7 @@ const (
 
 // Try tests a link with a session that sends no message. Like a delivery, it moves a host that fails behind the others.
 func (a *Agent) Try(ctx context.Context, hop mail.Hop, t mail.Trial) (r mail.TrialResult) {
-	opening, cancel := WithPatience(ctx, t.Within, 0)
+	opening, cancel := WithPatience(ctx, t.Within, t.Delay)
 	defer cancel()
 	p, err := a.open(opening, hop, zap.DebugLevel)
 	if err != nil {

@@ -241,7 +241,10 @@ func (j *Judge) Slow(now int64) {
 
 // Overdue records that such a reply has been missing since a time, for longer than it may.
 func (j *Judge) Overdue(since, now int64) {
-	if j.found.Cause != mail.Sound && j.triedAt >= since && j.tookAt < j.triedAt {
+	switch {
+	case j.triedAt < since && j.LeastPause == 0: // earlier looks have found nothing, but no reply was this late
+		j.look(now)
+	case j.found.Cause != mail.Sound && j.triedAt >= since && j.tookAt < j.triedAt:
 		j.degrade(j.found.Cause, j.found.Reason, false, now)
 	}
 }

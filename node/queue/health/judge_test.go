@@ -114,6 +114,18 @@ func TestVerdicts(t *testing.T) {
 			c.Overdue(epoch-1500, c.now)
 			c.fault = nil
 		}, "3 silent, 13 sound"},
+		"a slow host that was trusted hangs": {func(c *court) {
+			c.Slow(c.now)
+			c.pass(time.Second)
+			c.fault = &Verdict{mail.Silent, "late"}
+			since := c.now
+			c.Slow(c.now)
+			for range 2 {
+				c.pass(2 * time.Second)
+				c.Overdue(since, c.now)
+			}
+			c.fault = nil
+		}, "5 silent, 15 sound"},
 		"the only known addresses are bad": {func(c *court) {
 			c.fault = trouble
 			c.defers("a@x", false)

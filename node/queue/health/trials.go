@@ -48,7 +48,7 @@ func (j *Judge) Tick(unanswered bool, now int64) (w Wanted, ok bool) {
 		j.trialAt = now + firstPause
 		j.restsUntil = now + min(hangingRest<<min(j.relapses-1, 10), longestRest)
 	case !j.Avoided() || !j.proven():
-		j.trying, j.trialAt, j.triedAt = true, 0, now
+		j.trying, j.trialAt, j.triedAt, j.found = true, 0, now, Verdict{}
 		return j.trial(), true
 	case j.needsMail && !j.tookMail:
 		j.verdict = Verdict{mail.OnTrial, "on trial"}

@@ -23,8 +23,16 @@ const (
 type traffic struct{ out, in int64 }
 
 // sends records that a node has acknowledged more of a long transfer.
-func (cs *connections) sends(node mail.GUID, now int64) {
-	cs.traffic[node] = traffic{now, cs.traffic[node].in}
+func (cs *connections) sends(c *conn, now int64) {
+	node := c.link.hop.Server
+	cs.traffic[node], c.carriedLong = traffic{now, cs.traffic[node].in}, true
+}
+
+// endsProof must follow when a connection has failed. Its transfer then proves nothing any more.
+func (cs *connections) endsProof(c *conn) {
+	if node := c.link.hop.Server; c.carriedLong {
+		cs.traffic[node] = traffic{in: cs.traffic[node].in}
+	}
 }
 
 // Receives records that more of a long transfer from a node has arrived. It must be called about every second.

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -61,6 +62,16 @@ func TestOnlyATransferToANodeProvesIt(t *testing.T) {
 	b.pass(10*time.Second, mail.TransferProgress{Size: 20e6, Acked: 1e6}, receives)
 	if b.seen[EffectVerdict] != 1 {
 		t.Errorf("a transfer from the node hides that the way there is dead: %v", b.seen)
+	}
+}
+
+func TestABrokenTransferProvesNothing(t *testing.T) {
+	b := newBranch(t, 20e6)
+	b.pass(time.Second, mail.TransferProgress{Size: 20e6, Acked: 1e6, Moved: true}, idle)
+	b.Return(keyFor(1).Name(), mail.ID{1}, false, b.now)
+	b.Closed(b.conn, Ending{Err: "refused", Refusal: new(mail.Defer(mail.StatusNoAnswer, "refused"))}, b.now)
+	if failed := slices.ContainsFunc(b.Effects(), func(e Effect) bool { return e.Kind == EffectLink && !e.OK }); !failed || b.Moves(b.hop, b.now) {
+		t.Error("link state does not learn of the closed port")
 	}
 }
 

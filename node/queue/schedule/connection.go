@@ -33,15 +33,16 @@ type conn struct {
 	countedIn         []*connLimit // the limits in which it counts, the narrowest first
 	began             int64        // when it asked for its first message (Unix ms)
 
-	underway  []transaction // the oldest first
-	bulk      int64         // the sum of their octets that are left
-	dialledAt int64         // Unix ms
-	movedAt   int64         // when it last opened, was woken or got a reply (Unix ms)
-	lookAt    int64         // when checkStall is due (Unix ms)
-	replaced  bool          // it was broken in favour of a new connection
-	roundTrip time.Duration // is measured while it opens, if the line is slow
-	lostEnd   bool          // it has broken after the end of its first message
-	measured  bool          // a transaction has told its round trip
+	underway    []transaction // the oldest first
+	bulk        int64         // the sum of their octets that are left
+	dialledAt   int64         // Unix ms
+	movedAt     int64         // when it last opened, was woken or got a reply (Unix ms)
+	lookAt      int64         // when checkStall is due (Unix ms)
+	replaced    bool          // it was broken in favour of a new connection
+	roundTrip   time.Duration // is measured while it opens, if the line is slow
+	carriedLong bool          // its node has acknowledged a part of a long transfer
+	lostEnd     bool          // it has broken after the end of its first message
+	measured    bool          // a transaction has told its round trip
 
 	lookup     bool  // it is only a DNS lookup; see EffectLookUp
 	paid       bool  // its next message is already counted in its site's rate
@@ -142,6 +143,9 @@ func (s *Scheduler) Closed(id ConnID, end Ending, now int64) {
 		s.book(c, c.flying, c.flying, now)
 	}
 	s.removeConn(c)
+	if end.Err != "" {
+		s.endsProof(c)
+	}
 	s.noteHosts(c, end, now)
 	s.pushedBack(l, end.Refusal, "", now)
 	stillForced := l.keepForced(c, end, now)

@@ -95,7 +95,7 @@ func (s *Scheduler) tickJudge(j *judged, now int64) {
 	if w, ok := j.Tick(unanswered, now); ok {
 		w.Within = j.estimate.openingLimit(j.hop, w.Warned)
 		w.Within = max(w.Within, min(w.Within<<w.Late, slowestStandard)) // the host may have become slower for good
-		w.Within += 4 * s.crowding(j.hop, now)
+		w.Within, w.Delay = w.Within+2*s.crowding(j.hop, now), s.Delay(j.hop, now)
 		s.effect(Effect{Kind: EffectTrial, Hop: j.hop, Trial: &w.Trial})
 	}
 	s.publish(j)
@@ -115,7 +115,7 @@ func (s *Scheduler) Tried(connector mail.GUID, r *mail.TrialResult, now int64) {
 	}
 	var fault *health.Verdict
 	switch l := (&link{hop: j.hop, account: s.accountFor(j.hop)}); {
-	case r.Late && j.Verdict().Cause == mail.Sound && s.Moves(j.hop, now):
+	case r.Failure != nil && r.Failure.Reply == nil && j.Verdict().Cause == mail.Sound && s.Moves(j.hop, now):
 	case r.Late:
 		fault = &health.Verdict{Cause: mail.Silent, Reason: "does not answer in time"}
 	case l.setbackOf(r.Failure) != ownTrouble:

@@ -108,8 +108,8 @@ func (s *Scheduler) Progressed(id ConnID, p mail.TransferProgress, now int64) (g
 	} else if p.Moved {
 		t.movedAt, c.alive = now, now
 		c.setLeft(t, min(t.left, p.Size-p.Acked))
-		if h := &c.link.hop; h.Kind == mail.HopNode && bulk(p.Acked) > 0 {
-			s.sends(h.Server, now)
+		if c.link.hop.Kind == mail.HopNode && bulk(p.Acked) > 0 {
+			s.sends(c, now)
 		}
 		if p.Acked > c.link.replacedAfter+smallMessage {
 			c.link.replacedAt = 0
