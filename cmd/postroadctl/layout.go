@@ -37,7 +37,7 @@ func (e *editing) flags(cmd *cobra.Command) {
 
 func (e *editing) forceFlag(cmd *cobra.Command) {
 	e.mayCut = true
-	cmd.Flags().BoolVar(&e.force, "force", false, "make the change although some mail would have no route left, or a server no keeper")
+	cmd.Flags().BoolVar(&e.force, "force", false, "make the change although some mail would have no route left")
 }
 
 // readLayout reads what an edit is planned against.
@@ -73,19 +73,21 @@ func (e editing) keepsRoutes(effects *topologyv1.WhatIfResponse, after layout.La
 // keepsKeepers refuses a change after which a server would refuse mail for lack of a keeper, unless it is forced. Of servers that
 // only prefer second copies, it warns.
 func (c *cli) keepsKeepers(l layout.Layout, edit layout.Edit, how editing) error {
-	if how.force || !how.mayCut {
+	if !how.mayCut {
 		return nil
 	}
 	lost, err := l.LostKeepers(edit)
 	refusing := ""
 	for _, k := range lost {
-		if k.Required {
+		if k.Required && !how.force {
 			refusing += "\n  " + k.String()
 		} else {
 			c.warn([]string{k.String()})
 		}
 	}
-	if refusing == "" {
+	if how.force {
+		return nil
+	} else if refusing == "" {
 		return err
 	}
 	return &failure{errors.New("nothing was changed, because a server would be left without a keeper; give it one first, or use --force" + refusing), exitConflict}

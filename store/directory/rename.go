@@ -25,8 +25,12 @@ func FormerSelf(o *Object, stored map[Key]*Object) *Object {
 	return nil
 }
 
-// Rename returns the two changes that put o in the place of its former self. The objects that name the group must change with them.
-func Rename(former, o *Object) (created, deleted Change, err error) {
+// Rename returns the two changes that put o in the place of its former self. The objects that name the group must change with
+// them. request has all objects of the change.
+func Rename(former, o *Object, request []*Object) (created, deleted Change, err error) {
+	if slices.ContainsFunc(request, func(other *Object) bool { return KeyOf(other) == KeyOf(former) }) {
+		return created, deleted, fmt.Errorf("%s: %w (one change cannot both rename and write it; make two changes)", KeyOf(former), ErrConflict)
+	}
 	if seen, has := o.GetMetadata().GetRevision(), former.GetMetadata().GetRevision(); seen != has {
 		return created, deleted, fmt.Errorf("%s: %w (revision %d was read, %d is current)", KeyOf(former), ErrConflict, seen, has)
 	}

@@ -82,7 +82,7 @@ func (d *Directory) plan(ctx context.Context, req request) (*plan, error) {
 			o.Metadata.Revision = 0
 		}
 		if former := directory.FormerSelf(o, p.config); former != nil && author.Apply.GetEdited() {
-			created, deleted, err := directory.Rename(former, o)
+			created, deleted, err := directory.Rename(former, o, want)
 			if err != nil {
 				return nil, err
 			}

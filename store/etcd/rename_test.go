@@ -28,6 +28,8 @@ func TestRenameOfARoutingGroup(t *testing.T) {
 	requireIs(t, applyError(t, d, g, server), directory.ErrConflict) // A copied file renames nothing.
 	_, err := edit(g)
 	requireIs(t, err, directory.ErrInvalid) // The server still names the group.
+	_, err = edit(g, server, get(t, d, directory.KindRoutingGroup, "oslo"))
+	requireIs(t, err, directory.ErrConflict)
 	outdated := proto.CloneOf(g)
 	outdated.Metadata.Revision++
 	_, err = edit(outdated, server)

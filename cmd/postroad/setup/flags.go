@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -119,11 +120,11 @@ func (f *founder) copyChannelURL(file string) error {
 
 // applyFlags creates, changes and deletes the objects that the changed flags describe. It takes back nobody's change, and leaves the objects of the file alone.
 func (f *follower) applyFlags(ctx context.Context, d store) error {
-	before, err := f.progress.Init.objects(f.host.etc(organizationFile))
+	before, err := f.objectsOf(ctx, d, *f.progress.Init)
 	if err != nil {
 		return err
 	}
-	after, err := f.answers.objects(f.host.etc(organizationFile))
+	after, err := f.objectsOf(ctx, d, f.answers)
 	if err != nil {
 		return err
 	}
@@ -153,6 +154,15 @@ func (f *follower) applyFlags(ctx context.Context, d store) error {
 		}
 	}
 	return nil
+}
+
+// objectsOf returns the objects that answers describe. If their routing group has been renamed since, they name the server's present one.
+func (f *follower) objectsOf(ctx context.Context, d store, a Answers) ([]*directoryv1.Object, error) {
+	if _, err := d.Get(ctx, directory.KindRoutingGroup, a.Group); errors.Is(err, directory.ErrNotFound) {
+		server, _ := d.Get(ctx, directory.KindServer, a.Server) // Without it, the objects are refused for their routing group.
+		a.Group = cmp.Or(server.GetServer().GetRoutingGroup(), a.Group)
+	}
+	return a.objects(f.host.etc(organizationFile))
 }
 
 // isDue says whether the flags are to turn the object was into next. Either may be nil.

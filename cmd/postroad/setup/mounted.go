@@ -108,7 +108,7 @@ func (f *follower) applyFile(ctx context.Context, d store, files *document.Snaps
 		return err
 	}
 	f.answers.keepOffDNS(want)
-	base, err := f.answers.objects(h.etc(organizationFile))
+	base, err := f.objectsOf(ctx, d, f.answers)
 	if err != nil {
 		return err
 	}
