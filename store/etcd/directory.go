@@ -66,7 +66,8 @@ const (
 	dialTimeout = 5 * time.Second
 	// handshakeTimeout bounds the attempt with its handshake. After a power cut all nodes connect at
 	// once, and a node that gave up early would only make the member begin the same work again.
-	handshakeTimeout = 20 * time.Second
+	// A full line adds its round trips.
+	handshakeTimeout = 20*time.Second + roundTrips*longestRoundTrip
 	// window is the fixed size of gRPC's flow control. To find a size itself, gRPC would follow each answer with a ping.
 	window = 4 << 20
 )
@@ -80,6 +81,7 @@ type Directory struct {
 	log            *zap.Logger
 	contact        atomic.Int64 // Unix ns of the last answer; 0: none yet
 	line           line
+	direct         directConns
 	lull           atomic.Pointer[lull] // nil: no watch confirms etcd's revision
 	refused        atomic.Pointer[refusal]
 	streams        atomic.Int64 // watch streams opened so far
@@ -168,6 +170,7 @@ func (d *Directory) countStreams(ctx context.Context, desc *grpc.StreamDesc, cc 
 
 // Close ends all requests and watches.
 func (d *Directory) Close() error {
+	d.direct.close()
 	if err := d.client.Close(); err != nil && !errors.Is(err, context.Canceled) {
 		return fmt.Errorf("directory: %w", err)
 	}

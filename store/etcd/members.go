@@ -132,11 +132,14 @@ func memberOf(m *pb.Member) *directoryv1.Member {
 
 // why is the reason of an error without gRPC's code.
 func (d *Directory) why(err error) string {
-	s := status.Convert(err)
-	if errors.Is(err, context.DeadlineExceeded) || s.Code() == codes.DeadlineExceeded {
+	if timedOut(err) {
 		return string(phrase.NoAnswerWithin) + d.line.allow(membersWithin).Round(time.Second).String()
 	}
-	return s.Message()
+	return status.Convert(err).Message()
+}
+
+func timedOut(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded
 }
 
 // answer is what came back from one address.
@@ -150,6 +153,7 @@ type answer struct {
 	backups         *directoryv1.Backups
 	started         int64 // Unix milliseconds
 	settings        int   // the size of its vocabulary
+	confirmed       bool  // A new connection would be shown the same chain.
 	err             error
 }
 
@@ -171,12 +175,39 @@ func (d *Directory) statuses(ctx context.Context, addresses []string) map[string
 }
 
 // status asks one address. The client's own Status would wait for one that refuses.
+//
+// An answer on a kept connection counts only if a new connection would give the same. So an error, or
+// certificates that the member does not confirm, make status ask again on a new connection.
 func (d *Directory) status(ctx context.Context, address string) (a answer) {
-	conn, err := d.client.Dial(address)
-	if err != nil {
-		return answer{err: err}
+	for range 2 {
+		conn, fresh, err := d.direct.use(address, d.client.Dial)
+		if err != nil {
+			return answer{err: err}
+		}
+		a = statusOver(ctx, conn.ClientConn)
+		// A handshake that has outlasted this question goes on, and serves the next one.
+		keep := a.confirmed || timedOut(a.err)
+		d.direct.release(conn, keep)
+		if keep || fresh || ctx.Err() != nil {
+			break
+		}
 	}
-	defer conn.Close()
+	return a
+}
+
+// confirms reports whether a member still shows this chain to new connections, and whether the chain is still valid.
+func confirms(header metadata.MD, chain []*x509.Certificate) bool {
+	var shown [][]byte
+	for _, c := range chain {
+		if time.Now().After(c.NotAfter) {
+			return false
+		}
+		shown = append(shown, c.Raw)
+	}
+	return slices.Contains(header.Get(protocol.ChainKey), protocol.ChainDigest(shown))
+}
+
+func statusOver(ctx context.Context, conn *grpc.ClientConn) (a answer) {
 	var header metadata.MD
 	var from peer.Peer
 	a.StatusResponse, a.err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Header(&header), grpc.Peer(&from))
@@ -189,6 +220,7 @@ func (d *Directory) status(ctx context.Context, address string) (a answer) {
 		a.chain = t.State.PeerCertificates
 		a.certificateEnds = t.State.PeerCertificates[0].NotAfter.UnixMilli()
 		a.holder = t.State.PeerCertificates[0].Subject.CommonName
+		a.confirmed = a.err == nil && confirms(header, a.chain)
 	}
 	return a
 }

@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"strconv"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -32,11 +33,23 @@ func (c Config) addWarnings(a *admission) grpc.UnaryServerInterceptor {
 		if a.restart != nil {
 			header.Set(protocol.StartedKey, strconv.FormatInt(a.started.UnixMilli(), 10))
 		}
+		a.addChain(ctx, header)
 		c.addRenewal(header)
 		c.addBackups(header)
 		if err := grpc.SetHeader(ctx, header); err != nil {
 			return nil, err
 		}
 		return next(ctx, req)
+	}
+}
+
+// addChain lets the caller see without a new handshake that the member's certificates have not changed. A caller
+// whose own certificate has expired is told nothing, so that it tries a handshake and learns of the refusal.
+func (a *admission) addChain(ctx context.Context, header metadata.MD) {
+	if a.identity == nil {
+		return
+	}
+	if c, err := a.caller(ctx); err == nil && time.Now().Before(c.cert.NotAfter) {
+		header.Set(protocol.ChainKey, protocol.ChainDigest(a.identity.Certificate().Certificate))
 	}
 }

@@ -21,6 +21,9 @@ const (
 	StartedKey = "postroad-started"
 	// SettingsKey carries the size of the member's vocabulary in the same answer. Members up to 0.6.0 leave it out.
 	SettingsKey = "postroad-settings"
+	// ChainKey carries the digest of the certificates that a new connection would be shown, in the same answer. It lets
+	// a client keep its connection. Members up to 0.6.0 leave it out, and so does a member whose caller's certificate has expired.
+	ChainKey = "postroad-chain"
 	// SaltKey carries the salt in an answer whose recipients are hashed.
 	SaltKey = "postroad-salt"
 	// MemberKey marks a list of members that comes from `postroad etcd`. The addresses that another
