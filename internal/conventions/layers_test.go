@@ -46,7 +46,7 @@ var layers = [][]string{
 	{"node/mail/"},
 	{"linkstate/", "routing", "filter"},
 	{"internal/clientauth", "internal/intake/", "internal/secret"},
-	{"internal/syntax", "internal/budget", "internal/container", "internal/dialfault", "internal/journald", "internal/lazyregexp", "internal/pace", "internal/phrase", "internal/testport", "proto/", "deploy/scenarios"},
+	{"internal/syntax", "internal/budget", "internal/container", "internal/dialfault", "internal/journald", "internal/lazyregexp", "internal/pace", "internal/phrase", "internal/tcpline", "internal/testport", "proto/", "deploy/scenarios"},
 }
 
 // rules is the whole import graph. A new edge needs a new entry here, and a reason in the commit.
@@ -73,7 +73,7 @@ var rules = []rule{
 	{pkg: "node/queue/providers", imports: []string{"node/mail", "node/queue", "node/queue/schedule", "proto/", "store/counts", "store/directory"}},
 	{pkg: "node/queue/schedule", imports: []string{"filter", "internal/syntax", "node/mail", "node/mail/codes", "node/queue/health"}, not: impure},
 	{pkg: "node/queue/health", imports: []string{"node/mail"}, not: impure},
-	{pkg: "node/secondcopy", imports: []string{"internal/intake", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/codec", "node/secondcopy/custody", "proto/", "store/directory", "store/spool"}},
+	{pkg: "node/secondcopy", imports: []string{"internal/intake", "internal/tcpline", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/codec", "node/secondcopy/custody", "proto/", "store/directory", "store/spool"}},
 	{pkg: "node/secondcopy/custody", imports: []string{"node/mail"}, not: impure},
 
 	{pkg: "node/outbound/resolve", imports: []string{"internal/dialfault", "node/border/dane", "node/mail", "store/directory"}},
@@ -129,7 +129,7 @@ var rules = []rule{
 	{pkg: "node/cluster/reach", imports: []string{"internal/dialfault", "node/cluster/transport", "store/safefile"}},
 	{pkg: "node/cluster/topo", imports: []string{"linkstate", "node/mail", "proto/", "routing", "store/directory"}, not: impure},
 	{pkg: "node/cluster/topo/mailsim"},
-	{pkg: "node/cluster/transport"},
+	{pkg: "node/cluster/transport", imports: []string{"internal/tcpline"}},
 
 	// authority decides who is who, and who may change what.
 	{pkg: "node/authority/changes", imports: []string{"internal/intake", "node/authority/judge", "node/authority/trust", "node/authority/trustsync", "proto/", "store/directory", "store/directory/vocabulary", "store/etcd/"}},
@@ -184,7 +184,7 @@ var rules = []rule{
 	{pkg: "store/directory/document", imports: []string{"proto/", "store/directory", "store/textfile", "internal/syntax"}},
 	{pkg: "store/directory/layout", imports: []string{"node/mail", "proto/", "store/directory"}, not: []string{"os", "context", "go.uber.org/zap"}},
 	{pkg: "store/directory/vocabulary", imports: []string{"filter", "proto/", "store/directory"}, not: impure},
-	{pkg: "store/etcd", imports: []string{"proto/", "store/directory", "store/directory/vocabulary", "store/etcd/protocol", "store/safefile"}},
+	{pkg: "store/etcd", imports: []string{"internal/tcpline", "proto/", "store/directory", "store/directory/vocabulary", "store/etcd/protocol", "store/safefile"}},
 	{pkg: "store/etcd/protocol", imports: []string{"proto/", "store/directory"}},
 	{pkg: "store/export", imports: []string{"proto/", "store/people", "store/textfile", "internal/syntax"}, not: impure},
 	{pkg: "store/ldap", imports: []string{"proto/", "store/directory", "store/people", "store/textfile"}},
@@ -211,6 +211,7 @@ var rules = []rule{
 	{pkg: "internal/secret", not: impure},
 	{pkg: "internal/pace"},
 	{pkg: "internal/dialfault"},
+	{pkg: "internal/tcpline"},
 	{pkg: "internal/budget"},
 	{pkg: "internal/intake"},
 	{pkg: "internal/intake/intaketest"},

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/internal/tcpline"
 	"github.com/postroad/postroad/node/cluster/transport"
 )
 
@@ -24,7 +25,7 @@ func (c *call) dialWatched(ctx context.Context) transport.DialFunc {
 // request takes longer than a keeper may be silent.
 func (c *call) followLine(ctx context.Context, conn net.Conn) {
 	var octets uint64
-	for f, ok := transport.FlowOf(conn); ok; f, ok = transport.FlowOf(conn) {
+	for f, ok := tcpline.FlowOf(conn); ok; f, ok = tcpline.FlowOf(conn) {
 		if f.Octets > octets {
 			octets = f.Octets
 			next := f.Heard.Add(2 * f.RoundTrip) // By then even a packet that had to be sent again is acknowledged.

@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/internal/tcpline"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/etcd/protocol"
@@ -67,7 +68,7 @@ const (
 	// handshakeTimeout bounds the attempt with its handshake. After a power cut all nodes connect at
 	// once, and a node that gave up early would only make the member begin the same work again.
 	// A full line adds its round trips.
-	handshakeTimeout = 20*time.Second + roundTrips*longestRoundTrip
+	handshakeTimeout = 20*time.Second + roundTrips*tcpline.SlowestRoundTrip
 	// window is the fixed size of gRPC's flow control. To find a size itself, gRPC would follow each answer with a ping.
 	window = 4 << 20
 )

@@ -2,22 +2,19 @@ package transport
 
 import (
 	"context"
-	"errors"
 	"net"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/internal/tcpline"
 )
 
 const (
 	// roundTrips is how many round trips a limit grows by. A question on a new connection needs four, and a lost packet costs as many again.
 	roundTrips = 8
-	// slowestRoundTrip is that of a satellite link whose router has a full buffer, with some room to spare.
-	slowestRoundTrip = 5 * time.Second
 	// LongestExtension is the most time that a line adds to a limit.
-	LongestExtension = roundTrips * slowestRoundTrip
+	LongestExtension = roundTrips * tcpline.SlowestRoundTrip
 	// firstSign is how long a distant host may take for its first packet. A buffer can fill between two measurements.
 	firstSign = 6 * time.Second
 	// A host is near if a connection opened within nearOpening, and no connection has a round trip of nearRoundTrip. The
@@ -65,9 +62,9 @@ func (l *Lines) Measuring(dial DialFunc) DialFunc {
 			}
 			return nil, err
 		}
-		if f, ok := FlowOf(conn); ok {
-			open := slices.DeleteFunc(to.conns, func(c net.Conn) bool { _, ok := FlowOf(c); return !ok })
-			*to = line{conns: append(open, conn), opened: time.Now(), opening: f.smoothed}
+		if f, ok := tcpline.FlowOf(conn); ok {
+			open := slices.DeleteFunc(to.conns, func(c net.Conn) bool { _, ok := tcpline.FlowOf(c); return !ok })
+			*to = line{conns: append(open, conn), opened: time.Now(), opening: f.Smoothed}
 		}
 		return conn, nil
 	}
@@ -92,9 +89,9 @@ func (l *Lines) look(address string) outlook {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	to := l.lineTo(address)
-	o := outlook{roundTrip: min(to.opening, slowestRoundTrip), heard: to.opened}
+	o := outlook{roundTrip: min(to.opening, tcpline.SlowestRoundTrip), heard: to.opened}
 	for _, c := range to.conns {
-		if f, ok := FlowOf(c); ok {
+		if f, ok := tcpline.FlowOf(c); ok {
 			o.roundTrip = max(o.roundTrip, f.RoundTrip)
 			if f.Heard.After(o.heard) {
 				o.heard = f.Heard
@@ -102,7 +99,7 @@ func (l *Lines) look(address string) outlook {
 		}
 	}
 	near := !to.opened.IsZero() && to.opening < nearOpening && o.roundTrip < nearRoundTrip
-	gone := to.failed.Sub(to.failingSince) >= slowestRoundTrip && o.heard.Before(to.failingSince)
+	gone := to.failed.Sub(to.failingSince) >= tcpline.SlowestRoundTrip && o.heard.Before(to.failingSince)
 	o.fixed = near || gone
 	return o
 }
@@ -134,35 +131,10 @@ func (l *Lines) Within(ctx context.Context, address string, base time.Duration) 
 	if longest == base {
 		return ctx, cancel
 	}
-	ctx, end := context.WithCancelCause(ctx)
-	e := extended{ctx, make(chan struct{})}
-	go func() {
-		defer close(e.done)
-		for left := base; left > 0 && pace.Sleep(ctx, left); {
-			left = min(l.look(address).limit(began, base)-time.Since(began), time.Second)
-		}
-		end(context.DeadlineExceeded)
-	}()
-	return e, cancel
-}
-
-// extended is a context that ends before its deadline, and still reports a timeout. Callers tell a silent host by that error.
-type extended struct {
-	context.Context
-	done chan struct{}
-}
-
-func (e extended) Done() <-chan struct{} { return e.done }
-
-func (e extended) Err() error {
-	if e.Context.Err() == nil {
-		return nil
-	}
-	<-e.done
-	if errors.Is(context.Cause(e.Context), context.DeadlineExceeded) {
-		return context.DeadlineExceeded
-	}
-	return e.Context.Err()
+	ctx, end := tcpline.Within(ctx, base, func() time.Duration {
+		return min(l.look(address).limit(began, base)-time.Since(began), time.Second)
+	})
+	return ctx, func() { end(); cancel() }
 }
 
 // Limiting returns a function that dials as dial does, and gives up after base, or later if the line is slow.

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/internal/tcpline"
 )
 
 // The kernel probes a connection after it has been idle for probeAfter, and gives it up when
@@ -93,12 +94,12 @@ func follow(raw syscall.RawConn, last int) {
 
 // fitLimit sets the limit for the round trip that the kernel has measured, and returns it in milliseconds.
 func fitLimit(fd int) (int, error) {
-	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+	f, err := tcpline.FlowOfSocket(fd)
 	if err != nil {
 		return 0, err
 	}
 	// The odd millisecond tells this limit from a caller's own.
-	limit := int(patience(time.Duration(info.Rtt+info.Rttvar)*time.Microsecond).Milliseconds()) - 1
+	limit := int(patience(f.Smoothed+f.Variation).Milliseconds()) - 1
 	return limit, unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, limit)
 }
 
