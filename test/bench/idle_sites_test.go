@@ -36,7 +36,7 @@ func BenchmarkIdleSites(b *testing.B) {
 // idleSites prints the megabytes that each site would use in a day.
 func idleSites(b *testing.B, notices bool) {
 	org := sickhost.NewBranches(b, wan.Path{Delay: 40 * time.Millisecond, Rate: 2 * wan.Mbit},
-		sickhost.Branch{Site: "berlin", Member: true}, sickhost.Branch{Site: "oslo", Member: true}, sickhost.Branch{Site: "lyon"})
+		sickhost.BranchPlan{Site: "berlin", Member: true}, sickhost.BranchPlan{Site: "oslo", Member: true}, sickhost.BranchPlan{Site: "lyon"})
 	if notices {
 		org.Machines["paris"].Run(b, "{kind: Channel, name: oncall, spec: {type: mail, to: [oncall@elsewhere.test]}}", "postroadctl apply -f -").OK(b)
 	}

@@ -14,7 +14,7 @@ import (
 // A TLS handshake costs as much as twenty heartbeats of etcd, so idle members must keep their connections.
 func TestIdleMembersOpenNoConnections(t *testing.T) {
 	t.Parallel()
-	org := sickhost.NewBranches(t, sickhost.Near, sickhost.Branch{Site: "lyon", Member: true})
+	org := sickhost.NewBranches(t, sickhost.Near, sickhost.BranchPlan{Site: "lyon", Member: true})
 	// The heartbeats are the clock of this test. So many octets are about a hundred of them.
 	const peerPort, heartbeats = 2380, 50_000
 	accepted := func() []string {

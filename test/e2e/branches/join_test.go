@@ -16,7 +16,7 @@ func TestJoinOverALongRoundTrip(t *testing.T) {
 	for name, member := range map[string]bool{"without a member": false, "with a member": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			org := sickhost.NewBranches(t, wan.Path{Delay: 400 * time.Millisecond, Rate: 2 * wan.Mbit}, sickhost.Branch{Site: "lyon", Member: member})
+			org := sickhost.NewBranches(t, wan.Path{Delay: 400 * time.Millisecond, Rate: 2 * wan.Mbit}, sickhost.BranchPlan{Site: "lyon", Member: member})
 			for _, site := range []string{"lyon", "paris"} {
 				object := fmt.Sprintf("{kind: RoutingGroup, name: made-in-%s}", site)
 				org.Machines["paris"].Run(t, object, fmt.Sprintf("postroadctl --endpoint %s-1.example.test:6910 apply -f -", site)).OK(t)

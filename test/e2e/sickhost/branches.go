@@ -10,8 +10,8 @@ import (
 	"github.com/postroad/postroad/test/e2e/wan"
 )
 
-// Branch is a site of one host, which joins the head office in paris.
-type Branch struct {
+// BranchPlan is a site of one host, which joins the head office in paris.
+type BranchPlan struct {
 	Site string
 	// Member gives the host a member of etcd.
 	Member bool
@@ -29,7 +29,7 @@ type Branches struct {
 
 // NewBranches runs `postroad init` in paris and `postroad join` in each branch, with the same line between any two sites.
 // It waits until the nodes agree.
-func NewBranches(t testing.TB, line wan.Path, branches ...Branch) *Branches {
+func NewBranches(t testing.TB, line wan.Path, branches ...BranchPlan) *Branches {
 	t.Helper()
 	b := &Branches{Network: wan.New(t), Machines: map[string]*harness.Machine{}, t: t, services: map[string]*harness.Process{}}
 	names := []string{"paris-1"}
