@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/container"
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/admin/doctor"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
@@ -62,6 +63,9 @@ func (d *doctorService) Examine(ctx context.Context, req *doctorv1.ExamineReques
 			f.Silence = d.s.cfg.Notices.SilenceOf(f)
 		}
 	}
+	if wantsBrief(ctx) {
+		shorten(resp.Findings)
+	}
 	resp.EndedUnixMs = time.Now().UnixMilli()
 	return resp, nil
 }
@@ -99,7 +103,7 @@ func (d *doctorService) unfolded(ctx context.Context, req *doctorv1.ExamineReque
 		resp.Findings = slices.Clone(mine)
 		// A node adds the failures that it remembers, and another node need not have any.
 		asked := slices.DeleteFunc(slices.Clone(mine), func(f *doctorv1.Finding) bool {
-			return len(req.GetChecks()) > 0 && !slices.Contains(req.GetChecks(), f.GetCode())
+			return !selects(req.GetChecks(), f.GetCode())
 		})
 		for name, a := range answers {
 			resp.Findings = append(resp.Findings, doctor.NotRun(name, asked, a.GetFindings())...)
@@ -115,7 +119,7 @@ func (d *doctorService) unfolded(ctx context.Context, req *doctorv1.ExamineReque
 			return slices.Contains(doctor.StatusCodes(), f.GetCode()) && !doctor.Unknown(f)
 		})
 		for _, f := range judged {
-			if len(req.GetChecks()) == 0 || slices.Contains(req.GetChecks(), f.GetCode()) {
+			if selects(req.GetChecks(), f.GetCode()) {
 				resp.Findings = append(resp.Findings, f)
 			}
 		}
@@ -125,6 +129,11 @@ func (d *doctorService) unfolded(ctx context.Context, req *doctorv1.ExamineReque
 	return resp
 }
 
+// selects reports whether a request for these checks includes the one with that code.
+func selects(checks []string, code string) bool {
+	return len(checks) == 0 || slices.Contains(checks, code)
+}
+
 // examined is the answer of another node, with the offset of its clock.
 type examined struct {
 	*doctorv1.ExamineResponse
@@ -132,7 +141,7 @@ type examined struct {
 }
 
 // gather asks etcd and the other nodes. A node that gives no status is not asked for its checks,
-// which would cost their whole time limit.
+// which would cost their whole time limit. Facts that cost many octets are gathered only for the checks that need them.
 func (d *doctorService) gather(ctx context.Context, self string, checks []string) (doctor.ClusterFacts, map[string]examined) {
 	c := doctor.ClusterFacts{Asked: self, InImage: container.Inside(), InPod: container.Stewarded(),
 		Clocks: map[string]doctor.Offset{self: {}}, VirtualServers: make(map[string][]string)}
@@ -141,12 +150,24 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 	}
 	c.Servers, _, _, _ = d.s.cfg.Catalog.Objects(directory.KindServer, "") // without them, their checks find nothing
 	c.Objects = d.s.cfg.Catalog.Configured()
-	statuses := sync.OnceValues(func() ([]*nodev1.StatusResponse, map[string]string) { return d.s.vocabularies(ctx) })
+	statuses := sync.OnceValues(func() ([]*nodev1.StatusResponse, map[string]string) {
+		return d.s.askStatuses(ctx, &nodev1.StatusRequest{Vocabulary: selects(checks, doctor.FilterIgnored)}, nil)
+	})
+	etcd := d.s.askEtcd(ctx)
+	paths := sync.OnceValue(func() map[string]phrase.Fault { return d.s.peers.pathsToHosts(ctx, d.s.cfg.Node.Topology()) })
 	var beside sync.WaitGroup
-	beside.Go(func() { c.Members = d.s.members(ctx)() })
-	beside.Go(func() { c.Paths = d.s.peers.pathsToHosts(ctx, d.s.cfg.Node.Topology()) })
-	beside.Go(func() { c.Majority = d.s.cfg.Directory.HasMajority(ctx) })
-	beside.Go(func() { _, c.Validated = (&linkStateService{s: d.s, node: d.s.cfg.Node}).validate(ctx, statuses) })
+	beside.Go(func() { c.Members, c.Majority = etcd() })
+	beside.Go(func() {
+		if _, silent := statuses(); len(silent) > 0 {
+			paths()
+		}
+	})
+	if selects(checks, doctor.PathMTU) {
+		beside.Go(func() { paths() })
+	}
+	beside.Go(func() {
+		_, c.Validated = (&linkStateService{s: d.s, node: d.s.cfg.Node}).validate(ctx, statuses, etcd, selects(checks, doctor.LoadUneven))
+	})
 	c.Nodes, c.Silent = statuses()
 	answers, unchecked := allBut(patient(ctx, doctor.LongestLimit+time.Second), d.s.peers, c.Silent,
 		func(ctx context.Context, conn grpc.ClientConnInterface) (examined, error) {
@@ -159,6 +180,9 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 		})
 	beside.Wait()
 	c.Unchecked = unchecked
+	if selects(checks, doctor.PathMTU) || c.LacksAnswers() {
+		c.Paths = paths()
+	}
 	c.Map = d.s.cfg.Node.Topology()
 	c.Beside = make(map[string][]*directoryv1.Member)
 	lookups, cancel := context.WithTimeout(ctx, 500*time.Millisecond) // little of the command's time may be left

@@ -16,7 +16,7 @@ import (
 func (d *doctorService) ownFindings(ctx context.Context, self string, req *doctorv1.ExamineRequest) []*doctorv1.Finding {
 	var own, ofOthers, ofSelf []*doctorv1.Finding
 	var beside sync.WaitGroup
-	if len(req.GetChecks()) == 0 || slices.Contains(req.GetChecks(), doctor.HostHidden) {
+	if selects(req.GetChecks(), doctor.HostHidden) {
 		beside.Go(func() { ofOthers = d.s.cfg.Examiner.HiddenHosts(ctx, d.s.callingNode(ctx)) })
 		if !req.GetAllNodes() && !d.s.fromNode(ctx) {
 			beside.Go(func() { ofSelf = d.askForWayBack(ctx, self) })

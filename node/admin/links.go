@@ -80,8 +80,12 @@ type nodeService struct {
 	s *Server
 }
 
-func (n *nodeService) Status(_ context.Context, req *nodev1.StatusRequest) (*nodev1.StatusResponse, error) {
-	return n.s.ownStatus(req), nil
+func (n *nodeService) Status(ctx context.Context, req *nodev1.StatusRequest) (*nodev1.StatusResponse, error) {
+	own := n.s.ownStatus(req)
+	if wantsBrief(ctx) {
+		own.Boot = nil
+	}
+	return own, nil
 }
 
 func (n *nodeService) Nodes(ctx context.Context, _ *nodev1.NodesRequest) (*nodev1.NodesResponse, error) {

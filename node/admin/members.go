@@ -27,19 +27,22 @@ func (s *Server) members(ctx context.Context) func() []*directoryv1.Member {
 	return func() []*directoryv1.Member { return <-answer }
 }
 
-// memberAndCertificateChecks begins the checks of etcd and of all certificates, etcd's among
-// them; the result waits for them.
-func (s *Server) memberAndCertificateChecks(ctx context.Context, statuses rollCall) func() []verify.Check {
+// etcdState waits for the answers of etcd's members, and for whether they have a majority. It may be called many times.
+type etcdState func() (members []*directoryv1.Member, majority bool)
+
+// askEtcd begins the questions for an etcdState.
+func (s *Server) askEtcd(ctx context.Context) etcdState {
 	members := s.members(ctx)
-	var majority bool
-	var asked sync.WaitGroup
-	asked.Go(func() { majority = s.cfg.Directory.HasMajority(ctx) })
-	return func() []verify.Check {
-		asked.Wait()
-		all := members()
-		nodes, missing := statuses()
-		return append(verify.Members(all, majority), verify.Certificates(nodes, missing, all, time.Now()))
-	}
+	majority := make(chan bool, 1)
+	go func() { majority <- s.cfg.Directory.HasMajority(ctx) }()
+	return sync.OnceValues(func() ([]*directoryv1.Member, bool) { return members(), <-majority })
+}
+
+// memberAndCertificateChecks returns the checks of etcd and of all certificates, etcd's among them.
+func memberAndCertificateChecks(etcd etcdState, statuses rollCall) []verify.Check {
+	members, majority := etcd()
+	nodes, missing := statuses()
+	return append(verify.Members(members, majority), verify.Certificates(nodes, missing, members, time.Now()))
 }
 
 func (d *directoryService) RemoveMember(ctx context.Context, req *directoryv1.RemoveMemberRequest) (*directoryv1.RemoveMemberResponse, error) {

@@ -88,7 +88,7 @@ func (n *noticeService) callingNode(ctx context.Context) (string, error) {
 
 // Survey runs checks on all nodes for the notices. A channel is shown no more of a header than a viewer is.
 func (s *Server) Survey(ctx context.Context, checks []string) ([]*doctorv1.Finding, map[string]string) {
-	ctx, cancel := context.WithTimeout(ctx, surveyWithin)
+	ctx, cancel := context.WithTimeout(briefly(ctx), surveyWithin)
 	defer cancel()
 	resp := (&doctorService{s: s}).unfolded(ctx, &doctorv1.ExamineRequest{AllNodes: true, Checks: checks})
 	for _, f := range resp.GetFindings() {

@@ -35,6 +35,9 @@ const connectTimeout = 5 * time.Second
 // handshakeTimeout bounds that attempt together with the handshakes of TLS and gRPC. It is long enough for any line.
 const handshakeTimeout = 30 * time.Second
 
+// answerWindow is the fixed size of gRPC's flow control. To find a size itself, gRPC would follow each answer with a ping.
+const answerWindow = 4 << 20
+
 // peers keeps a connection to each node that was asked before.
 type peers struct {
 	list    func() []Peer
@@ -65,7 +68,7 @@ func (p *peers) conn(to Peer) (*grpc.ClientConn, error) {
 	c, err := grpc.NewClient("passthrough:///"+to.Address, grpc.WithTransportCredentials(p.open.Credentials(p.tls(to.Name))),
 		grpc.WithContextDialer(p.lines.Limiting(p.dialer(), connectTimeout)),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: handshakeTimeout}),
-		intake.BoundAnswers(p.most/2, p.most))
+		grpc.WithStaticStreamWindowSize(answerWindow), grpc.WithStaticConnWindowSize(answerWindow), intake.BoundAnswers(p.most/2, p.most))
 	if err != nil {
 		return nil, err
 	}

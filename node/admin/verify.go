@@ -11,6 +11,7 @@ import (
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/admin/verify"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
 // Get shows one server's record, with the name of who accuses it.
@@ -58,7 +59,7 @@ const settleWithin = 3 * time.Second
 
 // Validate returns the results of all checks.
 func (l *linkStateService) Validate(ctx context.Context, _ *linkstatev1.ValidateRequest) (*linkstatev1.ValidateResponse, error) {
-	node, checks := l.validate(ctx, l.s.rollCall(ctx))
+	node, checks := l.validate(ctx, l.s.rollCall(ctx), l.s.askEtcd(ctx), true)
 	resp := &linkstatev1.ValidateResponse{Node: node}
 	for _, c := range checks {
 		resp.Checks = append(resp.Checks, c.Message())
@@ -67,11 +68,10 @@ func (l *linkStateService) Validate(ctx context.Context, _ *linkstatev1.Validate
 }
 
 // validate checks the answers of all nodes, and the map as this node sees it. Nodes that differ
-// are asked again, because only a lasting difference is a fault.
-func (l *linkStateService) validate(ctx context.Context, first rollCall) (node string, _ []verify.Check) {
+// are asked again, because only a lasting difference is a fault. Without withLoad, no node is asked for its traffic.
+func (l *linkStateService) validate(ctx context.Context, first rollCall, etcd etcdState, withLoad bool) (node string, _ []verify.Check) {
 	patience := cmp.Or(l.s.cfg.SettleWithin, settleWithin)
 	deadline := time.Now().Add(patience)
-	members := l.s.memberAndCertificateChecks(ctx, first)
 	copies := make(chan []verify.Check, 1)
 	go func() { copies <- l.s.copyChecks(ctx, first, patience) }()
 	for statuses := first; ; statuses = l.s.rollCall(ctx) {
@@ -79,10 +79,13 @@ func (l *linkStateService) validate(ctx context.Context, first rollCall) (node s
 		if !verify.Agree(table.GetNodes()) && time.Now().Before(deadline) && pace.Sleep(ctx, patience/6) {
 			continue
 		}
-		traffic, _ := l.s.traffic(ctx) // who is silent is told by the checks
+		var traffic []*topologyv1.TrafficResponse
+		if withLoad {
+			traffic, _ = l.s.traffic(ctx) // The checks name the silent nodes.
+		}
 		checks := append(verify.Nodes(table.GetNodes()), verify.Neighbours(table.GetNode(), table.GetNeighbours()))
 		checks = append(checks, <-copies...)
-		checks = append(checks, members()...)
+		checks = append(checks, memberAndCertificateChecks(etcd, first)...)
 		checks = append(checks, l.node.Checks(traffic)...)
 		verify.CompleteReasons(checks, table)
 		return table.GetNode(), checks

@@ -29,7 +29,7 @@ type ClusterFacts struct {
 	Silent, Unchecked map[string]string
 	// Hidden names the nodes that are known to run, although their ports cannot be reached.
 	Hidden []string
-	// Paths has, for each other node, what a new connection to its admin port met.
+	// Paths has, for each other node, what a new connection to its admin port met. It may be empty if all nodes and members have answered.
 	Paths   map[string]phrase.Fault
 	Clocks  map[string]Offset
 	Members []*directoryv1.Member
@@ -49,6 +49,11 @@ type ClusterFacts struct {
 	Objects []*directoryv1.Object
 	// Organization is nil while the asked node has no configuration.
 	Organization *directoryv1.Object
+}
+
+// LacksAnswers reports whether a node or a member of etcd has not answered. Only Paths can tell why.
+func (c ClusterFacts) LacksAnswers() bool {
+	return len(c.Silent)+len(c.Unchecked) > 0 || slices.ContainsFunc(c.Members, func(m *directoryv1.Member) bool { return m.GetError() != "" })
 }
 
 // Judge returns the findings about the cluster as a whole.

@@ -15,9 +15,16 @@ const (
 	afterChange = 5 * time.Minute
 )
 
-// usualPause is the time between two runs of a check that passes. What strangers must answer is asked rarely.
-func usualPause(c doctor.Check) time.Duration {
+// usualPause is the time between two runs of a check that passes. What strangers must answer is asked rarely, and so is
+// all that costs many octets between the nodes. inDoubt says that the cluster has a failure, which a trial of the ports may explain.
+func usualPause(c doctor.Check, inDoubt bool) time.Duration {
 	switch c.Code {
+	case doctor.PathMTU, doctor.HostHidden:
+		if !inDoubt {
+			return 15 * time.Minute
+		}
+	case doctor.LoadUneven, doctor.FilterIgnored:
+		return 15 * time.Minute
 	case doctor.ClockWrong:
 		return 2 * Round
 	case doctor.Resolver:
@@ -53,8 +60,10 @@ func (w *Watch) Due(revision int64, now time.Time) (codes []string) {
 			soon[f.GetCode()] = pause
 		}
 	}
+	inDoubt := false
 	for key, s := range w.seen {
 		again(s.finding, s.since)
+		inDoubt = inDoubt || s.finding.GetArea() == doctor.Cluster && s.finding.GetResult() == doctor.Fail
 		all = all || !isOpen(w.log.troubles[key]) && s.causeSince.After(w.ranAll) && w.ripe(s, now)
 	}
 	for key, t := range w.log.troubles {
@@ -66,13 +75,13 @@ func (w *Watch) Due(revision int64, now time.Time) (codes []string) {
 	}
 	var frequent []string
 	for _, c := range doctor.Checks() {
-		pause := w.speed.Of(usualPause(c))
+		pause := w.speed.Of(usualPause(c, inDoubt))
 		if p, ok := soon[c.Code]; ok {
 			pause = min(pause, p)
 		}
 		if all || now.Sub(w.ran[c.Code]) >= pause-w.speed.Of(Round)/2 {
 			codes = append(codes, c.Code)
-		} else if usualPause(c) == 2*Round {
+		} else if usualPause(c, inDoubt) == 2*Round {
 			frequent = append(frequent, c.Code)
 		}
 	}

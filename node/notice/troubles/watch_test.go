@@ -112,3 +112,24 @@ func TestNodeThatReturnsLateRevivesNoFailure(t *testing.T) {
 		t.Errorf("told %q", told)
 	}
 }
+
+func TestPortsAreTriedOftenOnlyInDoubt(t *testing.T) {
+	trialsInAnHour := func(found ...doctor.Finding) (trials int) {
+		w := NewWatch(NewLog(), 1)
+		for at := time.Duration(0); at < time.Hour; at += Round {
+			now := epoch.Add(at)
+			checks := w.Due(1, now)
+			if slices.Contains(checks, doctor.PathMTU) || slices.Contains(checks, doctor.HostHidden) {
+				trials++
+			}
+			w.Observe(Survey{Checks: checks, Findings: doctor.Complete(checks, found, "a")}, nil, now)
+		}
+		return trials
+	}
+	if trials := trialsInAnHour(); trials != 4 {
+		t.Errorf("a sound cluster has %d trials in an hour, want 4", trials)
+	}
+	if trials := trialsInAnHour(doctor.Finding{Code: doctor.NodeSilent, Result: doctor.Fail, Object: "Server/a"}); trials < 120 {
+		t.Errorf("a cluster with a silent node has %d trials in an hour, want one every 30 seconds", trials)
+	}
+}
