@@ -57,6 +57,8 @@ const (
 	lookAtTrustRecord = 2 * time.Second
 	lookAgain         = time.Second
 	lookWithin        = 2 * time.Second
+	// lookAtLeast holds during a lull. A member whose disk hangs goes on confirming its old revision to the watch.
+	lookAtLeast = 20 * time.Second
 )
 
 // FollowTrustRecord calls fn with the trust record at once and after each change, and with the
@@ -64,12 +66,12 @@ const (
 //
 // It polls instead of watching. The record only grows, so a member without a majority may answer
 // too, no history is needed, and a server with hashedRecipients needs no second kind of watch.
-// It does not ask while [Directory.Watch] confirms that nothing in etcd has changed.
+// It asks less often while [Directory.Watch] confirms that nothing in etcd has changed.
 func (d *Directory) FollowTrustRecord(ctx context.Context, fn func(record []byte, err error)) {
 	const unknown = -1
 	known := int64(unknown)
 	var seen trustLook
-	for pause := time.Duration(0); d.rest(ctx, seen.revision, pause, longestRest); {
+	for pause := time.Duration(0); d.rest(ctx, seen.revision, pause, lookAtLeast); {
 		var err error
 		seen, err = d.lookAtTrustRecord(ctx, clientv3.WithKeysOnly())
 		pause = lookAtTrustRecord
