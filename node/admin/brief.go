@@ -2,7 +2,9 @@ package admin
 
 import (
 	"context"
+	"slices"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/postroad/postroad/node/admin/doctor"
@@ -10,7 +12,7 @@ import (
 )
 
 // briefKey marks the calls of a survey for notices. Such calls cross each line twice a minute, and no person reads their
-// answers. Nodes up to 0.6.0 ignore the mark, and answer in full.
+// answers. Nodes up to 0.6.0 ignore the mark, and answer in full. In the header of an answer, the mark says that the passes are left out.
 const briefKey = "postroad-brief"
 
 // briefly asks other nodes to leave out all that only a person would read.
@@ -22,12 +24,24 @@ func wantsBrief(ctx context.Context) bool {
 	return len(metadata.ValueFromIncomingContext(ctx, briefKey)) > 0
 }
 
-// shorten reduces each finding that only says that all is well to its code and result. The code stays, because
-// the asking node takes a check without any finding for one that this version lacks.
-func shorten(findings []*doctorv1.Finding) {
-	for i, f := range findings {
-		if f.GetResult() < doctor.Warn && f.GetObject() == "" && !f.GetUndecided() {
-			findings[i] = &doctorv1.Finding{Code: f.GetCode(), Result: f.GetResult()}
-		}
+// shorten returns the findings that a survey needs. A node that lacks one of the checks answers in full, because the
+// asking node tells such a check by its missing finding.
+func shorten(ctx context.Context, checks []string, findings []*doctorv1.Finding) []*doctorv1.Finding {
+	if doctor.Known(checks) != nil || grpc.SetHeader(ctx, metadata.Pairs(briefKey, "1")) != nil {
+		return findings
 	}
+	return doctor.Essential(findings)
+}
+
+// checksOfPeers returns the checks that the other nodes are asked for. A survey leaves out the checks that only the asking node judges.
+func (d *doctorService) checksOfPeers(ctx context.Context, checks []string) []string {
+	if md, _ := metadata.FromOutgoingContext(ctx); len(md.Get(briefKey)) == 0 {
+		return checks
+	}
+	ofCluster, ofNode := doctor.ClusterCodes(), d.s.cfg.Examiner.Codes()
+	left := slices.DeleteFunc(slices.Clone(checks), func(code string) bool { return slices.Contains(ofCluster, code) && !slices.Contains(ofNode, code) })
+	if len(left) == 0 { // An empty list would select all checks.
+		return checks
+	}
+	return left
 }

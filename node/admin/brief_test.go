@@ -24,6 +24,8 @@ func (f fixedExaminer) Examine(_ context.Context, codes []string) []*doctorv1.Fi
 	return doctor.Complete(codes, f.found, f.node)
 }
 
+func (fixedExaminer) Codes() []string { return nil }
+
 func (fixedExaminer) VirtualServers(string) []string { return nil }
 
 // soundEtcd has only members that answer.
@@ -48,13 +50,9 @@ func TestSurveyIsShortAndOpensNoConnection(t *testing.T) {
 	})
 	for range 3 {
 		found, missing := a.Survey(t.Context(), []string{doctor.DiskFull, doctor.MailFrozen})
-		has := func(code string, result doctor.Result, text string) bool {
-			return slices.ContainsFunc(found, func(f *doctorv1.Finding) bool {
-				return f.GetCode() == code && f.GetResult() == result && f.GetText() == text
-			})
-		}
-		if !has(doctor.DiskFull, doctor.Fail, "The disk is full.") || !has(doctor.MailFrozen, doctor.Pass, "") {
-			t.Fatalf("got %v, want the failure in full and the pass without its text", found)
+		ofB := slices.DeleteFunc(slices.Clone(found), func(f *doctorv1.Finding) bool { return !slices.Contains(f.GetNodes(), "b") })
+		if len(ofB) != 1 || ofB[0].GetText() != "The disk is full." {
+			t.Fatalf("got %v, want the failure in full and no pass", ofB)
 		}
 		if len(missing) > 0 || slices.ContainsFunc(found, doctor.Unknown) {
 			t.Fatalf("a short answer was taken for a missing one: %v, %v", missing, found)

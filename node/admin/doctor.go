@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/container"
@@ -27,6 +28,8 @@ import (
 type Examiner interface {
 	// Examine runs the node's checks with these codes, or all of them if there is no code.
 	Examine(ctx context.Context, codes []string) []*doctorv1.Finding
+	// Codes returns the codes of the checks that Examine can run.
+	Codes() []string
 	// HiddenHosts runs the check doctor.HostHidden. caller names the node that asks, or is empty.
 	HiddenHosts(ctx context.Context, caller string) []*doctorv1.Finding
 	// VirtualServers returns the objects of a server, as "VirtualServer/NAME".
@@ -64,7 +67,7 @@ func (d *doctorService) Examine(ctx context.Context, req *doctorv1.ExamineReques
 		}
 	}
 	if wantsBrief(ctx) {
-		shorten(resp.Findings)
+		resp.Findings = shorten(ctx, req.GetChecks(), resp.Findings)
 	}
 	resp.EndedUnixMs = time.Now().UnixMilli()
 	return resp, nil
@@ -106,7 +109,9 @@ func (d *doctorService) unfolded(ctx context.Context, req *doctorv1.ExamineReque
 			return !selects(req.GetChecks(), f.GetCode())
 		})
 		for name, a := range answers {
-			resp.Findings = append(resp.Findings, doctor.NotRun(name, asked, a.GetFindings())...)
+			if !a.brief {
+				resp.Findings = append(resp.Findings, doctor.NotRun(name, asked, a.GetFindings())...)
+			}
 			resp.Examined = append(resp.Examined, name)
 			resp.Findings = append(resp.Findings, facts.Confine(name, a.GetFindings(), mine, judged)...)
 		}
@@ -138,6 +143,7 @@ func selects(checks []string, code string) bool {
 type examined struct {
 	*doctorv1.ExamineResponse
 	clock doctor.Offset
+	brief bool // The node has run all checks, and has left out the passes.
 }
 
 // gather asks etcd and the other nodes. A node that gives no status is not asked for its checks,
@@ -169,14 +175,17 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 		_, c.Validated = (&linkStateService{s: d.s, node: d.s.cfg.Node}).validate(ctx, statuses, etcd, selects(checks, doctor.LoadUneven))
 	})
 	c.Nodes, c.Silent = statuses()
+	req := &doctorv1.ExamineRequest{Checks: d.checksOfPeers(ctx, checks)}
 	answers, unchecked := allBut(patient(ctx, doctor.LongestLimit+time.Second), d.s.peers, c.Silent,
 		func(ctx context.Context, conn grpc.ClientConnInterface) (examined, error) {
 			sent := time.Now()
-			a, err := doctorv1.NewDoctorServiceClient(conn).Examine(ctx, &doctorv1.ExamineRequest{Checks: checks})
+			var header metadata.MD
+			a, err := doctorv1.NewDoctorServiceClient(conn).Examine(ctx, req, grpc.Header(&header))
 			if status.Code(err) == codes.Unimplemented {
 				err = errors.New("its version is too old")
 			}
-			return examined{a, doctor.OffsetOf(sent, time.UnixMilli(a.GetBeganUnixMs()), time.UnixMilli(a.GetEndedUnixMs()), time.Now())}, err
+			clock := doctor.OffsetOf(sent, time.UnixMilli(a.GetBeganUnixMs()), time.UnixMilli(a.GetEndedUnixMs()), time.Now())
+			return examined{a, clock, len(header.Get(briefKey)) > 0}, err
 		})
 	beside.Wait()
 	c.Unchecked = unchecked

@@ -40,12 +40,20 @@ func idleSites(b *testing.B, notices bool) {
 	if notices {
 		org.Machines["paris"].Run(b, "{kind: Channel, name: oncall, spec: {type: mail, to: [oncall@elsewhere.test]}}", "postroadctl apply -f -").OK(b)
 	}
-	members := org.Ctl("paris", "node list").OK(b).Stdout
+	// Set-up has opened connections between all nodes, which would end by themselves only after half an hour.
+	for _, from := range org.Machines {
+		for _, to := range org.Machines {
+			if from.Name < to.Name {
+				from.Reset(b, to.Host)
+			}
+		}
+	}
 	time.Sleep(idleSitesSettle)
 	for b.Loop() {
 		before, began := octetsBySite(org), time.Now()
 		time.Sleep(*idleSitesFor)
 		after, days := octetsBySite(org), time.Since(began).Hours()/24
+		members := org.Ctl("paris", "node list").OK(b).Stdout
 		table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(table, "MB a day\tetcd\tsends notices\twanted\tall\tmail\tlink state\tetcd's clients\tetcd's peers\tadmin API")
 		for _, site := range slices.Sorted(maps.Keys(after)) {

@@ -65,7 +65,7 @@ func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 		names = append(names, s.GetName())
 		found = append(found, Status(s, c.VirtualServers[s.GetName()])...)
 	}
-	codes := clusterCodes()
+	codes := ClusterCodes()
 	all := Complete(codes, WithGaps(codes, found, c.gaps()...))
 	for _, f := range all {
 		if f.GetResult() == Pass {
@@ -81,8 +81,8 @@ func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 	return all
 }
 
-// clusterCodes returns the codes of the checks that [ClusterFacts.Judge] decides.
-func clusterCodes() (codes []string) {
+// ClusterCodes returns the codes of the checks that [ClusterFacts.Judge] decides.
+func ClusterCodes() (codes []string) {
 	for _, c := range Checks() {
 		if c.OfCluster {
 			codes = append(codes, c.Code)

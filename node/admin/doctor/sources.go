@@ -129,6 +129,21 @@ func NotRun(node string, own, answer []*doctorv1.Finding) []*doctorv1.Finding {
 	return Complete(codes, found, node)
 }
 
+// Essential returns the findings that can begin or prolong a trouble: the faults, and the undecided findings without
+// their words. The pass of SmartHostRecovered stays too, because [Fold] can turn it into a warning.
+func Essential(findings []*doctorv1.Finding) (kept []*doctorv1.Finding) {
+	for _, f := range findings {
+		switch {
+		case f.GetResult() >= Warn, f.GetCode() == SmartHostRecovered:
+			kept = append(kept, f)
+		case f.GetUndecided():
+			kept = append(kept, &doctorv1.Finding{Code: f.GetCode(), Result: f.GetResult(), Nodes: f.GetNodes(), Object: f.GetObject(),
+				DependsOn: f.GetDependsOn(), Undecided: true})
+		}
+	}
+	return kept
+}
+
 // NotEverywhere adds to the passes of the nodes that answered that they say nothing about the missing ones.
 // A finding for each check of a dead node would bury the one that says that it is dead.
 func NotEverywhere(findings []*doctorv1.Finding, missing map[string]string) {

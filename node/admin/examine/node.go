@@ -53,6 +53,14 @@ func (n *Node) Examine(ctx context.Context, codes []string) []*doctorv1.Finding 
 	return append(found, doctor.BeyondQuick(codes, n.standingFailures())...)
 }
 
+// Codes returns the codes of the checks that Examine can run.
+func (n *Node) Codes() (codes []string) {
+	for _, e := range n.Exams() {
+		codes = append(codes, e.Codes...)
+	}
+	return codes
+}
+
 // Exams is called for each run. It must do no I/O, because only an exam has a time limit.
 func (n *Node) Exams() []Exam {
 	own := slices.Concat(n.Host.Exams(n.Stages.Catalog.Config()), n.ownExams())
