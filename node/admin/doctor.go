@@ -2,16 +2,13 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"net"
 	"slices"
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/container"
@@ -139,13 +136,6 @@ func selects(checks []string, code string) bool {
 	return len(checks) == 0 || slices.Contains(checks, code)
 }
 
-// examined is the answer of another node, with the offset of its clock.
-type examined struct {
-	*doctorv1.ExamineResponse
-	clock doctor.Offset
-	brief bool // The node has run all checks, and has left out the passes.
-}
-
 // gather asks etcd and the other nodes. A node that gives no status is not asked for its checks,
 // which would cost their whole time limit. Facts that cost many octets are gathered only for the checks that need them.
 func (d *doctorService) gather(ctx context.Context, self string, checks []string) (doctor.ClusterFacts, map[string]examined) {
@@ -175,18 +165,7 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 		_, c.Validated = (&linkStateService{s: d.s, node: d.s.cfg.Node}).validate(ctx, statuses, etcd, selects(checks, doctor.LoadUneven))
 	})
 	c.Nodes, c.Silent = statuses()
-	req := &doctorv1.ExamineRequest{Checks: d.checksOfPeers(ctx, checks)}
-	answers, unchecked := allBut(patient(ctx, doctor.LongestLimit+time.Second), d.s.peers, c.Silent,
-		func(ctx context.Context, conn grpc.ClientConnInterface) (examined, error) {
-			sent := time.Now()
-			var header metadata.MD
-			a, err := doctorv1.NewDoctorServiceClient(conn).Examine(ctx, req, grpc.Header(&header))
-			if status.Code(err) == codes.Unimplemented {
-				err = errors.New("its version is too old")
-			}
-			clock := doctor.OffsetOf(sent, time.UnixMilli(a.GetBeganUnixMs()), time.UnixMilli(a.GetEndedUnixMs()), time.Now())
-			return examined{a, clock, len(header.Get(briefKey)) > 0}, err
-		})
+	answers, unchecked := allBut(patient(ctx, examinedWithin), d.s.peers, c.Silent, examining(d.checksOfPeers(ctx, checks)))
 	beside.Wait()
 	c.Unchecked = unchecked
 	if selects(checks, doctor.PathMTU) || c.LacksAnswers() {

@@ -180,6 +180,9 @@ func OffsetOf(sent, began, ended, answered time.Time) Offset {
 	return Offset{Least: ended.Sub(answered), Most: began.Sub(sent)}
 }
 
+// Vague reports whether the answer has taken so long that a wrong clock could hide behind the delay.
+func (o Offset) Vague() bool { return o.Most-o.Least > 2*warnOfClock }
+
 // beyond is how far one clock is certainly ahead of another, or behind it if negative.
 func (o Offset) beyond(other Offset) time.Duration {
 	return cmp.Or(max(o.Least-other.Most, 0), min(o.Most-other.Least, 0))
@@ -215,7 +218,7 @@ func Clocks(asked string, offsets map[string]Offset) (found []Finding) {
 	for _, name := range nodes {
 		off := offsets[name].beyond(offsets[right])
 		if off.Abs() < warnOfClock {
-			if offsets[name].Most-offsets[name].Least > 2*warnOfClock {
+			if offsets[name].Vague() {
 				found = append(found, Finding{Code: ClockWrong, Result: Skip, Undecided: true, Nodes: []string{name}, Object: server(name),
 					Text: "The node has answered too slowly for its clock to be compared."})
 			}
