@@ -129,7 +129,7 @@ var worldChecks = []Check{
 		Impact: Endangers, Title: "a DNS block list does not work",
 		Explanation: "A DNS block list must list 127.0.0.2, and must not list 127.0.0.1 (RFC 5782). A list that has closed down often lists every address. " +
 			"That is a failure, and the node ignores such a list. The check warns if a list lacks 127.0.0.2 or does not answer."},
-	{Code: OutboundPort, Area: World, Limit: time.Second, Cheap: true, Passed: "MX hosts accept connections.",
+	{Code: OutboundPort, Area: World, Limit: localLimit, Cheap: true, Passed: "MX hosts accept connections.",
 		Impact: Hurts, Title: "outbound connections to MX hosts fail",
 		Explanation: "Many providers block outbound port 25. The check calls no host: it judges the connections that " +
 			"the node has attempted for real mail in the last two hours. " +
@@ -158,7 +158,7 @@ var worldChecks = []Check{
 	smartHostRecoveredCheck,
 	smartHostSizeCheck,
 	smallSizeLimitCheck,
-	{Code: OpenRelay, Area: World, Limit: time.Second, Cheap: true, Passed: "No virtual server relays for strangers.",
+	{Code: OpenRelay, Area: World, Limit: localLimit, Cheap: true, Passed: "No virtual server relays for strangers.",
 		Impact: Hurts, OfWarning: Endangers, Title: "strangers may relay",
 		Explanation: "The node applies its relay rules to addresses from all over the Internet, without opening a connection. " +
 			"It tries a foreign domain, and sender-specified routing with `%`, `!` and a quoted `@` at your own, shared and relayed domains. " +
@@ -166,12 +166,12 @@ var worldChecks = []Check{
 			"In a container, the check also warns if the [default gateway](../containers.md#which-clients-may-relay) may relay. " +
 			"It warns too if clients have come from the [container's own address](../containers.md#how-do-i-run-it-in-rootless-podman) " +
 			"in the last seven days, and a network lets that address relay."},
-	{Code: ForwardedClients, Area: World, Limit: time.Second, Cheap: true, Passed: "No client was refused at a container's own address since the node started.",
+	{Code: ForwardedClients, Area: World, Limit: localLimit, Cheap: true, Passed: "No client was refused at a container's own address since the node started.",
 		Impact: Hurts, Title: "a forwarder hides the addresses of clients",
 		Explanation: "[Rootless Podman](../containers.md#how-do-i-run-it-in-rootless-podman) forwards all clients of a published port from the container's " +
 			"own address, so relay networks and devices cannot match them. The check warns for seven days after such a client was refused, " +
 			"or until the node restarts."},
-	{Code: WideNetworks, Area: World, Limit: time.Second, Cheap: true, Causes: []string{OpenRelay}, Passed: "Only narrow or private networks are trusted.",
+	{Code: WideNetworks, Area: World, Limit: localLimit, Cheap: true, Causes: []string{OpenRelay}, Passed: "Only narrow or private networks are trusted.",
 		Impact: Advice, Title: "a wide network is trusted",
 		Explanation: "Clients in `relay.networks` may relay, and clients in `protocol.proxyNetworks` and `protocol.xclientNetworks` may claim any address. " +
 			"The check warns of public networks that are wider than /16, or /32 for IPv6. " +
@@ -180,50 +180,50 @@ var worldChecks = []Check{
 		Impact: Endangers, Title: "another node cannot deliver to a shared port",
 		Explanation: "Virtual servers that share a port are chosen by the client's address, and that holds for your other nodes too. " +
 			"The check looks up the address of each node, and warns if that address leads to no virtual server, or to one where nodes cannot sign in."},
-	{Code: OldDevices, Area: World, Limit: time.Second, Cheap: true, Passed: "No allowance for old devices reaches further than needed.",
+	{Code: OldDevices, Area: World, Limit: localLimit, Cheap: true, Passed: "No allowance for old devices reaches further than needed.",
 		Impact: Advice, Title: "an allowance for old devices reaches too far",
 		Explanation: "The check warns of `oldDevices` on a virtual server that is open to the Internet, " +
 			"and of a key file that serves both old TLS and a virtual server without it."},
-	{Code: CleartextPasswords, Area: World, Limit: time.Second, Cheap: true, Passed: "No password crosses the network unencrypted.",
+	{Code: CleartextPasswords, Area: World, Limit: localLimit, Cheap: true, Passed: "No password crosses the network unencrypted.",
 		Impact: Advice, Title: "passwords cross the network unencrypted",
 		Explanation: "The check warns of `authentication.basicInClear` on a virtual server, and of `plaintext` on " +
 			"an LDAP source that has credentials or checks the passwords of users. Loopback addresses are exempt."},
-	{Code: LoginWithoutHost, Area: World, Limit: time.Second, Cheap: true, Passed: "No connector has credentials for the hosts of strangers.",
+	{Code: LoginWithoutHost, Area: World, Limit: localLimit, Cheap: true, Passed: "No connector has credentials for the hosts of strangers.",
 		Impact: Hurts, Title: "a connector has credentials but no smart host",
 		Explanation: "A connector has `credentials`, no smart host, and an address space with domains of many owners, such as `*` or `*.com`. " +
 			"Its mail waits, because the MX host of any recipient would get the password."},
-	{Code: InternalCert, Area: World, Limit: time.Second, Cheap: true, Passed: "No mail program or Internet host is shown the node's internal certificate.",
+	{Code: InternalCert, Area: World, Limit: localLimit, Cheap: true, Passed: "No mail program or Internet host is shown the node's internal certificate.",
 		Impact: Advice, Title: "clients are shown the internal certificate",
 		Explanation: "Without `tls.acme` or `tls.certificateFile`, a virtual server shows the certificate from your private CA. " +
 			"The check warns of this on submission ports at which somebody can sign in, and on port 25 of a public address."},
-	{Code: Backscatter, Area: World, Limit: time.Second, Cheap: true, Passed: "No public virtual server accepts unknown recipients.",
+	{Code: Backscatter, Area: World, Limit: localLimit, Cheap: true, Passed: "No public virtual server accepts unknown recipients.",
 		Impact: Advice, Title: "unknown recipients are accepted",
 		Explanation: "With `recipientFilter.acceptUnknown`, spam to unknown recipients bounces to its forged senders, " +
 			"which puts a public address on block lists."},
-	{Code: UnsignedOrders, Area: World, Limit: time.Second, Cheap: true, Passed: "No exposed node can delete mail on other nodes.",
+	{Code: UnsignedOrders, Area: World, Limit: localLimit, Cheap: true, Passed: "No exposed node can delete mail on other nodes.",
 		Impact: Advice, Title: "an exposed node could delete mail on other nodes",
 		Explanation: "Without `security: strict`, a compromised node can stop, redirect or delete mail on all other nodes. " +
 			"The check warns if there are several servers and one of them accepts mail on a public address or has `hashedRecipients`."},
-	{Code: RuleAddress, Area: World, Limit: time.Second, Cheap: true, Passed: "No mail rule redirects to an address that cannot get mail.",
+	{Code: RuleAddress, Area: World, Limit: localLimit, Cheap: true, Passed: "No mail rule redirects to an address that cannot get mail.",
 		Impact: Endangers, Title: "a mail rule redirects to a target that gets no mail",
 		Explanation: "The node looks up each address to which a MailRule redirects. If nobody has the address, " +
 			"or no route leads to it, the redirected mail bounces to its senders. " +
 			"The check also warns of a rule that has no effect, because it redirects to a RoutingGroupConnector, " +
 			"to a connector that is disabled or has no address space, or to a connector's name without `connector:`."},
-	{Code: APIKeyDead, Area: World, Limit: time.Second, Cheap: true, Passed: "Every listed API key works.",
+	{Code: APIKeyDead, Area: World, Limit: localLimit, Cheap: true, Passed: "Every listed API key works.",
 		Impact: Endangers, Title: "an API key is listed but does not work",
 		Explanation: "An Account lists an API key that has lost its hash, or that was withdrawn but not removed. This happened when a member of etcd " +
 			"of version 0.5.0 changed the Account for a node of 0.6.0. A lost hash cannot be made again, so the application needs a new key."},
-	{Code: PasswordEnding, Area: World, Limit: time.Second, Cheap: true, Passed: "Nothing signs in to a mailbox of Microsoft 365 with a password.",
+	{Code: PasswordEnding, Area: World, Limit: localLimit, Cheap: true, Passed: "Nothing signs in to a mailbox of Microsoft 365 with a password.",
 		Impact: Endangers, Title: "Microsoft 365 is ending passwords for SMTP",
 		Explanation: "A connector or a virtual server signs in to a mailbox of Microsoft 365 with a password. " +
 			"[Such passwords are off by default](../providers.md#what-if-i-sign-in-to-microsoft-365-with-a-password) from the end of December 2026, " +
 			"and Microsoft will later remove them. The check goes by the preset or by the name of the smart host."},
-	{Code: OutsideRecipients, Area: World, Limit: time.Second, Cheap: true, Passed: "No connector hands mail for every domain to High Volume Email.",
+	{Code: OutsideRecipients, Area: World, Limit: localLimit, Cheap: true, Passed: "No connector hands mail for every domain to High Volume Email.",
 		Impact: Endangers, Title: "High Volume Email would get outside recipients",
 		Explanation: "Microsoft's [High Volume Email](../providers.md#how-do-i-use-high-volume-email) takes only recipients inside your tenant. " +
 			"The check warns if its connector has the address space `*`, because mail for other domains would be refused."},
-	{Code: NoSecondCopy, Area: World, Limit: time.Second, Cheap: true, Passed: "Second copies are set up, declined, or not possible.",
+	{Code: NoSecondCopy, Area: World, Limit: localLimit, Cheap: true, Passed: "Second copies are set up, declined, or not possible.",
 		Impact: Advice, Title: "second copies are not set up",
 		Explanation: "Queued mail is lost with its server unless another server has a second copy. " +
 			"The check warns if a server could keep copies and `secondCopy.mode` is not set anywhere. " +

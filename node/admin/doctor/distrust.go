@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"time"
 
 	"github.com/postroad/postroad/internal/syntax"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -17,7 +16,7 @@ const CertificateDistrusted = "certificate-distrusted"
 // maxDistrusting is how many clients of one node get a finding of their own.
 const maxDistrusting = 10
 
-var distrustCheck = Check{Code: CertificateDistrusted, Area: World, Limit: time.Second, Cheap: true,
+var distrustCheck = Check{Code: CertificateDistrusted, Area: World, Limit: localLimit, Cheap: true,
 	Passed: "No client that may relay keeps giving up at TLS handshakes.",
 	Impact: Hurts, Title: "a client does not trust the certificate, and cannot send",
 	Explanation: "Many applications start TLS whenever it is offered, and send nothing if they do not trust the certificate. The check names each " +

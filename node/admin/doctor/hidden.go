@@ -14,7 +14,7 @@ import (
 // HostHidden is the code of the check for hosts that dial out and cannot be reached.
 const HostHidden = "host-hidden"
 
-var hostHiddenCheck = Check{Code: HostHidden, Area: Cluster, Limit: LongestLimit, NodeWide: true, Causes: []string{NameUnresolved},
+var hostHiddenCheck = Check{Code: HostHidden, Area: Cluster, Limit: LongestLimit, FollowsLine: true, NodeWide: true, Causes: []string{NameUnresolved},
 	Passed: "No host is known to dial out while it cannot be reached.",
 	Impact: Hurts, Title: "the host can dial out, but cannot be reached",
 	Explanation: "A node runs and talks to another node that must hand it mail, but that node can connect to none of its ports. " +

@@ -34,15 +34,15 @@ var senderChecks = []Check{
 	rewritingCheck,
 	devicesCheck,
 	distrustCheck,
-	{Code: ClientLimit, Area: World, Limit: time.Second, Cheap: true, Passed: "No client address can take all connections of a public virtual server.",
+	{Code: ClientLimit, Area: World, Limit: localLimit, Cheap: true, Passed: "No client address can take all connections of a public virtual server.",
 		Impact: Advice, Title: "one client can take all connections",
 		Explanation: "The check warns if `limits.maxConnectionsPerAddress` is not below `limits.maxConnections` on a virtual server that " +
 			"strangers can reach. An organisation that is not strict has no limit for an address unless you set one."},
-	{Code: RateLimit, Area: World, Limit: time.Second, Cheap: true, Passed: "No client or account has exceeded a rate limit.",
+	{Code: RateLimit, Area: World, Limit: localLimit, Cheap: true, Passed: "No client or account has exceeded a rate limit.",
 		Impact: Hurts, Title: "a client or account has exceeded a rate limit",
 		Explanation: "The check names the clients and accounts whose mail has exceeded an entry of `rateLimits` in the last 15 minutes, also in a dry run. " +
 			"The cause may be a stolen password, a program in a loop, or a limit that is too low."},
-	{Code: RateLimitGap, Area: World, Limit: time.Second, Cheap: true, Passed: "No account can avoid its rate limit by using another port.",
+	{Code: RateLimitGap, Area: World, Limit: localLimit, Cheap: true, Passed: "No account can avoid its rate limit by using another port.",
 		Impact: Advice, Title: "an account can avoid its rate limit",
 		Explanation: "A virtual server applies only its own `rateLimits`. If one virtual server of a node limits accounts, the check warns of each other one " +
 			"that accepts passwords and has no such limit."},
@@ -51,11 +51,11 @@ var senderChecks = []Check{
 		Explanation: "The node tries a few obvious passwords, such as the account's name, on the stored password hashes. It stops after a second, " +
 			"and begins with other accounts in each run. The finding names no account, because viewers can read it. " +
 			"`apply` names the account, and judges a password more thoroughly."},
-	{Code: DKIMKeyHolder, Area: World, Limit: time.Second, Cheap: true, Passed: "The node has the private DKIM keys only if it should.",
+	{Code: DKIMKeyHolder, Area: World, Limit: localLimit, Cheap: true, Passed: "The node has the private DKIM keys only if it should.",
 		Impact: Hurts, OfWarning: Advice, Title: "the node lacks DKIM keys, or should not have them",
 		Explanation: "In a strict organisation, only servers that can send mail to outside hosts get the private DKIM keys. The check fails if such a " +
 			"server lacks them. It warns if another server has them, or if a server in the perimeter has them although no connector names it."},
-	{Code: DKIMRotation, Area: World, Limit: time.Second, Cheap: true, Passed: "No DKIM key rotation waits for an administrator.",
+	{Code: DKIMRotation, Area: World, Limit: localLimit, Cheap: true, Passed: "No DKIM key rotation waits for an administrator.",
 		Impact: Advice, Title: "a new DKIM key does not sign yet",
 		Explanation: "In a strict organisation, the check warns while a successor key, or a key of a followed file, waits for its record in DNS, " +
 			"and if no node has made the key sign half an hour after that was due."},

@@ -20,7 +20,7 @@ var smartHostSizeCheck = Check{Code: SmartHostSize, Area: World, Limit: localLim
 // SmallSizeLimit is the code of the check of the size limits in the configuration.
 const SmallSizeLimit = directory.CodeSmallSizeLimit
 
-var smallSizeLimitCheck = Check{Code: SmallSizeLimit, Area: World, Limit: time.Second, Cheap: true, Passed: "Ordinary messages fit the size limits.",
+var smallSizeLimitCheck = Check{Code: SmallSizeLimit, Area: World, Limit: localLimit, Cheap: true, Passed: "Ordinary messages fit the size limits.",
 	Impact: Endangers, Title: "a size limit is too small for ordinary mail",
 	Explanation: "A size without a unit counts bytes, whereas IIS counts kilobytes. The check warns of a limit below 64KB for a message or a " +
 		"connection, and below 4KB for a header, in the Organization, a virtual server or a connector. It does not read recipients: " +

@@ -33,7 +33,7 @@ func (n *Node) hiddenHosts(ctx context.Context, caller string) []doctor.Finding 
 	found := make([][]doctor.Finding, len(servers))
 	var trials sync.WaitGroup
 	for i, s := range servers {
-		t := hostTrial{name: s.Name, from: self.Spec.GetRoutingGroup(), ports: doctor.PortsOf(s.Spec), dial: n.Stages.Dial}
+		t := hostTrial{name: s.Name, from: self.Spec.GetRoutingGroup(), ports: doctor.PortsOf(s.Spec), dial: n.Stages.Dial, lines: n.Stages.Lines}
 		t.heard = func() time.Time { return n.Stages.Links.Heard(s.GUID) }
 		if s.Name == caller {
 			t.heard = time.Now
@@ -53,17 +53,18 @@ type hostTrial struct {
 	from  string
 	ports []doctor.Port
 	dial  transport.DialFunc
+	lines *transport.Lines
 	// heard returns when the node last sent something, or zero if there is no connection to it.
 	heard func() time.Time
 }
 
-// These are the times of a trial, from its start.
+// These are the times of a trial, from its start. The time that a slow line adds to opensWithin also delays inFlight and heardWithin.
 const (
 	// headStart is how long only the first port is tried, so that a sound node costs one connection.
 	headStart = time.Second
 	// inFlight is how long the last words of a host that has just died may still be under way.
 	inFlight = time.Second
-	// opensWithin lets a connection open over a satellite link whose router buffers three seconds.
+	// opensWithin is how long a connection may take to open. It grows with the line.
 	opensWithin = 5 * time.Second
 	// heardWithin leaves room for one keep-alive of link state after inFlight.
 	heardWithin = 7 * time.Second
@@ -71,12 +72,13 @@ const (
 
 func (t hostTrial) run(ctx context.Context) []doctor.Finding {
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, heardWithin)
-	defer cancel()
 	errs := t.knock(ctx, t.ports)
 	if errs == nil {
 		return nil
 	}
+	began = began.Add(max(0, time.Since(began)-opensWithin))
+	listening, cancel := context.WithDeadline(ctx, began.Add(heardWithin))
+	defer cancel()
 	refused := 0
 	verdict := doctor.Hidden
 	for _, err := range errs {
@@ -97,7 +99,7 @@ func (t hostTrial) run(ctx context.Context) []doctor.Finding {
 		if t.heard().IsZero() { // The node is gone, which other checks report.
 			return nil
 		}
-		if !pace.Sleep(ctx, 100*time.Millisecond) {
+		if !pace.Sleep(listening, 100*time.Millisecond) {
 			return []doctor.Finding{doctor.PerhapsHidden(t.name, "None of its ports answers, and it has sent nothing for some seconds, so it may be down.")}
 		}
 	}
@@ -110,7 +112,7 @@ func (t hostTrial) run(ctx context.Context) []doctor.Finding {
 
 // knock returns the error of each port, or nil as soon as one port accepts a connection.
 func (t hostTrial) knock(ctx context.Context, ports []doctor.Port) []error {
-	ctx, done := context.WithTimeout(ctx, opensWithin)
+	ctx, done := t.lines.Within(ctx, ports[0].Address, opensWithin)
 	defer done()
 	errs := make([]error, len(ports))
 	firstFailed := make(chan struct{}, 1)

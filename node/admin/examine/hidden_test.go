@@ -13,6 +13,7 @@ import (
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/cluster/transport"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -25,6 +26,10 @@ func TestAHiddenHostIsToldFromOtherFaults(t *testing.T) {
 	noDNS := fails(&net.DNSError{IsTimeout: true})
 	slow := func(ctx context.Context, _ time.Duration) error {
 		pace.Sleep(ctx, 3800*time.Millisecond)
+		return ctx.Err()
+	}
+	slower := func(ctx context.Context, _ time.Duration) error {
+		pace.Sleep(ctx, 5500*time.Millisecond)
 		return ctx.Err()
 	}
 	starts := func(_ context.Context, at time.Duration) error {
@@ -48,12 +53,15 @@ func TestAHiddenHostIsToldFromOtherFaults(t *testing.T) {
 		"the node starts":             {starts, starts, starts, always, doctor.Pass},
 		"only the mail port is open":  {silent, silent, open, always, doctor.Pass},
 		"only the admin port is open": {open, silent, silent, always, doctor.Pass},
+		"the buffer has just filled":  {slower, slower, slower, always, doctor.Pass},
+		"its last words come late":    {silent, silent, silent, 1500 * time.Millisecond, doctor.Skip},
 		"the line is slow and full":   {slow, slow, slow, always, doctor.Pass},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			var unclosed atomic.Int32
 			trial := hostTrial{name: "b", from: "paris", ports: doctor.PortsOf(&directoryv1.Server{Fqdn: "b.example.test"})}
+			trial.lines = new(transport.Lines)
 			trial.heard = func() time.Time { return began.Add(min(time.Since(began), c.speaksFor)) }
 			trial.dial = func(ctx context.Context, address string) (net.Conn, error) {
 				_, number, _ := strings.Cut(address, ":")
