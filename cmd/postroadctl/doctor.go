@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/node/admin/doctor"
@@ -48,6 +49,11 @@ failed check.`,
 		Args:   needs(),
 		PreRun: c.waitForDoctor,
 		RunE: c.run(func(ctx context.Context, _ []string) error {
+			if !stop.wait {
+				if err := c.requireAnswer(ctx); err != nil {
+					return err
+				}
+			}
 			if c.cmd.Flag("may-stop").Changed {
 				stop.node = directory.TrimKind(directory.KindServer, stop.node)
 				return c.mayStop(ctx, stop, all)
@@ -82,6 +88,24 @@ func (c *cli) waitForDoctor(cmd *cobra.Command, _ []string) {
 	if !cmd.Flag("timeout").Changed {
 		c.timeout = doctorTimeout
 	}
+}
+
+// alone limits a question that the node answers without others, so that a node that hangs does not get the time that slow lines need.
+func (c *cli) alone(ctx context.Context) (context.Context, context.CancelFunc) {
+	if c.timeoutGiven {
+		return ctx, func() {}
+	}
+	return c.within(ctx, questionWithin)
+}
+
+// requireAnswer fails if the node hangs. The question that follows reports any other error.
+func (c *cli) requireAnswer(ctx context.Context) error {
+	ctx, cancel := c.alone(ctx)
+	defer cancel()
+	if _, err := healthv1.NewHealthClient(c.conn).Check(ctx, &healthv1.HealthCheckRequest{}); status.Code(err) == codes.DeadlineExceeded {
+		return err
+	}
+	return nil
 }
 
 func tooOldForDoctor(err error) error {

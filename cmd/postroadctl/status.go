@@ -37,7 +37,8 @@ mail has no route, or a check fails. Warnings, drains and mail that waits for an
 it at 0. It is 5 if the node that you ask does not answer, and 6 if the queues could not all be counted.
 
 With -o json, "level" is good, warning or bad, as the first line is. Standing advice, next steps
-and drains leave it good. "findings" has all failures and warnings, and next steps count as warnings.`,
+and drains leave it good. "findings" has all failures and warnings, and next steps count as warnings.
+If some checks could not be made, "unknown" lists them with the reasons.`,
 		Example: "  postroadctl status\n  postroadctl status --watch\n  postroadctl status -o json",
 		Args:    needs(),
 		PreRun:  c.waitForDoctor,
@@ -46,11 +47,7 @@ and drains leave it good. "findings" has all failures and warnings, and next ste
 }
 
 func (c *cli) showStatus(ctx context.Context, _ []string) error {
-	// The node answers this question alone, so a node that hangs does not get the time that slow lines need.
-	alone, cancel := ctx, func() {}
-	if !c.timeoutGiven {
-		alone, cancel = c.within(ctx, questionWithin)
-	}
+	alone, cancel := c.alone(ctx)
 	defer cancel()
 	links, err := topologyv1.NewTopologyServiceClient(c.conn).Show(alone, &topologyv1.ShowRequest{})
 	if err != nil {
@@ -111,10 +108,12 @@ func (c *cli) printStatus(o view.Overview, findings []*doctorv1.Finding) error {
 		return printText(c.out, view.Status(o, findings))
 	}
 	v := o.Verdict()
-	faults := []member{}
+	faults, unknown := []member{}, []member{}
 	for _, f := range findings {
 		if f.GetResult() >= doctor.Warn {
 			faults = append(faults, member{f})
+		} else if doctor.Unknown(f) {
+			unknown = append(unknown, member{f})
 		}
 	}
 	return c.members(c.out, struct {
@@ -124,5 +123,6 @@ func (c *cli) printStatus(o view.Overview, findings []*doctorv1.Finding) error {
 		Waiting  view.Waiting  `json:"waiting"`
 		LastHour member        `json:"last_hour"`
 		Findings []member      `json:"findings"`
-	}{v.Level, v.Sentence, append([]view.Remark{}, v.Remarks...), o.Waiting, member{o.Hour.GetTotals()}, faults})
+		Unknown  []member      `json:"unknown,omitempty"`
+	}{v.Level, v.Sentence, append([]view.Remark{}, v.Remarks...), o.Waiting, member{o.Hour.GetTotals()}, faults, unknown})
 }
