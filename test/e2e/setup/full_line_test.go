@@ -1,11 +1,16 @@
 package setup
 
 import (
+	"encoding/json"
 	"flag"
 	"fmt"
+	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/miekg/dns"
 
 	"github.com/postroad/postroad/test/e2e/harness"
 	"github.com/postroad/postroad/test/e2e/wan"
@@ -14,7 +19,7 @@ import (
 var fullLines = flag.Bool("full-lines", false, "follow the guide for three sites over thin lines, and fill them with scans, which takes minutes")
 
 // The guide works with Oslo behind a thin line. While a scan fills that line in either direction, status is well at
-// both ends, and no node takes another for silent.
+// both ends, no node takes another for silent, and no notice goes out.
 func TestWellWhileAScanFillsTheLine(t *testing.T) {
 	if !*fullLines {
 		t.Skip("takes minutes; make nightly-full-lines runs it")
@@ -31,12 +36,15 @@ func TestWellWhileAScanFillsTheLine(t *testing.T) {
 			}
 			thin := wan.Path{Delay: delay, Rate: wan.Mbit, Buffer: 3 * time.Second}
 			setLine(thin)
+			serveNames(t, hosts)
 			_, running := followGuide(t, hosts)
 			defer setLine(wan.Path{}) // Otherwise the nodes would be slow to stop.
 			paris.Run(t, `{kind: Recipient, name: ola, spec: {addresses: [ola@example.test], mailbox: {homeServer: oslo-1}}}`, "postroadctl apply -f -").OK(t)
+			notices := addChannel(t, hosts)
 			for _, h := range []*host{paris, oslo} {
 				harness.Eventually(t, 3*time.Minute, h.well)
 			}
+			began := time.Now()
 			logged := map[string]int{}
 			for name, p := range running {
 				logged[name] = len(p.log.String())
@@ -51,8 +59,53 @@ func TestWellWhileAScanFillsTheLine(t *testing.T) {
 					}
 				}
 			}
+			for _, n := range notices.All() {
+				if n.Since.After(began) {
+					t.Errorf("a notice has gone out: %+v", n)
+				} else {
+					t.Logf("a notice about the time before the scans: %+v", n)
+				}
+			}
+			// A node that is really gone is still reported, which also proves that the Channel works.
+			running["oslo-2"].stop().OK(t)
+			harness.Eventually(t, 5*time.Minute, func() error {
+				if !slices.ContainsFunc(notices.Standing(), func(n harness.Notice) bool { return n.Object == "Server/oslo-2" }) {
+					return fmt.Errorf("no notice names oslo-2: %+v", notices.All())
+				}
+				return nil
+			})
 		})
 	}
+}
+
+// serveNames gives each host a name server that knows the organisation. With a Channel the nodes check DNS, and status shows a failure of it.
+func serveNames(t *testing.T, hosts map[string]*host) {
+	t.Helper()
+	zone := harness.StartDNS(t, "example.test. MX 10 paris-1.example.test.")
+	for _, h := range hosts {
+		reverse, err := dns.ReverseAddr(h.Addr.String())
+		harness.Must(t, err)
+		zone.Add(fmt.Sprintf("%s.example.test. A %s\n%s PTR %[1]s.example.test.", h.Name, h.Addr, reverse))
+		socket, err := h.ListenPacket(t.Context(), "udp", "127.0.0.1:53")
+		harness.Must(t, err)
+		t.Cleanup(func() { socket.Close() })
+		go func() { _ = (&dns.Server{PacketConn: socket, Handler: zone}).ActivateAndServe() }()
+	}
+}
+
+// addChannel gives the organisation a Channel, which each node reaches on its own host.
+func addChannel(t *testing.T, hosts map[string]*host) *harness.Notices {
+	t.Helper()
+	notices := new(harness.Notices)
+	for _, h := range hosts {
+		port, err := h.Listen(t.Context(), "tcp", "127.0.0.1:0")
+		harness.Must(t, err)
+		t.Cleanup(func() { port.Close() })
+		go http.Serve(port, notices)
+		h.write("/etc/postroad/hook.url", "http://"+port.Addr().String())
+	}
+	hosts["paris-1"].Run(t, "{kind: Channel, name: hook, spec: {type: webhook, urlFile: /etc/postroad/hook.url}}", "postroadctl apply -f -").OK(t)
+	return notices
 }
 
 // scanCrosses sends 10 MB to a mailbox, and asks all three hosts for the status until the message is there.
@@ -84,7 +137,11 @@ func (h *host) well() error {
 	r := h.run("sudo postroadctl status -o json")
 	h.t.Logf("%s answered in %v", h.Name, time.Since(began).Round(100*time.Millisecond))
 	if err := r.Matches(0, `^\{\s*"level":\s*"good"`); err != nil {
-		return fmt.Errorf("status at %s: %w", h.Name, err)
+		var status struct {
+			Findings, Unknown []struct{ Code, Object, Text string }
+		}
+		_ = json.Unmarshal([]byte(r.Stdout), &status) // The error has the beginning of any other output.
+		return fmt.Errorf("status at %s: %+v: %w", h.Name, status, err)
 	}
 	return nil
 }
