@@ -41,8 +41,8 @@ type dialer struct {
 	contextName string // --context
 
 	timeoutGiven bool
-	lines        transport.Lines
-	address      string // the "host:port" that was dialled last, or "" for a socket
+	lines        *transport.Lines // measures the line to address
+	address      string           // the "host:port" that was dialled last, or "" for a socket
 }
 
 // within limits an exchange with the node. Over TCP the limit grows with the line, unless it is fixed by --timeout.
@@ -177,7 +177,7 @@ func (d *dialer) dialTo(ctx context.Context, endpoint string) (*grpc.ClientConn,
 		return nil, fmt.Errorf("endpoint %s: over TCP the admin API wants your certificate: choose a context with "+
 			"--context ('postroadctl user add' makes one), or give --ca, --cert and --key", endpoint)
 	}
-	d.address = endpoint
+	d.address, d.lines = endpoint, new(transport.Lines)
 	// transport.Dial also ends a command that waits or follows when the node's host is gone.
 	return connect("passthrough:///"+endpoint, credentials.NewTLS(id.ClientTLS("")),
 		append(client.Signing(id, ""), grpc.WithContextDialer(d.lines.Measuring(transport.Dial)))...)
