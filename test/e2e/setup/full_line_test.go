@@ -44,6 +44,9 @@ func TestWellWhileAScanFillsTheLine(t *testing.T) {
 			for _, h := range []*host{paris, oslo} {
 				harness.Eventually(t, 3*time.Minute, h.well)
 			}
+			for _, p := range running { // Each node logs its standing advice once, at the first run of its checks.
+				harness.Eventually(t, 2*time.Minute, func() error { return harness.Matches(p.log.String(), `"check":"internal-certificate"`) })
+			}
 			began := time.Now()
 			logged := map[string]int{}
 			for name, p := range running {
