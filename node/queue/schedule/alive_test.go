@@ -39,7 +39,8 @@ func (b *branch) pass(d time.Duration, p mail.TransferProgress, each func()) {
 		each()
 		b.Tick(b.now)
 		for _, e := range b.Effects() {
-			if b.seen[e.Kind]++; e.Kind == EffectDial {
+			b.seen[e.Kind]++
+			if e.Kind == EffectDial {
 				b.conn = e.Conn
 			}
 		}

@@ -104,16 +104,16 @@ func TestCertificateExpires(t *testing.T) {
 	w.node["paris-1"].ready()
 	// The mail comes first. Once paris-1 has declared berlin-1 down, it would not try the connector at all.
 	l := &load{w: w}
-	l.send("paris-1", "back@hosts.test", small, "berlin-1")
-	l.send("berlin-1", "out@hosts.test", small, "paris-1")
+	l.submit("paris-1", "back@hosts.test", small, "berlin-1")
+	l.submit("berlin-1", "out@hosts.test", small, "paris-1")
 	w.shows("paris-1", nodeList, 6, "server berlin-1: peer certificate expired "+day+"; issue it again", "!open that port")
 	w.shows("berlin-1", nodeList, 6, named, "no answer from paris-1: .*server berlin-1: own certificate expired "+day)
 	if !*longCertificates { // with berlin-2 the link stays up
 		w.shows("paris-1", []string{"linkstate", "list"}, 6, `paris-berlin .* peer certificate expired `+day)
 	}
 	if *longCertificates {
-		l.send("berlin-1", "beside@hosts.test", small, "berlin-2")
-		l.send("berlin-2", "in@hosts.test", small, "berlin-1")
+		l.submit("berlin-1", "beside@hosts.test", small, "berlin-2")
+		l.submit("berlin-2", "in@hosts.test", small, "berlin-1")
 		w.shows("berlin-1", append([]string{"-o", "json"}, nodeList...), 6, `"reason":\s+".*own certificate expired`)
 		w.shows("berlin-1", nodeList, 6, `berlin-1 +berlin +CLOSED`, "from berlin-2: .*peer certificate expired "+day+"; issue it again",
 			`!berlin-2 +berlin +CLOSED`, "!open that port")

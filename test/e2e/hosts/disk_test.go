@@ -34,11 +34,11 @@ func TestBridgeheadsDiskIsFull(t *testing.T) {
 	l := &load{w: w}
 	w.arrives(l, "paris-1", "oslo-1", 30*time.Second)
 	w.ctl(first.node, "node", "outbound", "disable", "--yes", "--reason", "to have a queue").OK(t)
-	l.send(first.node, "its-own@hosts.test", small, "oslo-1")
+	l.submit(first.node, "its-own@hosts.test", small, "oslo-1")
 
 	// The first messages may run into the 452, before link state has told of it.
 	first.fill()
-	l.send("paris-1", "for-its-mailbox@hosts.test", small, first.node)
+	l.submit("paris-1", "for-its-mailbox@hosts.test", small, first.node)
 	w.arrives(l, "paris-1", "oslo-1", 30*time.Second)
 	const why = "refuses mail: disk space is low"
 	w.says("paris-1", 1, []string{"FAIL  no node refuses mail", first.node + ": " + why}, "linkstate", "validate")

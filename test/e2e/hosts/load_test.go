@@ -56,6 +56,17 @@ func (l *load) send(node, id, body string, to ...string) bool {
 	return err == nil && l.Send(conn, node, id, body, to...)
 }
 
+// submit is like send for a message that the test will wait for. On a busy machine, a client may need a second attempt.
+func (l *load) submit(node, id, body string, to ...string) {
+	l.w.t.Helper()
+	harness.Eventually(l.w.t, 10*time.Second, func() error {
+		if !l.send(node, id, body, to...) {
+			return fmt.Errorf("%s has not acknowledged %s", node, id)
+		}
+		return nil
+	})
+}
+
 // quiet ends the load.
 func (l *load) quiet() {
 	l.w.t.Helper()

@@ -90,7 +90,7 @@ func (w *world) arrives(l *load, from, to string, within time.Duration) {
 	w.letters++
 	id := fmt.Sprintf("letter-%d@hosts.test", w.letters)
 	began := time.Now()
-	l.send(from, id, small, to)
+	l.submit(from, id, small, to)
 	w.receives(within, to, to, id)
 	w.t.Logf("a message from %s to %s took %v", from, to, time.Since(began).Round(10*time.Millisecond))
 }

@@ -50,7 +50,7 @@ func partition(w *world, l *load) {
 	w.net.Between("hub", "north", slow)
 	w.agree(40 * time.Second)
 	w.t.Logf("all nodes agree %v after the partition", time.Since(healed).Round(100*time.Millisecond))
-	l.send("east-2", "to-the-newcomer@hosts.test", small, "newcomer")
+	l.submit("east-2", "to-the-newcomer@hosts.test", small, "newcomer")
 	w.receives(20*time.Second, "west-2", "newcomer", "to-the-newcomer")
 	w.apply("east-1", strings.ReplaceAll(newcomer, "newcomer", "latecomer")).OK(w.t)
 }
@@ -84,7 +84,7 @@ func bridgeheadDies(w *world, l *load) {
 	for _, hub := range []string{"hub-1", "hub-2"} {
 		before[hub] = w.net.Octets("west-1", hub, 25)
 	}
-	l.send("west-1", "large@hosts.test", large, "east-1")
+	l.submit("west-1", "large@hosts.test", large, "east-1")
 	victim := ""
 	harness.Eventually(w.t, 10*time.Second, func() error {
 		for hub, n := range before {
