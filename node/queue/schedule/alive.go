@@ -30,7 +30,8 @@ func (cs *connections) sends(c *conn, now int64) {
 
 // endsProof must follow when a connection has failed. Its transfer then proves nothing any more.
 func (cs *connections) endsProof(c *conn) {
-	if node := c.link.hop.Server; c.carriedLong {
+	if c.carriedLong {
+		node := c.link.hop.Server
 		cs.traffic[node] = traffic{in: cs.traffic[node].in}
 	}
 }
