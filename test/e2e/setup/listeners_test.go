@@ -22,6 +22,8 @@ func TestRelaysShareTheirVirtualServers(t *testing.T) {
 	if first.send(second, "scan@example.test", "pat@partner.test", "refused@example.test") == nil {
 		t.Error("a stranger may relay")
 	}
+	// The smart host is dead. Without this setting, the waiting message could move to relay-1 before relay-2 is removed.
+	first.run("postroadctl patch SMTPConnector internet detection.suppressStateChanges=true").OK(t)
 	first.run("postroadctl patch VirtualServer mx relay.networks+=" + first.Addr.String()).OK(t)
 	harness.Eventually(t, time.Minute, func() error { return first.send(second, "scan@example.test", "pat@partner.test", "waits@example.test") })
 	first.run("postroadctl doctor --check filter-ignored,node-silent").OK(t)
