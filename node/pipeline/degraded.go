@@ -75,19 +75,21 @@ func (p *Pipeline) noteVerdicts(old, r, own *linkstate.Record) {
 	}
 }
 
-// noteHosts returns the smart hosts or the running remote bridgeheads of this server's degraded connectors. A verdict ends if they
-// differ from those before, because it was about other hosts.
+// noteHosts returns the smart hosts of this server's connectors, and the running remote bridgeheads of those that are degraded. A verdict
+// ends if they differ from those before, because it was about other hosts.
 func (p *Pipeline) noteHosts(own *linkstate.Record, before map[linkstate.GUID][]string) map[linkstate.GUID][]string {
 	if own == nil {
 		return nil
 	}
 	hosts := map[linkstate.GUID][]string{}
 	for _, c := range own.Connectors {
-		if c.Degraded == linkstate.Sound {
+		hops := p.Table.Probes(mail.GUID(c.Connector), mail.GUID{})
+		toSmartHost := len(hops) > 0 && hops[0].Kind != mail.HopNode
+		if c.Degraded == linkstate.Sound && !toSmartHost {
 			continue
 		}
 		var names []string
-		for _, hop := range p.Table.Probes(mail.GUID(c.Connector), mail.GUID{}) {
+		for _, hop := range hops {
 			if hop.Kind != mail.HopNode {
 				names = append(names, hop.Hosts...)
 			} else if !p.Table.Down(hop.Server) {
@@ -96,7 +98,7 @@ func (p *Pipeline) noteHosts(own *linkstate.Record, before map[linkstate.GUID][]
 		}
 		hosts[c.Connector] = slices.Sorted(slices.Values(names))
 		if was, known := before[c.Connector]; known && !slices.Equal(was, hosts[c.Connector]) {
-			p.Queues.DropVerdict(mail.GUID(c.Connector))
+			p.Queues.SetHosts(mail.GUID(c.Connector), hosts[c.Connector])
 		}
 	}
 	return hosts

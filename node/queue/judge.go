@@ -35,9 +35,14 @@ func (d *dispatcher) announce(e schedule.Effect) {
 	}
 }
 
-// DropVerdict forgets the degradation of a connector, because it has gone down or up at this server, or has other hosts.
+// DropVerdict forgets the degradation of a connector, because it has gone down or up at this server.
 func (d *dispatcher) DropVerdict(connector mail.GUID) {
 	d.do(func(now int64) { d.sched.DropVerdict(connector, now) })
+}
+
+// SetHosts ends the verdict on a connector whose smart hosts or running remote bridgeheads have changed to these.
+func (d *dispatcher) SetHosts(connector mail.GUID, hosts []string) {
+	d.do(func(now int64) { d.sched.SetHosts(connector, hosts, now) })
 }
 
 // LastConnection reports whether the last mail connection over a connector has failed, and how long ago one opened. That is

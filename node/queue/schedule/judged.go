@@ -202,6 +202,31 @@ func (s *Scheduler) DropVerdict(connector mail.GUID, now int64) {
 	}
 }
 
+// SetHosts tells the scheduler that a connector has other hosts now. Its verdict ends, and a connection that still waits for a former
+// smart host no longer counts against it.
+func (s *Scheduler) SetHosts(connector mail.GUID, hosts []string, now int64) {
+	j := s.judges[connector]
+	if j == nil {
+		return
+	}
+	removed := func(host string) bool { return !slices.Contains(hosts, host) }
+	for l := range j.links {
+		if l.hop.Kind != mail.HopNode && slices.ContainsFunc(l.hop.Hosts, removed) {
+			l.judged, l.former = nil, true
+			delete(j.links, l)
+		}
+	}
+	s.DropVerdict(connector, now)
+}
+
+// joinJudge lets the mail of a link count for the verdict on its connector.
+func (cs *connections) joinJudge(l *link) {
+	l.judged, l.former = cs.judgeOf(l.hop), false
+	if l.judged != nil {
+		l.judged.links[l] = struct{}{}
+	}
+}
+
 // Warn records that another bridgehead has found the connector of a hop degraded.
 func (s *Scheduler) Warn(h mail.Hop, now int64) {
 	if j := s.judgeOf(h); j != nil && !s.closed {

@@ -49,6 +49,7 @@ type link struct {
 	replacedAt, replacedAfter int64
 
 	judged *judged // nil if its connector is not judged
+	former bool    // its connector has other smart hosts now
 
 	lastErr  string
 	lastTry  int64
@@ -82,6 +83,9 @@ func (s *Scheduler) link(q *queue) *link {
 	key := q.linkKey(hop)
 	if l := s.links[key]; l != nil {
 		l.hop = hop
+		if l.former {
+			s.joinJudge(l)
+		}
 		if l.left {
 			// Routing has chosen the link again, which is newer information than its last failure.
 			l.left = false
@@ -94,9 +98,7 @@ func (s *Scheduler) link(q *queue) *link {
 	l.timer = timer{index: -1, link: l}
 	l.concurrency = newConcurrency(l.perLink())
 	l.estimate = s.estimates.of(hop)
-	if l.judged = s.judgeOf(hop); l.judged != nil {
-		l.judged.links[l] = struct{}{}
-	}
+	s.joinJudge(l)
 	l.line = s.lines[hop.Connector]
 	l.account = s.accountFor(hop)
 	s.links[key] = l

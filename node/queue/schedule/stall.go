@@ -242,10 +242,12 @@ func (cs *connections) mayDoBetter(c *conn, now int64) bool {
 	return l.judged != nil && l.judged.Avoided() && l.hop.Kind == mail.HopSmartHost && len(l.hop.Hosts) > 1 && l.failures == 0
 }
 
-// hasBetterWay reports whether routing has moved the queue of a connection's oldest message away from a degraded link.
+// hasBetterWay reports whether routing has moved the queue of a connection's oldest message away from a degraded link or a former smart host.
 func (c *conn) hasBetterWay(now int64) bool {
 	j, to := c.link.judged, c.underway[0].entry.queue.link
-	return j != nil && j.Avoided() && to.judged != j && to.serving(now) && to.hop.Kind != mail.HopFail
+	avoided := j != nil && j.Avoided() && to.judged != j
+	replaced := c.link.former && to != c.link
+	return (avoided || replaced) && to.serving(now) && to.hop.Kind != mail.HopFail
 }
 
 // givesUp reports whether a transfer should be broken for its better way. A foreign host that may have the end of the
