@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
@@ -146,11 +147,26 @@ func oneWithin[T any](ctx context.Context, p *peers, to Peer, within time.Durati
 		var none T
 		return none, err
 	}
+	retryNow(ctx, c)
 	answer, err := ask(ctx, redialing{c})
 	if waited := time.Since(began).Truncate(time.Second); status.Code(err) == codes.DeadlineExceeded && waited > within {
 		return answer, lateError{err, waited}
 	}
 	return answer, unknownRole(ctx, to.Name, err)
+}
+
+// retryWithin is how long a question waits for a new attempt to connect, if the last one has failed.
+const retryWithin = 200 * time.Millisecond
+
+// retryNow keeps a node that has just started from being reported with the failure of an earlier attempt, which gRPC repeats until its next one.
+func retryNow(ctx context.Context, c *grpc.ClientConn) {
+	if c.GetState() != connectivity.TransientFailure {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, retryWithin)
+	defer cancel()
+	c.ResetConnectBackoff()
+	c.WaitForStateChange(ctx, connectivity.TransientFailure)
 }
 
 // leavingTime keeps a slow line from extending a limit into the time that the caller needs for its own reply.
