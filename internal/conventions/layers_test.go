@@ -67,7 +67,7 @@ var rules = []rule{
 	{pkg: "node/inbound/winauth"},
 
 	{pkg: "node/categorize", imports: []string{"node/mail", "proto/", "store/directory", "internal/syntax"}},
-	{pkg: "node/route", imports: []string{"node/mail", "proto/", "routing", "store/directory", "store/directory/document"}},
+	{pkg: "node/route", imports: []string{"node/mail", "node/mail/provider", "proto/", "routing", "store/directory", "store/directory/document"}},
 	{pkg: "node/route/live", imports: []string{"linkstate", "node/cluster/gossip", "node/cluster/history", "node/cluster/mailports", "node/cluster/topo", "node/mail", "node/route", "proto/", "store/catalog", "store/directory"}},
 	{pkg: "node/queue", imports: []string{"filter", "node/border/mailrule", "node/mail", "node/mail/journey", "node/mail/codes", "node/mail/codec", "node/mail/header", "node/queue/schedule", "store/spool"}},
 	{pkg: "node/queue/providers", imports: []string{"node/mail", "node/queue", "node/queue/schedule", "proto/", "store/counts", "store/directory"}},
@@ -77,7 +77,7 @@ var rules = []rule{
 	{pkg: "node/secondcopy/custody", imports: []string{"node/mail"}, not: impure},
 
 	{pkg: "node/outbound/resolve", imports: []string{"internal/dialfault", "node/border/dane", "node/mail", "store/directory"}},
-	{pkg: "node/outbound/deliver", imports: []string{"internal/dialfault", "node/border/dane", "node/border/mtasts", "node/outbound/signin", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/codes", "node/mail/dialog", "node/mail/header", "node/mail/recode", "store/safefile", "store/textfile"}},
+	{pkg: "node/outbound/deliver", imports: []string{"internal/dialfault", "node/border/dane", "node/border/mtasts", "node/outbound/signin", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/provider", "node/mail/codes", "node/mail/dialog", "node/mail/header", "node/mail/recode", "store/safefile", "store/textfile"}},
 	{pkg: "node/outbound/departure", imports: []string{"node/mail", "node/mail/header", "node/mail/rewrite", "node/mail/srs", "node/outbound/deliver", "store/catalog", "store/directory"}},
 	{pkg: "node/outbound/proofs", imports: []string{"node/border/mtasts", "node/mail", "node/outbound/deliver", "node/outbound/resolve", "proto/", "store/directory"}},
 	{pkg: "node/outbound/callout", imports: []string{"node/mail"}},
@@ -88,7 +88,7 @@ var rules = []rule{
 	{pkg: "node/outbound/dsn", imports: []string{"node/mail", "node/mail/header", "node/mail/codes"}, not: impure},
 	{pkg: "node/outbound/failed", imports: []string{"node/mail", "node/mail/codec", "node/mail/codes", "store/safefile", "node/mail/header", "node/mail/rewrite", "store/directory"}},
 	{pkg: "node/outbound/badmail", imports: []string{"node/mail", "store/safefile"}},
-	{pkg: "node/outbound/signin", imports: []string{"internal/clientauth", "node/mail", "node/mail/codes", "store/textfile"}},
+	{pkg: "node/outbound/signin", imports: []string{"internal/clientauth", "node/mail", "node/mail/provider", "node/mail/codes", "store/textfile"}},
 
 	{pkg: "node/observe/devices", imports: []string{"proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/observe/livelog"},
@@ -153,6 +153,7 @@ var rules = []rule{
 	{pkg: "node/mail/header", imports: []string{"filter", "node/mail"}, not: impure},
 	{pkg: "node/mail/journey", imports: []string{"node/mail", "proto/"}, not: impure},
 	{pkg: "node/mail/preview", imports: []string{"node/mail", "node/mail/header", "proto/"}},
+	{pkg: "node/mail/provider", imports: []string{"node/mail"}, not: impure},
 	{pkg: "node/mail/recode", imports: []string{"node/mail", "node/mail/header", "node/mail/tnef"}, not: impure},
 	{pkg: "node/mail/tnef", not: impure},
 	{pkg: "node/mail/tnef/tneftest"},
@@ -180,7 +181,7 @@ var rules = []rule{
 	// store keeps mail and the configuration.
 	{pkg: "store/catalog", imports: []string{"proto/", "store/directory", "store/safefile"}},
 	{pkg: "store/counts", imports: []string{"store/safefile"}},
-	{pkg: "store/directory", imports: []string{"filter", "node/mail", "node/mail/access", "node/mail/rewrite", "node/mail/srs", "proto/", "store/people", "store/textfile", "internal/syntax"}, not: []string{"net/http", "context", "log/slog", "go.uber.org/zap"}},
+	{pkg: "store/directory", imports: []string{"filter", "node/mail", "node/mail/provider", "node/mail/access", "node/mail/rewrite", "node/mail/srs", "proto/", "store/people", "store/textfile", "internal/syntax"}, not: []string{"net/http", "context", "log/slog", "go.uber.org/zap"}},
 	{pkg: "store/directory/document", imports: []string{"proto/", "store/directory", "store/textfile", "internal/syntax"}},
 	{pkg: "store/directory/layout", imports: []string{"node/mail", "proto/", "store/directory"}, not: []string{"os", "context", "go.uber.org/zap"}},
 	{pkg: "store/directory/vocabulary", imports: []string{"filter", "proto/", "store/directory"}, not: impure},
@@ -199,7 +200,7 @@ var rules = []rule{
 	// movein reads what other mail servers leave behind. Only postroadctl imports it.
 	{pkg: "movein/maillog", imports: []string{"proto/", "store/textfile"}},
 	{pkg: "movein/replay", imports: []string{"node/border/scanticket", "filter", "movein/maillog", "node/admin/view", "node/border/mailrule", "node/categorize", "node/cluster/topo", "node/inbound/localsenders", "node/inbound/vserver", "node/mail/", "node/outbound/local", "node/outbound/resolve", "node/pipeline/precheck", "node/route", "proto/", "store/directory", "internal/syntax"}},
-	{pkg: "movein/convert/", imports: []string{"filter", "movein/convert", "node/mail", "node/mail/access", "node/mail/recode", "node/outbound/hostusers", "proto/", "store/directory", "store/directory/document", "store/textfile", "internal/syntax"}},
+	{pkg: "movein/convert/", imports: []string{"filter", "movein/convert", "node/mail", "node/mail/provider", "node/mail/access", "node/mail/recode", "node/outbound/hostusers", "proto/", "store/directory", "store/directory/document", "store/textfile", "internal/syntax"}},
 
 	// These packages know nothing of a node. Other programs may import linkstate, routing and filter.
 	{pkg: "linkstate", not: impure},
@@ -227,7 +228,7 @@ var rules = []rule{
 	{pkg: "cmd/contexts", imports: []string{"internal/container", "node/authority/trust", "store/directory/document", "store/safefile", "store/textfile", "internal/syntax"}},
 	{pkg: "cmd/endpoints", imports: []string{"store/safefile"}},
 	{pkg: "cmd/postroad/steward/kube"},
-	{pkg: "cmd/postroad/", imports: []string{"internal/container", "internal/journald", "node/admin/verify", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/post", "node/authority/changes", "node/authority/grants", "node/authority/consoleusers", "node/authority/issuer", "node/authority/member", "node/cluster/reach", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/observe/pressure", "node/queue", "node/secondcopy", "node/outbound/hostusers", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax"}},
+	{pkg: "cmd/postroad/", imports: []string{"internal/container", "internal/journald", "node/admin/verify", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/post", "node/authority/changes", "node/authority/grants", "node/authority/consoleusers", "node/authority/issuer", "node/authority/member", "node/cluster/reach", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/mail/provider", "node/observe/pressure", "node/queue", "node/secondcopy", "node/outbound/hostusers", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax"}},
 	{pkg: "cmd/postroadctl/", imports: []string{"node/admin/takeaway", "internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "filter", "movein/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/mail", "node/mail/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
 
 	// End-to-end tests see the product from outside only. reference writes pages; only tests

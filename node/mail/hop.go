@@ -2,7 +2,6 @@ package mail
 
 import (
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -84,8 +83,7 @@ type HopOptions struct {
 	OAuth          *OAuth             // signs Account in with a token instead of a password
 	Certificate    *ClientCertificate // is presented to hosts outside
 	IPv4Only       bool               // the smart host knows this server by its IPv4 address
-	AmazonSES      bool               // the smart host is Amazon SES, whatever its name
-	HighVolume     bool               // the smart host is Microsoft's High Volume Email, whatever its name
+	Preset         string             // the connector's preset, which names a row of package provider
 	Port           int                // HopMX and smart hosts without a port; 0: 25
 	MaxConnections int
 	// CertificateNames replace the host's own name under TLSVerified, in the words of the connector.
@@ -172,10 +170,10 @@ func (h Hop) channel() string {
 	for _, n := range [...]uint64{o.Settings, uint64(o.TLS), uint64(o.Port)} {
 		b = strconv.AppendUint(append(b, '|'), n, 36)
 	}
-	for _, on := range [...]bool{o.UseHELO, o.ImplicitTLS, o.IPv4Only, o.AmazonSES, o.HighVolume, o.Joins, h.ByHand && h.Kind != HopNode} {
+	for _, on := range [...]bool{o.UseHELO, o.ImplicitTLS, o.IPv4Only, o.Joins, h.ByHand && h.Kind != HopNode} {
 		b = strconv.AppendBool(append(b, '|'), on)
 	}
-	for _, list := range [...][]string{{o.Account, o.PasswordFile, o.Directory}, h.Hosts, o.Smart} {
+	for _, list := range [...][]string{{o.Account, o.PasswordFile, o.Directory, o.Preset}, h.Hosts, o.Smart} {
 		for _, text := range list {
 			b = append(append(b, ';'), text...)
 		}
@@ -210,18 +208,4 @@ func (h Hop) key() string {
 		return "frozen"
 	}
 	return "fail:" + h.Status.String() + h.Exit // reports depend on the exit
-}
-
-// IsAmazonSES says whether a host name, which may have a port, is that of an SMTP endpoint of Amazon SES.
-func IsAmazonSES(host string) bool {
-	host, _, _ = strings.Cut(strings.ToLower(host), ":")
-	host = strings.Trim(host, "[].")
-	return strings.HasPrefix(host, "email-smtp") && strings.HasSuffix(host, ".amazonaws.com")
-}
-
-// IsHighVolumeEmail says whether a host name, which may have a port, is that of Microsoft's High Volume Email.
-func IsHighVolumeEmail(host string) bool {
-	host, _, _ = strings.Cut(strings.ToLower(host), ":")
-	host = strings.Trim(host, "[].")
-	return host == "smtp.hve.mx.microsoft" || host == "smtp-hve.office365.com"
 }

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/provider"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -126,11 +127,8 @@ func (o *outboundSettings) optionsFor(connector *directoryv1.SMTPConnector) mail
 		options.TLS = max(options.TLS, mail.TLSRequired)
 	}
 
-	preset := connector.GetPreset()
-	// Without a client certificate, Microsoft 365 recognises this server by its IPv4 address.
-	options.IPv4Only = options.Certificate == nil && preset == directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_CONNECTOR
-	options.AmazonSES = preset == directoryv1.ConnectorPreset_CONNECTOR_PRESET_AMAZON_SES
-	options.HighVolume = directory.UsesHighVolumeEmail(connector)
+	options.Preset = directory.PresetName(connector)
+	options.IPv4Only = options.Certificate == nil && provider.Named(options.Preset).NeedsIPv4()
 	setGlitchRetries(&options, connector.GetDetection())
 	return options
 }

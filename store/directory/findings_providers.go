@@ -3,9 +3,8 @@ package directory
 import (
 	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/provider"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -26,35 +25,28 @@ func (c *Configuration) endingPasswords() (found []Finding) {
 		found = append(found, Finding{Code: CodePasswordEnding, Object: object, Field: field, Servers: servers, Text: passwordEndingText, Cure: passwordEndingCure})
 	}
 	for _, s := range c.SMTPConnectors() {
-		mailbox := s.Spec.GetPreset() == directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_SUBMISSION && !UsesHighVolumeEmail(s.Spec) ||
-			slices.ContainsFunc(s.Spec.GetSmartHosts(), isMicrosoftSubmission)
+		mailbox := ProviderOf(s.Spec).PasswordsEnd || slices.ContainsFunc(s.Spec.GetSmartHosts(), endsPasswords)
 		if mailbox && !s.Spec.GetDisabled() && byPassword(s.Spec.GetCredentials()) {
 			add(Key{KindSMTPConnector, s.Name}, "credentials.passwordFile", s.Spec.GetLocalBridgeheads())
 		}
 	}
 	for _, v := range c.VirtualServers() {
-		if isMicrosoftSubmission(v.Spec.GetSmartHost()) && byPassword(v.Spec.GetOutbound().GetCredentials()) {
+		if endsPasswords(v.Spec.GetSmartHost()) && byPassword(v.Spec.GetOutbound().GetCredentials()) {
 			add(Key{KindVirtualServer, v.Name}, "outbound.credentials.passwordFile", []string{v.Spec.GetServer()})
 		}
 	}
 	return found
 }
 
-func byPassword(c *directoryv1.OutboundCredentials) bool { return c != nil && c.GetOauth() == nil }
+func endsPasswords(smartHost string) bool { return provider.OfHost(smartHost).PasswordsEnd }
 
-// isMicrosoftSubmission says whether a smart host is one at which mailboxes of Microsoft 365 sign in, in any of Microsoft's clouds.
-func isMicrosoftSubmission(smartHost string) bool {
-	host, _ := splitSmartHost(smartHost)
-	host = strings.ToLower(strings.Trim(host, "[]."))
-	microsoft := strings.HasSuffix(host, ".office365.com") || host == "smtp.office365.us" || host == "smtp.partner.outlook.cn"
-	return microsoft && !mail.IsHighVolumeEmail(host)
-}
+func byPassword(c *directoryv1.OutboundCredentials) bool { return c != nil && c.GetOauth() == nil }
 
 // outsideRecipients finds the connectors that would hand mail for every domain to High Volume Email.
 // A named domain is taken to be the tenant's, because only Microsoft has the list.
 func (c *Configuration) outsideRecipients() (found []Finding) {
 	for _, s := range c.SMTPConnectors() {
-		if s.Spec.GetDisabled() || !UsesHighVolumeEmail(s.Spec) || !slices.ContainsFunc(s.Spec.GetAddressSpaces(), isEverywhere) {
+		if s.Spec.GetDisabled() || !ProviderOf(s.Spec).InsideOnly || !slices.ContainsFunc(s.Spec.GetAddressSpaces(), isEverywhere) {
 			continue
 		}
 		found = append(found, Finding{Code: CodeOutsideRecipients, Object: Key{KindSMTPConnector, s.Name}, Field: "addressSpaces",

@@ -2,17 +2,32 @@ package directory
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/provider"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
-// WithConnectorPreset returns the connector with the smart host, TLS policy and limits of its
+// PresetName returns the name of a connector's preset. It is empty without a preset, and for one that only a newer version knows.
+func PresetName(s *directoryv1.SMTPConnector) string {
+	preset := s.GetPreset()
+	value := preset.Descriptor().Values().ByNumber(preset.Number())
+	if preset == directoryv1.ConnectorPreset_CONNECTOR_PRESET_UNSPECIFIED || value == nil {
+		return ""
+	}
+	return EnumText(preset.Descriptor(), value)
+}
+
+// ProviderOf returns the provider to which a connector leads, by the names of its smart hosts or by its preset.
+func ProviderOf(s *directoryv1.SMTPConnector) provider.Provider {
+	return provider.Of(PresetName(s), s.GetSmartHosts()...)
+}
+
+// WithConnectorPreset returns the connector with the smart host, TLS policy, limits and OAuth scope of its
 // preset in the fields that it leaves empty. A connector without a preset comes back itself.
 // Snapshots hold connectors in this form.
 func WithConnectorPreset(s *directoryv1.SMTPConnector) *directoryv1.SMTPConnector {
@@ -20,82 +35,30 @@ func WithConnectorPreset(s *directoryv1.SMTPConnector) *directoryv1.SMTPConnecto
 		return s
 	}
 	s = proto.CloneOf(s)
-	host, limits := presetOf(s)
-	if len(s.SmartHosts) == 0 && host != "" {
+	p := provider.Named(PresetName(s))
+	if host := p.SmartHost(s.TenantDomain, s.Region, s.ImplicitTls); len(s.SmartHosts) == 0 && host != "" {
 		s.SmartHosts = []string{host}
 	}
 	s.Tls = cmp.Or(s.Tls, directoryv1.TLSPolicy_TLS_POLICY_VERIFIED)
+	limits := &directoryv1.ConnectorLimits{
+		MaxConnections: p.Limits.Connections, MaxMessagesPerMinute: p.Limits.MessagesPerMinute, MaxMessagesPerDay: p.Limits.MessagesPerDay,
+		MaxRecipientsPerDay: p.Limits.RecipientsPerDay, MaxRecipientsPerMessage: p.Limits.RecipientsPerMessage,
+	}
 	proto.Merge(limits, s.Limits)
 	s.Limits = limits
-	if s.Preset == directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_HVE {
-		fillHighVolumeEmail(s)
+	if p.Limits.MessageSize > 0 {
+		s.Restrictions = cmp.Or(s.Restrictions, &directoryv1.Restrictions{})
+		s.Restrictions.MaxMessageSize = cmp.Or(s.Restrictions.MaxMessageSize, p.Limits.MessageSize)
+	}
+	if o := s.GetCredentials().GetOauth(); o != nil {
+		o.Scope = cmp.Or(o.Scope, p.Scope)
 	}
 	return s
 }
 
-// fillHighVolumeEmail sets the size limit and the OAuth scope that Microsoft publishes for High Volume Email.
-// A larger message then takes another connector, if there is one.
-func fillHighVolumeEmail(s *directoryv1.SMTPConnector) {
-	s.Restrictions = cmp.Or(s.Restrictions, &directoryv1.Restrictions{})
-	s.Restrictions.MaxMessageSize = cmp.Or(s.Restrictions.MaxMessageSize, 10<<20)
-	if o := s.GetCredentials().GetOauth(); o != nil {
-		o.Scope = cmp.Or(o.Scope, "https://outlook.office.com/.default")
-	}
-}
-
-// UsesHighVolumeEmail reports whether a connector leads to Microsoft's High Volume Email, by its preset or by the name of a smart host.
-func UsesHighVolumeEmail(s *directoryv1.SMTPConnector) bool {
-	return s.GetPreset() == directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_HVE || slices.ContainsFunc(s.GetSmartHosts(), mail.IsHighVolumeEmail)
-}
-
-// presetOf returns the smart host and the published limits of a connector's provider. The host is
-// empty if the connector lacks the field that it is derived from.
-func presetOf(s *directoryv1.SMTPConnector) (host string, limits *directoryv1.ConnectorLimits) {
-	port := ":587"
-	if s.GetImplicitTls() {
-		port = ":465"
-	}
-	switch s.GetPreset() {
-	case directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_CONNECTOR:
-		// The tenant's daily limit depends on its licences, and counts only outside recipients.
-		return tenantHost(s.GetTenantDomain()), &directoryv1.ConnectorLimits{}
-	case directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_SUBMISSION:
-		return "smtp.office365.com:587", &directoryv1.ConnectorLimits{MaxConnections: 3, MaxMessagesPerMinute: 30, MaxRecipientsPerDay: 10_000}
-	case directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_HVE:
-		return "smtp.hve.mx.microsoft:587", &directoryv1.ConnectorLimits{MaxConnections: 100, MaxRecipientsPerMessage: 50}
-	case directoryv1.ConnectorPreset_CONNECTOR_PRESET_GOOGLE_RELAY:
-		return "smtp-relay.gmail.com" + port, &directoryv1.ConnectorLimits{MaxMessagesPerDay: 10_000, MaxRecipientsPerMessage: 100}
-	case directoryv1.ConnectorPreset_CONNECTOR_PRESET_GMAIL:
-		return "smtp.gmail.com" + port, &directoryv1.ConnectorLimits{MaxMessagesPerDay: 2000, MaxRecipientsPerDay: 10_000, MaxRecipientsPerMessage: 100}
-	case directoryv1.ConnectorPreset_CONNECTOR_PRESET_AMAZON_SES:
-		if s.GetRegion() != "" {
-			host = "email-smtp." + strings.ToLower(s.GetRegion()) + ".amazonaws.com" + port
-		}
-		// Each account has its own rate and daily quota.
-		return host, &directoryv1.ConnectorLimits{MaxRecipientsPerMessage: 50}
-	}
-	return "", &directoryv1.ConnectorLimits{}
-}
-
-// tenantHost returns the host at which Microsoft 365 takes the mail of a domain.
-func tenantHost(domain string) string {
-	if domain == "" {
-		return ""
-	}
-	label := DomainKey(domain)
-	// Only the tenant's first domain loses its ending. The hybrid domain contoso.mail.onmicrosoft.com keeps it.
-	if tenant, ok := strings.CutSuffix(label, ".onmicrosoft.com"); ok && !strings.Contains(tenant, ".") {
-		label = tenant
-	}
-	return strings.ReplaceAll(label, ".", "-") + ".mail.protection.outlook.com:25"
-}
-
-// IsTenantHost says whether a name is that of a host at which Microsoft 365 takes the mail of a domain.
-func IsTenantHost(name string) bool {
-	if mail.IsHighVolumeEmail(name) {
-		return false
-	}
-	return strings.HasSuffix(DomainKey(name), ".mail.protection.outlook.com") || strings.HasSuffix(DomainKey(name), ".mx.microsoft")
+// presetsFrom lists the presets whose smart host is derived from a field.
+func presetsFrom(field provider.HostSource) string {
+	return strings.Join(provider.Names(func(p provider.Provider) bool { return p.HostFrom == field }), " or ")
 }
 
 // connectorPreset checks the preset and the limits of a connector as it was written.
@@ -121,18 +84,16 @@ func (c *checker) connectorPreset(s *directoryv1.SMTPConnector) {
 	if len(s.GetConnectedGroups()) > 0 {
 		c.failf("connectedGroups", "cannot be reached through the provider of the preset; give them a connector of their own")
 	}
-	byAddress := preset == directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_CONNECTOR
+	p := provider.Named(PresetName(s))
 	switch {
-	case byAddress && s.GetCredentials() != nil:
-		c.failf("credentials", "are not accepted by a connector of Microsoft 365, which recognises a clientCertificate or your IP address; "+
-			"leave them out, or use the preset microsoft365-submission")
-	case !byAddress && preset != directoryv1.ConnectorPreset_CONNECTOR_PRESET_GOOGLE_RELAY && s.GetCredentials() == nil:
+	case p.RefusesCredentials() && s.GetCredentials() != nil:
+		c.failf("credentials", "are not accepted by a connector of %s, which recognises a clientCertificate or your IP address; "+
+			"leave them out, or use the preset microsoft365-submission", p.Title)
+	case p.NeedsCredentials() && s.GetCredentials() == nil:
 		c.failf("credentials", "are missing, and the provider of the preset takes mail only after a sign-in; write the user with a passwordFile or oauth")
 	}
-	microsoft := byAddress || preset == directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_SUBMISSION ||
-		preset == directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_HVE
-	if microsoft && s.GetImplicitTls() && len(s.GetSmartHosts()) == 0 {
-		c.failf("implicitTls", "is not offered by Microsoft 365, which uses STARTTLS; leave it out")
+	if p.Name != "" && !p.ImplicitTLS && s.GetImplicitTls() && len(s.GetSmartHosts()) == 0 {
+		c.failf("implicitTls", "is not offered by %s, which uses STARTTLS; leave it out", p.Title)
 	}
 }
 
@@ -140,9 +101,9 @@ func (c *checker) tenantDomain(s *directoryv1.SMTPConnector) {
 	domain := s.GetTenantDomain()
 	derived := len(s.GetSmartHosts()) == 0
 	switch {
-	case s.GetPreset() != directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_CONNECTOR:
+	case provider.Named(PresetName(s)).HostFrom != provider.FromTenantDomain:
 		if domain != "" {
-			c.failf("tenantDomain", "counts only with the preset microsoft365-connector; write that, or leave it out")
+			c.failf("tenantDomain", "counts only with the preset %s; write that, or leave it out", presetsFrom(provider.FromTenantDomain))
 		}
 	case domain == "":
 		if derived {
@@ -163,9 +124,9 @@ var awsRegion = lazyregexp.New(`(?i)^[a-z]{2,4}(-[a-z]+){1,2}-[0-9]{1,2}$`)
 
 func (c *checker) region(s *directoryv1.SMTPConnector) {
 	switch region := s.GetRegion(); {
-	case s.GetPreset() != directoryv1.ConnectorPreset_CONNECTOR_PRESET_AMAZON_SES:
+	case provider.Named(PresetName(s)).HostFrom != provider.FromRegion:
 		if region != "" {
-			c.failf("region", "counts only with the preset amazon-ses; write that, or leave it out")
+			c.failf("region", "counts only with the preset %s; write that, or leave it out", presetsFrom(provider.FromRegion))
 		}
 	case region == "":
 		if len(s.GetSmartHosts()) == 0 {

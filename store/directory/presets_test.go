@@ -97,9 +97,6 @@ func TestHighVolumeEmailHasItsOwnSizeAndScope(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", fields, got, want)
 		}
 	}
-	if directory.IsTenantHost("smtp.hve.mx.microsoft") {
-		t.Error("High Volume Email is taken for the mail host of a tenant")
-	}
 }
 
 func TestAStoredPresetHasItsHostForOlderNodes(t *testing.T) {

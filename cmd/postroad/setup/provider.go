@@ -8,49 +8,32 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/provider"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"
 )
 
-// provider is the name of a connector preset, or empty.
-type provider string
-
-// These providers take any sender in the customer's domains. At every other one, the relay signs in as one mailbox.
-const (
-	microsoftConnector provider = "microsoft365-connector"
-	googleRelay        provider = "google-relay"
-	amazonSES          provider = "amazon-ses"
-)
-
 // Providers returns the names of the connector presets.
-func Providers() (names []string) {
-	presets := directoryv1.ConnectorPreset(0).Descriptor()
-	for i := 1; i < presets.Values().Len(); i++ {
-		names = append(names, directory.EnumText(presets, presets.Values().Get(i)))
-	}
-	return names
+func Providers() []string { return provider.Names(nil) }
+
+// providersThat lists the presets that meet a condition, for a message.
+func providersThat(condition func(provider.Provider) bool) string {
+	return strings.Join(provider.Names(condition), " or ")
 }
 
-func (p provider) isMailbox() bool {
-	return !slices.Contains([]provider{"", microsoftConnector, googleRelay, amazonSES}, p)
-}
+// provider is the row of the chosen provider. It is empty if there is none.
+func (a Answers) provider() provider.Provider { return provider.Named(a.Provider) }
 
-func (p provider) needsSignIn() bool { return p.isMailbox() || p == amazonSES }
+func usesEntra(p provider.Provider) bool { return p.Takes(provider.ByEntra) }
 
-// usesEntra says whether the provider takes the OAuth tokens of an application in Microsoft Entra.
-func (p provider) usesEntra() bool {
-	return p.isMailbox() && strings.HasPrefix(string(p), "microsoft365-")
-}
-
-func (p provider) isGoogle() bool { return p == googleRelay || p == "gmail" }
-
-func (a Answers) provider() provider { return provider(a.Provider) }
+func hasRegions(p provider.Provider) bool { return p.HostFrom == provider.FromRegion }
 
 // providerQuestions are the answers that describe the connector internet and the rule one-sender.
 func (a *Answers) providerQuestions() []question {
 	relay := func() bool { return a.Type == TypeRelay }
-	ses := func() bool { return a.provider() == amazonSES }
+	regional := func() bool { return hasRegions(a.provider()) }
+	namesUser := func() bool { return a.provider().NeedsCredentials() && !a.provider().OneSender }
 	all := []question{
 		{flag: "provider", value: &a.Provider, check: a.checkProvider, asked: func() bool { return relay() && a.SmartHost == "" },
 			text: "The provider that takes your mail: " + strings.Join(Providers(), ", ") + ".\nFor another mail server, answer none"},
@@ -58,16 +41,16 @@ func (a *Answers) providerQuestions() []question {
 			asked: func() bool { return a.Provider == "" || a.lacksTenantHost() }, needed: a.lacksTenantHost,
 			lacking: "the MX host that the Microsoft 365 admin center shows, because it cannot be derived from this domain"},
 		{flag: "sender", value: &a.Sender, text: "The address from which all mail of your devices is sent", check: checkMailAddress,
-			asked: func() bool { return relay() && !a.AwaitsProvider() }, needed: func() bool { return a.provider().isMailbox() && a.ProviderUser == "" },
+			asked: func() bool { return relay() && !a.AwaitsProvider() }, needed: func() bool { return a.provider().OneSender && a.ProviderUser == "" },
 			lacking: "the mailbox as which the relay signs in and sends"},
 		{flag: "provider-region", value: &a.ProviderRegion, text: "The AWS region of your SES account, such as eu-west-1", check: a.checkRegion,
-			asked: ses, needed: func() bool { return ses() && a.SmartHost == "" }, lacking: "the region of your SES account, such as eu-west-1"},
+			asked: regional, needed: func() bool { return regional() && a.SmartHost == "" }, lacking: "the region of your SES account, such as eu-west-1"},
 		{flag: "provider-user", value: &a.ProviderUser, text: "The SMTP user name with which the relay signs in", check: checkUser,
-			asked: func() bool { return ses() || relay() && a.Provider == "" && a.SmartHost != "" }, needed: ses,
-			lacking: "the user name of your SMTP credentials at SES"},
+			asked: func() bool { return namesUser() || relay() && a.Provider == "" && a.SmartHost != "" }, needed: namesUser,
+			lacking: "the user name of your SMTP credentials"},
 		{flag: "provider-tenant", value: &a.ProviderTenant, check: a.checkTenant,
 			text:  "Your tenant for OAuth, such as example.onmicrosoft.com. To sign in with a password, answer none",
-			asked: func() bool { return a.provider().usesEntra() }, needed: func() bool { return a.provider().usesEntra() && a.ProviderClientID != "" && a.ProviderClientID != none },
+			asked: func() bool { return usesEntra(a.provider()) }, needed: func() bool { return usesEntra(a.provider()) && a.ProviderClientID != "" && a.ProviderClientID != none },
 			lacking: "OAuth needs both the tenant and the client ID"},
 		{flag: "provider-client-id", value: &a.ProviderClientID, text: "The application (client) ID", check: a.checkClientID,
 			asked: func() bool { return a.ProviderTenant != "" }, needed: func() bool { return a.ProviderTenant != "" },
@@ -108,8 +91,8 @@ func checkUser(s string) (string, error) {
 }
 
 func (a *Answers) checkRegion(s string) (string, error) {
-	if a.provider() != amazonSES {
-		return "", errors.New("is only used with --provider " + string(amazonSES))
+	if !hasRegions(a.provider()) {
+		return "", errors.New("is only used with --provider " + providersThat(hasRegions))
 	}
 	if refuses(&directoryv1.SMTPConnector{Preset: directoryv1.ConnectorPreset_CONNECTOR_PRESET_AMAZON_SES, Region: s}, "region") {
 		return "", errors.New("must be the code of an AWS region, such as eu-west-1")
@@ -139,17 +122,16 @@ func (a *Answers) checkClientID(s string) (string, error) {
 }
 
 func (a *Answers) checkEntra() error {
-	if a.provider().usesEntra() {
+	if usesEntra(a.provider()) {
 		return nil
 	}
-	fitting := slices.DeleteFunc(Providers(), func(name string) bool { return !provider(name).usesEntra() })
-	return errors.New("is only used with --provider " + strings.Join(fitting, " or "))
+	return errors.New("is only used with --provider " + providersThat(usesEntra))
 }
 
 // lacksTenantHost says whether the MX host of Microsoft's connector cannot be derived from the domain, as with a hyphen in it.
 func (a *Answers) lacksTenantHost() bool {
 	connector := &directoryv1.SMTPConnector{Preset: directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_CONNECTOR, TenantDomain: a.Domain}
-	return a.provider() == microsoftConnector && refuses(connector, "tenantDomain")
+	return a.provider().HostFrom == provider.FromTenantDomain && refuses(connector, "tenantDomain")
 }
 
 // refuses asks the rules of the configuration about one field of a connector, so that those rules are written once.
@@ -166,7 +148,7 @@ func (a *Answers) checkProviderFlags() error {
 		return errors.New("--provider-user: also give --provider or --smart-host")
 	case direct && a.Sender != "" && a.Type != TypeRelay:
 		return errors.New("--sender: also give --provider or --smart-host")
-	case a.provider() == microsoftConnector && a.ProviderUser != "":
+	case a.provider().RefusesCredentials() && a.ProviderUser != "":
 		return errors.New("--provider-user: Microsoft's connector recognises your IP address or certificate, and has no sign-in; leave the flag out")
 	}
 	return nil
@@ -182,11 +164,11 @@ func (a Answers) ImplicitTLS() bool {
 
 // NeedsTenantDomain says whether the connector derives its smart host from the domain.
 func (a Answers) NeedsTenantDomain() bool {
-	return a.provider() == microsoftConnector && a.SmartHost == ""
+	return a.provider().HostFrom == provider.FromTenantDomain && a.SmartHost == ""
 }
 
 // InsideOnly says whether the provider takes only recipients in the organisation's own domain.
-func (a Answers) InsideOnly() bool { return a.provider() == "microsoft365-hve" }
+func (a Answers) InsideOnly() bool { return a.provider().InsideOnly }
 
 // SparesUsers says whether clients that have signed in keep their own sender. A smart host that wants a
 // password may take only one sender, so it counts as a mailbox.
@@ -194,7 +176,7 @@ func (a Answers) SparesUsers() bool {
 	if a.Provider == "" {
 		return a.SecretKind == ""
 	}
-	return !a.provider().isMailbox()
+	return !a.provider().OneSender
 }
 
 // destination names the provider or the smart host. It is empty if there is neither.

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/postroad/postroad/node/mail/provider"
 	"github.com/postroad/postroad/store/textfile"
 )
 
@@ -37,18 +39,13 @@ func (a Answers) secretFile() string {
 	return name + ".secret"
 }
 
-func (a *Answers) needsSecret() bool { return a.provider().needsSignIn() || a.ProviderUser != "" }
+func (a *Answers) needsSecret() bool { return a.provider().NeedsCredentials() || a.ProviderUser != "" }
 
 // secretQuestion asks for the file, and reads it.
 func (a *Answers) secretQuestion() question {
-	what := "the password"
-	switch {
-	case a.ProviderTenant != "":
+	what := cmp.Or(a.provider().Password, "the password")
+	if a.ProviderTenant != "" {
 		what = "the value of the client secret"
-	case a.provider().isGoogle():
-		what = "the app password, or with the JSON key of a service account"
-	case a.provider() == amazonSES:
-		what = "the SMTP password"
 	}
 	return question{flag: secretFlag, value: &a.ProviderSecretFile, text: "The file with " + what, lacking: "a file with " + what, check: a.readSecret}
 }
@@ -69,7 +66,7 @@ func (a *Answers) completeSecret() error {
 			return err
 		}
 	}
-	if a.SecretKind != "" && a.User() == "" && a.provider() != microsoftConnector {
+	if a.SecretKind != "" && a.User() == "" && !a.provider().RefusesCredentials() {
 		return errors.New("--provider-user: a name is required with a secret; give this flag or --sender")
 	}
 	return nil
@@ -116,18 +113,18 @@ func (a *Answers) kindOf(text []byte) (string, error) {
 	isPEM := bytes.Contains(text, []byte("-----BEGIN "))
 	password, _ := textfile.Password(text) // doctor names lesser doubts if the sign-in fails
 	switch {
-	case isGoogleKey && a.provider().isGoogle():
+	case isGoogleKey && a.provider().Takes(provider.ByServiceAccount):
 		return secretGoogleKey, nil
 	case isGoogleKey:
 		return "", errors.New("holds the key of a Google service account, which only Google takes; name a file with the password")
-	case isPEM && a.ProviderTenant == "" && a.provider() != microsoftConnector:
+	case isPEM && a.ProviderTenant == "" && !a.provider().RefusesCredentials():
 		return "", errors.New("holds a certificate or a key, which only Microsoft's connector and OAuth take; name a file with the password")
 	case isPEM:
 		if _, err := tls.X509KeyPair(text, text); err != nil {
 			return "", errors.New("must hold a certificate and its key, without a passphrase; put both into the one file")
 		}
 		return secretCertificate, nil
-	case a.provider() == microsoftConnector:
+	case a.provider().RefusesCredentials():
 		return "", errors.New("holds no certificate, and Microsoft's connector takes no password; leave the flag out, or choose microsoft365-submission")
 	case password == "" || strings.ContainsAny(password, "\r\n"):
 		return "", errors.New("must hold the secret on one line, and nothing else")

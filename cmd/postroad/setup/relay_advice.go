@@ -36,7 +36,7 @@ func (f *founder) adviseRelay(ctx context.Context, a Answers) error {
 		f.say("- Mail waits until the relay has a provider. Start the container with POSTROAD_PROVIDER or POSTROAD_SMART_HOST.")
 	case a.AwaitsProvider():
 		f.say("- Mail waits until you replace the disabled SMTPConnector internet with one for your provider. See %s.", f.manual("printers.md"))
-	case a.provider().isMailbox() && a.Sender == "":
+	case a.provider().OneSender && a.Sender == "":
 		f.say("- The provider may take only mail from %s, so give your devices that sender.", a.User())
 	}
 	if a.RelayNetworks == "" {
@@ -128,7 +128,7 @@ func (f *founder) judgeSignIn(a Answers, findings []*doctorv1.Finding) (text str
 		return fmt.Sprintf("WARNING: The relay cannot send through %s yet, so mail waits in its queue.\n%s  'postroadctl doctor' tries again.", name, text), false
 	case !reached:
 		return fmt.Sprintf("It is not known whether the relay can send through %s. Run 'postroadctl doctor'.", name), false
-	case a.SecretKind == "" || a.provider() == microsoftConnector:
+	case a.SecretKind == "" || a.provider().RefusesCredentials():
 		return fmt.Sprintf("Connected to %s. Only a message to an address outside your domain shows whether it relays for this host.", name), true
 	}
 	return fmt.Sprintf("Signed in to %s as %s.", name, a.User()), true

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/provider"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
-	"github.com/postroad/postroad/store/directory"
 )
 
 // route is one address space of a converted send connector.
@@ -102,7 +102,7 @@ func (c *conversion) smartHosts(o *object, s *directoryv1.SMTPConnector) {
 	}
 	for _, host := range o.list("SmartHosts") {
 		host = strings.ToLower(strings.Trim(host, "[]"))
-		if port == 25 && directory.IsTenantHost(host) && o.is("RequireTLS", "true") {
+		if port == 25 && provider.IsTenantHost(host) && o.is("RequireTLS", "true") {
 			s.Preset = directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_CONNECTOR
 		}
 		if _, err := netip.ParseAddr(host); err == nil {
@@ -145,7 +145,7 @@ func (c *conversion) channel(o *object, s *directoryv1.SMTPConnector, name strin
 func (c *conversion) certificateNames(o *object, s *directoryv1.SMTPConnector, name string) {
 	wanted := parseDomain(o.text("TlsDomain"))
 	isOther := func(host string) bool {
-		return !directory.IsTenantHost(host) || !domainPattern{wanted.domain, true}.covers(parseDomain(host))
+		return !provider.IsTenantHost(host) || !domainPattern{wanted.domain, true}.covers(parseDomain(host))
 	}
 	switch {
 	case !o.is("TlsAuthLevel", "DomainValidation") || s.Tls != directoryv1.TLSPolicy_TLS_POLICY_VERIFIED:

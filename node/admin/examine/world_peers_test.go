@@ -19,20 +19,20 @@ import (
 	"github.com/postroad/postroad/node/admin/doctor"
 )
 
-// provider is a smart host that takes the password "right", and counts what it is asked.
-type provider struct {
+// passwordHost is a smart host that takes the password "right", and counts what it is asked.
+type passwordHost struct {
 	address       string
 	tls           atomic.Pointer[tls.Config]
 	logins, other atomic.Int64
 }
 
-func startProvider(t *testing.T) *provider {
+func startProvider(t *testing.T) *passwordHost {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	p := &provider{address: l.Addr().String()}
+	p := &passwordHost{address: l.Addr().String()}
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
 			go p.serve(c)
@@ -41,7 +41,7 @@ func startProvider(t *testing.T) *provider {
 	return p
 }
 
-func (p *provider) serve(c net.Conn) {
+func (p *passwordHost) serve(c net.Conn) {
 	defer c.Close()
 	fmt.Fprint(c, "220 provider\r\n")
 	for in := bufio.NewScanner(c); in.Scan(); {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/provider"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -18,7 +19,7 @@ func (w *world) missingHostCure(ctx context.Context, h mail.Hop, host string) st
 	if region := c.Spec.GetRegion(); region != "" {
 		return doctor.RegionCure(region)
 	}
-	if !directory.IsTenantHost(hostName(host)) {
+	if !provider.IsTenantHost(hostName(host)) {
 		return ""
 	}
 	var hosts []string
@@ -27,7 +28,7 @@ func (w *world) missingHostCure(ctx context.Context, h mail.Hop, host string) st
 		hosts, _, _ = r.Records(ctx, domain, dns.TypeMX) // without an answer, the cure is the general one
 	}
 	// Another MX host would be a filter in front of the tenant, which does not relay.
-	hosts = slices.DeleteFunc(hosts, func(mx string) bool { return !directory.IsTenantHost(mx) || mx == hostName(host) })
+	hosts = slices.DeleteFunc(hosts, func(mx string) bool { return !provider.IsTenantHost(mx) || mx == hostName(host) })
 	slices.Sort(hosts)
 	return doctor.TenantHostCure(domain, hosts)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/categorize"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/provider"
 	"github.com/postroad/postroad/node/pipeline"
 	"github.com/postroad/postroad/node/queue"
 	"github.com/postroad/postroad/node/route/live"
@@ -264,11 +265,12 @@ func proofs(h mail.Hop) (lines []string) {
 	if o.IPv4Only {
 		lines = append(lines, "the node connects over IPv4 only, because Microsoft 365 recognises it by that address")
 	}
-	if o.AmazonSES || slices.ContainsFunc(h.Hosts, mail.IsAmazonSES) {
-		lines = append(lines, "the node adds no DKIM signature, because Amazon SES signs the mail")
+	p := provider.OfHop(h)
+	if p.Unsigned != "" {
+		lines = append(lines, "the node adds no DKIM signature, because "+p.Unsigned)
 	}
-	if o.HighVolume {
-		lines = append(lines, "High Volume Email takes only recipients inside the tenant, and only the account's own address as the sender")
+	if p.Remark != "" {
+		lines = append(lines, p.Remark)
 	}
 	switch o.TLS {
 	case mail.TLSVerified:

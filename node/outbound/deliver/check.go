@@ -119,7 +119,7 @@ func (a *Agent) offer(p *peer, t *mail.Transaction) (o mail.Outcome, err error) 
 	s := &session{agent: a, peer: p, lmtp: p.hop.Kind == mail.HopLMTP}
 	d := newDelivery(t)
 	p.phase = PhaseMail
-	if d.plan, err = a.makePlan(t, p, a.opts.Clock(), func(int64) error { return nil }); err != nil {
+	if d.plan, err = a.makePlan(t, &p.receiver, a.opts.Clock(), func(int64) error { return nil }); err != nil {
 		return o, err
 	}
 	if d.plan.refusal != nil {

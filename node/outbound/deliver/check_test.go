@@ -77,7 +77,7 @@ func TestProbesGoOnlyToNodesThatKnowThem(t *testing.T) {
 	m := message(body, "postroad-probe@x.example")
 	m.Envelope.From = mail.ProbeFrom()
 	m.Envelope.System = true
-	for _, p := range []*peer{{}, {ext: extensions{probes: true}}, {node: true}, {node: true, ext: extensions{probes: true}}} {
+	for _, p := range []*receiver{{}, {ext: extensions{probes: true}}, {node: true}, {node: true, ext: extensions{probes: true}}} {
 		plan, err := New(Options{}).makePlan(m, p, time.Now(), nil)
 		if sent := plan.refusal == nil; err != nil || sent != (p.node && p.ext.probes) {
 			t.Errorf("node %v, knows probes %v: sent %v, %v", p.node, p.ext.probes, sent, err)

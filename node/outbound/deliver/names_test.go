@@ -23,7 +23,7 @@ func TestCertificateNames(t *testing.T) {
 		{"nexthop", "isp.test", "insurer.test", false},
 		{".other.test", "", "a.other.test", true},
 	} {
-		p := &peer{at: endpoint{host: "mx.hoster.test.", listed: c.smartHost}}
+		p := &peer{receiver: receiver{at: endpoint{host: "mx.hoster.test.", listed: c.smartHost}}}
 		p.hop = mail.Hop{Domain: "insurer.test", Options: mail.HopOptions{CertificateNames: strings.Fields(c.names)}}
 		if got := hasName(&x509.Certificate{DNSNames: []string{c.certificate}}, wantedNames(p)); got != c.want {
 			t.Errorf("%+v: got %v", c, got)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
@@ -19,8 +18,7 @@ const (
 
 // peer is an open connection, with its buffers and with what is known of the host.
 type peer struct {
-	hop    mail.Hop
-	at     endpoint
+	receiver
 	remote string
 	socket net.Conn // below TLS
 	wire   *wire
@@ -28,15 +26,9 @@ type peer struct {
 	out    *bufio.Writer
 	tap    dialog.Recorder
 	said   secrets // It is empty outside of AUTH.
-	ext    extensions
-	set    Settings // as they were when the connection was opened
 	limits Timeouts
-	name   string // what the host calls itself in its EHLO reply
-	tls    bool
-	// verified says that the certificate was checked against the host's name.
-	verified bool
-	// node says that the host has proved to be a node of the organisation, and self that it is this node.
-	node, self bool
+	// self says that the host has proved to be this node.
+	self bool
 	// nodeName is the name in the certificate of a smart host or MX host that is a node.
 	nodeName   string
 	resumption resumption
@@ -54,32 +46,8 @@ type peer struct {
 	others []endpoint
 }
 
-// outside says whether the host is none of the organisation's nodes.
-func (p *peer) outside() bool {
-	return !p.node && (p.hop.Kind == mail.HopMX || p.hop.Kind == mail.HopSmartHost)
-}
-
-// leaves reports whether mail for the peer leaves the organisation for good, and so is rewritten and
-// signed. Mail for a content scanner comes back, and does not count.
-func (p *peer) leaves() bool {
-	if p.set.Scanner != nil {
-		if at, err := netip.ParseAddrPort(p.at.address); err == nil && p.set.Scanner(at.Addr().Unmap()) {
-			return false
-		}
-	}
-	return p.outside()
-}
-
-// isScanner reports whether the peer is a content scanner, which returns the mail.
-func (p *peer) isScanner() bool { return p.outside() && !p.leaves() }
-
-// proven reports whether the connection is secure enough for REQUIRETLS.
-func (p *peer) proven() bool {
-	return p.tls && p.verified && (p.hop.Options.RequireTLS || p.node || p.hop.Kind == mail.HopSmartHost || p.at.demand.vouched)
-}
-
 func newPeer(hop mail.Hop, at endpoint, conn net.Conn, limits Timeouts, tap dialog.Recorder) *peer {
-	p := &peer{hop: hop, at: at, remote: at.remote(), socket: conn, limits: limits, tap: tap}
+	p := &peer{receiver: receiver{hop: hop, at: at}, remote: at.remote(), socket: conn, limits: limits, tap: tap}
 	p.tap.Connected(conn.RemoteAddr(), conn.LocalAddr())
 	p.wire = &wire{Conn: conn, block: limits.Block}
 	p.wrap()

@@ -71,7 +71,7 @@ var (
 
 // makePlan compares what the message needs with what the peer offers. It also rewrites, converts and signs
 // the copy. It reads the content only if that is necessary. reserve gets memory for a large header or winmail.dat.
-func (a *Agent) makePlan(t *mail.Transaction, p *peer, now time.Time, reserve func(int64) error) (plan, error) {
+func (a *Agent) makePlan(t *mail.Transaction, p *receiver, now time.Time, reserve func(int64) error) (plan, error) {
 	env := t.Envelope
 	ext := &p.ext
 	pl := plan{body: env.Body, utf8: ext.utf8 && (env.UTF8 || needsUTF8(t)), content: t.Content, from: env.From, targets: t.Targets}
@@ -110,7 +110,7 @@ func (a *Agent) makePlan(t *mail.Transaction, p *peer, now time.Time, reserve fu
 }
 
 // finishPlan converts and signs the copy, whose text is final.
-func (a *Agent) finishPlan(pl plan, env *mail.Envelope, p *peer) (plan, error) {
+func (a *Agent) finishPlan(pl plan, env *mail.Envelope, p *receiver) (plan, error) {
 	ext := &p.ext
 	if !ext.utf8 && !sendable(pl.from, true) {
 		return pl.refuse(statusNoUTF8, "the sender's address is not ASCII, and the next host does not offer SMTPUTF8"), nil
@@ -123,12 +123,14 @@ func (a *Agent) finishPlan(pl plan, env *mail.Envelope, p *peer) (plan, error) {
 			return pl, err
 		}
 	}
-	if p.isAmazonSES() { // SES signs by itself. It replaces Date and Message-ID, which would break a signature of ours.
+	to := p.provider()
+	if to.RefusesRepeats {
 		var err error
 		if pl.content, err = withoutRepeats(pl.content); err != nil {
 			return pl, err
 		}
-	} else if p.leaves() && a.opts.Sign != nil { // last: any change would break it
+	}
+	if to.Unsigned == "" && p.leaves() && a.opts.Sign != nil { // last: any change would break it
 		signed, err := a.opts.Sign(env, pl.content, pl.recoded != nil || pl.unpacked)
 		if err != nil {
 			o := mail.Defer(mail.Status{Class: 4, Subject: 3}, "the message cannot be signed: "+err.Error())
@@ -153,7 +155,7 @@ func needsUTF8(t *mail.Transaction) bool {
 
 // checkRequireTLS refuses a REQUIRETLS message unless the host offers the extension over a verified
 // connection (RFC 8689 section 4.2.1).
-func (p *plan) checkRequireTLS(env *mail.Envelope, to *peer) {
+func (p *plan) checkRequireTLS(env *mail.Envelope, to *receiver) {
 	// A bounce goes anyway, without the parameter (RFC 8689 section 5).
 	p.requireTLS = env.RequireTLS && to.ext.requireTLS && to.proven()
 	if env.RequireTLS && !p.requireTLS && !env.Null() {

@@ -8,12 +8,12 @@ import (
 
 // probeRefusal gives the reason why a probe must not go to the peer, or "" if it may. Any host but
 // a node that knows probes would treat it as mail.
-func (p *peer) probeRefusal() string {
+func (r *receiver) probeRefusal() string {
 	switch {
-	case !p.node:
+	case !r.node:
 		return "the next hop is not a node of the organisation, and probes go only to nodes"
-	case !p.ext.probes:
-		return "the version of " + p.name + " is too old for probes"
+	case !r.ext.probes:
+		return "the version of " + r.name + " is too old for probes"
 	}
 	return ""
 }

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/header"
+	"github.com/postroad/postroad/node/mail/provider"
 )
 
 // A connector of Microsoft 365 that recognises us by address knows only IPv4 addresses, although
@@ -24,7 +24,7 @@ func usableFamilies(hop mail.Hop, list []endpoint) ([]endpoint, error) {
 		}
 	} else if hop.Kind == mail.HopSmartHost && hop.Options.Certificate == nil {
 		rank := func(e endpoint) int {
-			if isTenantHost(e.host) && e.isIPv6() {
+			if e.isIPv6() && provider.OfHost(e.host).NeedsIPv4() {
 				return 1
 			}
 			return 0
@@ -37,17 +37,6 @@ func usableFamilies(hop mail.Hop, list []endpoint) ([]endpoint, error) {
 func (e endpoint) isIPv6() bool {
 	at, err := netip.ParseAddrPort(e.address)
 	return err == nil && !at.Addr().Unmap().Is4()
-}
-
-func isTenantHost(name string) bool {
-	name = strings.ToLower(strings.TrimSuffix(name, "."))
-	return strings.HasSuffix(name, ".mail.protection.outlook.com") || strings.HasSuffix(name, ".mx.microsoft")
-}
-
-// isAmazonSES goes by the preset, by the host's name, and by the name in its EHLO reply, which a
-// private endpoint or an alias in DNS does not change.
-func (p *peer) isAmazonSES() bool {
-	return p.at.smart && (p.hop.Options.AmazonSES || mail.IsAmazonSES(p.at.host) || mail.IsAmazonSES(p.name))
 }
 
 // withoutRepeats keeps only the first of each field that Amazon SES refuses to see twice and that

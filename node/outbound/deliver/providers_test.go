@@ -40,17 +40,15 @@ func TestAmazonSESGetsOneSignatureAtMost(t *testing.T) {
 		"From: a@a.example\r\n\r\nDKIM-Signature: text\r\n"
 	const once = "DKIM-Signature: a\r\nMIME-Version: 1.0\r\nFrom: a@a.example\r\n\r\nDKIM-Signature: text\r\n"
 	for name, c := range map[string]struct {
-		host, hello string
-		preset      bool
-		want        string
+		host, hello, preset, want string
 	}{
-		"the preset":         {host: "smart.example", preset: true, want: once},
+		"the preset":         {host: "smart.example", preset: "amazon-ses", want: once},
 		"by name":            {host: "email-smtp.eu-west-1.amazonaws.com:587", want: once},
 		"a private endpoint": {host: "smart.example", hello: "250 email-smtp.amazonaws.com", want: once},
 		"another host":       {host: "ec2-192-0-2-1.compute.amazonaws.com", want: "signed\r\n"},
 	} {
 		f := &fake{script: func(verb, _ string) string { return map[string]string{"EHLO": c.hello}[verb] }}
-		hop := mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{c.host}, Options: mail.HopOptions{AmazonSES: c.preset}}
+		hop := mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{c.host}, Options: mail.HopOptions{Preset: c.preset}}
 		err := serveBy(t, &pipeDialer{server: f.serve}, hop, newFeed(t, message(twice, "u@x.example")), func(o *Options) {
 			o.Sign = func(*mail.Envelope, mail.Content, bool) (mail.Content, error) { return inMemory("signed\r\n"), nil }
 		})

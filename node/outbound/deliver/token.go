@@ -64,11 +64,7 @@ func (p *peer) withLoginCure(err error) error {
 	if !ok || e.Outcome.Reply == nil {
 		return err
 	}
-	cure := signin.LoginCure
-	if p.hop.Options.HighVolume || mail.IsHighVolumeEmail(p.at.host) {
-		cure = signin.HighVolumeLoginCure
-	}
-	return e.withCure(cure(p.hop.Options.OAuth, p.hop.Options.Account, *e.Outcome.Reply))
+	return e.withCure(signin.LoginCure(p.provider(), p.hop.Options.OAuth, p.hop.Options.Account, *e.Outcome.Reply))
 }
 
 func (p *peer) showToken(token string, limit time.Duration) error {

@@ -91,7 +91,7 @@ func (a *Agent) offerAddresses(p *peer, t mail.Trial) (*mail.Outcome, error) {
 	s := &session{agent: a, peer: p, lmtp: p.hop.Kind == mail.HopLMTP}
 	d := newDelivery(tr)
 	var err error
-	if d.plan, err = a.forChecks().makePlan(tr, p, a.opts.Clock(), func(int64) error { return nil }); err != nil || d.plan.refusal != nil {
+	if d.plan, err = a.forChecks().makePlan(tr, &p.receiver, a.opts.Clock(), func(int64) error { return nil }); err != nil || d.plan.refusal != nil {
 		return nil, nil // these addresses cannot be offered to this host, which is no fault of the link
 	}
 	troubled := func(o mail.Outcome) bool { return codes.Read(*o.Reply, o.Command).HostTrouble(true) }

@@ -29,7 +29,7 @@ func (p *plan) of(target int) *plan {
 }
 
 // unpack finishes a plan in which some targets ask for ordinary attachments in place of winmail.dat.
-func (a *Agent) unpack(packed plan, env *mail.Envelope, p *peer, reserve func(int64) error) (plan, error) {
+func (a *Agent) unpack(packed plan, env *mail.Envelope, p *receiver, reserve func(int64) error) (plan, error) {
 	const kept = "winmail.dat was not unpacked: "
 	u, err := recode.Unpack(packed.content, reserve)
 	if err != nil {

@@ -137,7 +137,7 @@ func (s *session) carryRest(d *delivery, flights int) {
 func (s *session) prepare(d *delivery) [][]int {
 	now := s.agent.opts.Clock()
 	var err error
-	if d.plan, err = s.agent.makePlan(d.t, s.peer, now, s.reserve); err != nil {
+	if d.plan, err = s.agent.makePlan(d.t, &s.peer.receiver, now, s.reserve); err != nil {
 		o := unreadable(err)
 		if errors.Is(err, errNoMemory) {
 			o.Text = err.Error()

@@ -16,6 +16,7 @@ import (
 	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codes"
+	"github.com/postroad/postroad/node/mail/provider"
 )
 
 // Problem says why there is no token. Both texts are clauses that begin in lower case.
@@ -137,8 +138,16 @@ const passwordsOffCure = "Microsoft 365 has passwords for SMTP off by default fr
 
 // LoginCure says what to do when a smart host refuses AUTH with a reply. o is nil for a password.
 // It returns "" if the reply says no more than that the login has failed.
-func LoginCure(o *mail.OAuth, user string, reply mail.Reply) string {
+func LoginCure(p provider.Provider, o *mail.OAuth, user string, reply mail.Reply) string {
+	own := p.TokenCure
+	if o == nil {
+		own = p.PasswordCure
+	}
 	switch r := codes.Read(reply, 0); {
+	case own != "" && reply.Code/100 == 4:
+		return ""
+	case own != "":
+		return strings.ReplaceAll(own, "USER", user)
 	case o == nil && r.Is(codes.SMTPAuthOff):
 		return "switch SMTP AUTH on for the mailbox with `Set-CASMailbox " + user + " -SmtpClientAuthenticationDisabled $false`; " + passwordsOffCure
 	case r.Is(codes.SMTPAuthOff), o != nil && r.Is(codes.SignInForbidden):
@@ -157,17 +166,4 @@ func LoginCure(o *mail.OAuth, user string, reply mail.Reply) string {
 		return "check that " + user + " has Gmail, and that the token's scope is " + googleScope
 	}
 	return "check that the application may send as " + user + ", and that oauth.scope is the one that the host expects"
-}
-
-// HighVolumeLoginCure is [LoginCure] for Microsoft's High Volume Email, which has no mailbox and ignores the switch for SMTP AUTH.
-func HighVolumeLoginCure(o *mail.OAuth, user string, reply mail.Reply) string {
-	switch {
-	case reply.Code/100 == 4:
-		return ""
-	case o == nil:
-		return "check the password of " + user + ", and that neither the tenant's security defaults nor an authentication policy without " +
-			"AllowBasicAuthSmtp forbids it; or sign in with credentials.oauth, which High Volume Email requires after September 2028"
-	}
-	return "Microsoft has issued the token, so a permission is probably missing: grant admin consent for the application permission Mail.Send " +
-		"of Office 365 Exchange Online, and allow the application for " + user + " with Add-HVEAppAccess"
 }
