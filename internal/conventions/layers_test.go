@@ -77,7 +77,8 @@ var rules = []rule{
 	{pkg: "node/secondcopy/custody", imports: []string{"node/mail"}, not: impure},
 
 	{pkg: "node/outbound/resolve", imports: []string{"internal/dialfault", "node/border/dane", "node/mail", "store/directory"}},
-	{pkg: "node/outbound/deliver", imports: []string{"internal/dialfault", "node/border/dane", "node/border/mtasts", "node/outbound/signin", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/provider", "node/mail/codes", "node/mail/dialog", "node/mail/header", "node/mail/recode", "store/safefile", "store/textfile"}},
+	{pkg: "node/outbound/deliver", imports: []string{"internal/dialfault", "node/border/dane", "node/border/mtasts", "node/outbound/graph", "node/outbound/signin", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/provider", "node/mail/codes", "node/mail/dialog", "node/mail/header", "node/mail/recode", "store/safefile", "store/textfile"}},
+	{pkg: "node/outbound/graph", imports: []string{"node/mail", "node/mail/header"}},
 	{pkg: "node/outbound/departure", imports: []string{"node/mail", "node/mail/header", "node/mail/rewrite", "node/mail/srs", "node/outbound/deliver", "store/catalog", "store/directory"}},
 	{pkg: "node/outbound/proofs", imports: []string{"node/border/mtasts", "node/mail", "node/outbound/deliver", "node/outbound/resolve", "proto/", "store/directory"}},
 	{pkg: "node/outbound/callout", imports: []string{"node/mail"}},

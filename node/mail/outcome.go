@@ -66,6 +66,8 @@ type Outcome struct {
 	Stalled bool
 	// Unanswered says that the connection ended without a reply after all of the message was written, so the host may have it.
 	Unanswered bool
+	// RetryAfter qualifies Deferred: the provider wants no mail of the account for so long, and then takes this message.
+	RetryAfter time.Duration
 	// Follows qualifies Deferred: the host had no room for the recipient, who follows at once in another
 	// transaction. The queue sets it, and tells nobody of such a deferral.
 	Follows bool

@@ -37,7 +37,7 @@ func (f *connection) admit(d *delivery) bool {
 func (f *connection) spend(outcomes []mail.Outcome) {
 	accepted := 0
 	for _, o := range outcomes {
-		if o.Result == mail.Delivered || broken(o) && o.Reply == nil {
+		if o.Result == mail.Delivered || o.Unanswered || broken(o) && o.Reply == nil {
 			accepted++
 		}
 	}

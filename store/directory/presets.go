@@ -86,6 +86,9 @@ func (c *checker) connectorPreset(s *directoryv1.SMTPConnector) {
 	}
 	p := provider.Named(PresetName(s))
 	switch {
+	case p.Graph:
+		c.graph(s)
+		return
 	case p.RefusesCredentials() && s.GetCredentials() != nil:
 		c.failf("credentials", "are not accepted by a connector of %s, which recognises a clientCertificate or your IP address; "+
 			"leave them out, or use the preset microsoft365-submission", p.Title)
@@ -94,6 +97,32 @@ func (c *checker) connectorPreset(s *directoryv1.SMTPConnector) {
 	}
 	if p.Name != "" && !p.ImplicitTLS && s.GetImplicitTls() && len(s.GetSmartHosts()) == 0 {
 		c.failf("implicitTls", "is not offered by %s, which uses STARTTLS; leave it out", p.Title)
+	}
+}
+
+// graph refuses the settings that only SMTP has, because they would have no effect.
+func (c *checker) graph(s *directoryv1.SMTPConnector) {
+	if o := s.GetCredentials().GetOauth(); o == nil || o.GetServiceAccountFile() != "" {
+		c.failf("credentials", "must have oauth, because Microsoft Graph takes only the tokens of an application; "+
+			"write the mailbox as user, and oauth with tenant, clientId and secretFile")
+	}
+	if len(s.GetSmartHosts()) > 1 {
+		c.failf("smartHosts", "may have only one host for Microsoft Graph; leave the field out, or write the host of your national cloud")
+	}
+	for _, f := range []struct {
+		field string
+		isSet bool
+	}{
+		{"tls", cmp.Or(s.GetTls(), directoryv1.TLSPolicy_TLS_POLICY_VERIFIED) != directoryv1.TLSPolicy_TLS_POLICY_VERIFIED},
+		{"implicitTls", s.GetImplicitTls()},
+		{"certificateNames", len(s.GetCertificateNames()) > 0},
+		{"clientCertificate", s.GetClientCertificate() != nil},
+		{"dequeue", s.GetDequeue() != nil},
+		{"remoteTriggered", s.GetRemoteTriggered()},
+	} {
+		if f.isSet {
+			c.failf(f.field, "is a setting of SMTP, and Microsoft Graph is reached by HTTPS; leave it out")
+		}
 	}
 }
 

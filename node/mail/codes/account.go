@@ -27,8 +27,9 @@ const (
 )
 
 const (
-	waitOrSpread = "wait until the last 24 hours have room again, and send less or spread the mail over more accounts"
-	lookForSpam  = "look for spam in the queue and delete it, then "
+	waitOrSpread   = "wait until the last 24 hours have room again, and send less or spread the mail over more accounts"
+	emptySentItems = "empty its folder Sent Items, and give that folder a retention policy"
+	lookForSpam    = "look for spam in the queue and delete it, then "
 )
 
 // AboutAccount says whether a smart host's refusal is about our account or its quota, and not

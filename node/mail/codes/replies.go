@@ -28,8 +28,25 @@ var knownReplies = []knownReply{
 		refusal: Refusal{causeQuota, "the sender or the organisation has reached the daily limit of Google's relay", waitOrSpread, false, false}},
 	// Without "submission", the full mailbox would be that of the recipient.
 	{meaning: OurAccount, phrases: []string{"storedrv.submission.exception:quotaexceeded"},
-		refusal: Refusal{causeMailboxFull, "the mailbox that sends is full", "empty its folder Sent Items, and give that folder a retention policy",
-			true, true}},
+		refusal: Refusal{causeMailboxFull, "the mailbox that sends is full", emptySentItems, true, true}},
+
+	// These rows are for Microsoft Graph, whose answers package graph writes as replies. Its other errors fit rows for SMTP.
+	{meaning: OurAccount, phrases: []string{"graph http 403 erroraccessdenied", "graph http 403 authorization_requestdenied"},
+		refusal: Refusal{causeSignIn, "the application may not send from this mailbox",
+			"give the application the role Application Mail.Send for the mailbox with New-ManagementRoleAssignment, and wait up to two hours for it",
+			true, false}},
+	{meaning: OurAccount, phrases: []string{"graph http 401"},
+		refusal: Refusal{causeSignIn, "Microsoft Graph refuses the token",
+			"leave credentials.oauth.scope out, check that the mailbox is in the tenant of credentials.oauth.tenant, " +
+				"and give the application the role Application Mail.Send", true, false}},
+	{meaning: OurAccount, phrases: []string{"mailboxnotenabledforrestapi", "graph http 404"},
+		refusal: Refusal{causeSignIn, "Microsoft Graph finds no mailbox for the user",
+			"write the user principal name of a mailbox in Exchange Online into credentials.user, and not an alias or a group", true, false}},
+	{meaning: OurAccount, phrases: []string{"errorquotaexceeded"},
+		refusal: Refusal{causeMailboxFull, "the mailbox that sends is full", emptySentItems, true, true}},
+	{meaning: OurAccount, phrases: []string{"errorexceededmessagelimit"},
+		refusal: Refusal{causeQuota, "the mailbox has reached Microsoft's limit of messages", waitOrSpread, true, false}},
+	{meaning: Throttled, phrases: []string{"graph http 429"}},
 
 	// These four rows are for Microsoft's High Volume Email.
 	{meaning: OurAccount, statuses: []string{"5.2.241"},
@@ -71,7 +88,8 @@ var knownReplies = []knownReply{
 				"for bounces and senders in other domains, sign in or set outbound.heloName to a name in your domain", false, false}},
 
 	{meaning: OurAccount, statuses: []string{"5.7.501", "5.7.502", "5.7.503", "5.7.705"}, phrases: []string{"bad outbound sender", "outboundspamexception",
-		"email sending denied", "sending paused for this account", "sending suspended for this account", "suspended due to abuse"},
+		"email sending denied", "sending paused for this account", "sending suspended for this account", "suspended due to abuse",
+		"errormessagesubmissionblocked"},
 		refusal: Refusal{causeBlocked, "the provider has blocked the account",
 			lookForSpam + "have the block lifted in the provider's console or by its support", true, true}},
 	{meaning: OurAccount, statuses: []string{"5.7.511", "5.7.708"}, phrases: []string{"banned sending ip", "blocked using spamhaus"},

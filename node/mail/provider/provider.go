@@ -22,6 +22,8 @@ type Provider struct {
 	HostFrom HostSource
 	// ImplicitTLS says that the host also listens on port 465.
 	ImplicitTLS bool
+	// Graph says that the host takes mail by the HTTP API of Microsoft Graph, and not by SMTP.
+	Graph bool
 	// HostNames are the names by which the provider's hosts are recognised without the preset. One "*" stands for any text.
 	HostNames []string
 
@@ -42,6 +44,8 @@ type Provider struct {
 	// OneSender says that the provider takes only the address of the account that has signed in. Otherwise it takes any sender in
 	// the customer's domains.
 	OneSender bool
+	// RefusesEmptySender says that the provider takes no mail from the empty sender, which bounces have.
+	RefusesEmptySender bool
 	// InsideOnly says that the provider takes only recipients in the customer's own domains.
 	InsideOnly bool
 

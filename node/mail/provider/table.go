@@ -39,6 +39,7 @@ var table = []Provider{
 		// Each account has its own rate and daily quota.
 		Limits: Limits{RecipientsPerMessage: 50},
 		SignIn: ByPassword, Password: "the SMTP password",
+		RefusesEmptySender: true,
 		// SES replaces Date and Message-ID, which would break a signature of ours.
 		Unsigned: "Amazon SES signs the mail", RefusesRepeats: true,
 	},
@@ -56,6 +57,16 @@ var table = []Provider{
 			"of Office 365 Exchange Online, and allow the application for USER with Add-HVEAppAccess",
 		OneSender: true, InsideOnly: true,
 		Remark: "High Volume Email takes only recipients inside the tenant, and only the account's own address as the sender",
+	},
+	{
+		Name: "microsoft365-graph", Title: "Microsoft Graph",
+		Host: "graph.microsoft.com:443", Graph: true,
+		// Graph allows four calls at once, and the limits of the mailbox still count. Nobody has measured the size that it takes.
+		Limits: Limits{Connections: 4, MessagesPerMinute: 30, RecipientsPerDay: 10_000, RecipientsPerMessage: 500},
+		SignIn: ByEntra, Scope: "https://graph.microsoft.com/.default",
+		OneSender: true, RefusesEmptySender: true,
+		Unsigned: "Microsoft 365 writes the message anew and signs it",
+		Remark:   "the mail goes by HTTPS to Microsoft Graph, which delivers to the header, so the node writes To, Cc and Bcc anew from the recipients",
 	},
 }
 

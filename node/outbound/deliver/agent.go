@@ -7,6 +7,8 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
+	"net/http"
+	"net/url"
 	"sync"
 	"time"
 
@@ -76,6 +78,8 @@ type Options struct {
 	TLS      *tls.Config
 	Resolver Resolver
 	Dialer   Dialer // nil: &net.Dialer{}
+	// Proxy chooses the HTTP proxy for Microsoft Graph. The default follows HTTPS_PROXY and NO_PROXY.
+	Proxy func(*http.Request) (*url.URL, error)
 
 	// Tokens is needed for hops that sign in with OAuth, and ACME for those whose client certificate
 	// comes by ACME. ACME returns nil until the certificate has arrived.
@@ -166,6 +170,9 @@ func New(o Options) *Agent {
 	if o.Dialer == nil {
 		o.Dialer = &net.Dialer{}
 	}
+	if o.Proxy == nil {
+		o.Proxy = http.ProxyFromEnvironment
+	}
 	if o.DialNode == nil {
 		o.DialNode = func(ctx context.Context, address string) (net.Conn, error) {
 			return o.Dialer.DialContext(ctx, "tcp", address)
@@ -219,6 +226,9 @@ func (a *Agent) Serve(ctx context.Context, hop mail.Hop, feed mail.Feed) error {
 	case mail.HopDrop:
 		return a.serveStore(ctx, feed, func(t *mail.Transaction) []mail.Outcome { return a.opts.Local.Drop(hop, t) })
 	case mail.HopNode, mail.HopSmartHost, mail.HopMX, mail.HopLMTP:
+		if usesGraph(hop) {
+			return a.serveGraph(ctx, hop, feed)
+		}
 		return a.serveDialog(ctx, hop, feed)
 	case mail.HopFail:
 		return refuse(mail.Fail(hop.Status, hop.Reason))
@@ -312,15 +322,23 @@ func (a *Agent) Probe(ctx context.Context, hop mail.Hop) error {
 	default:
 		return nil
 	}
-	p, err := a.open(ctx, hop, zap.DebugLevel)
+	err := a.openAndClose(ctx, hop)
 	if c, ok := err.(*ConnectError); ok {
 		c.Outcome = inTime(ctx, c.Outcome)
 	}
-	if err != nil {
+	return err
+}
+
+func (a *Agent) openAndClose(ctx context.Context, hop mail.Hop) error {
+	if usesGraph(hop) {
+		_, err := a.checkGraph(ctx, hop)
 		return err
 	}
-	p.quit(p.limits.Quit)
-	return nil
+	p, err := a.open(ctx, hop, zap.DebugLevel)
+	if err == nil {
+		p.quit(p.limits.Quit)
+	}
+	return err
 }
 
 // storeWorkers is how many transactions one Serve stores at a time. Each waits for two syncs, and a disk

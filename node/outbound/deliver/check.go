@@ -47,6 +47,10 @@ type Checked struct {
 // never sends DATA. It logs and counts nothing, and only Options.Announced learns from it.
 func (a *Agent) Check(ctx context.Context, hop mail.Hop, t *mail.Transaction) Checked {
 	a = a.forChecks()
+	if usesGraph(hop) {
+		c, _ := a.checkGraph(ctx, hop)
+		return c
+	}
 	p, err := a.open(ctx, hop, zap.DebugLevel)
 	if err != nil {
 		return notOpened(ctx, err)

@@ -17,6 +17,9 @@ const nextAddressAfter = 300 * time.Millisecond
 // first address that answers is given the password, because each refusal counts towards locking
 // the account.
 func (a *Agent) CheckEach(ctx context.Context, hop mail.Hop) []Checked {
+	if usesGraph(hop) { // which has one host
+		return []Checked{a.Check(ctx, hop, nil)}
+	}
 	a = a.forChecks()
 	results := make([]Checked, len(hop.Hosts))
 	var busy sync.WaitGroup

@@ -7,7 +7,8 @@
 // than the peer takes at once. The window holds the flights that are not answered yet. Endpoints are the
 // addresses at which the next hop may be dialled.
 //
-// Mail for maildirs and drop directories is handed to a [LocalStore].
+// Mail for maildirs and drop directories is handed to a [LocalStore]. Mail for Microsoft Graph gets the same
+// plan as for any smart host, and then goes by HTTPS (graph.go).
 //
 // One call of [Agent.Serve] is the life of one connection. For the kinds of hop
 // that speak SMTP or LMTP it has three parts:

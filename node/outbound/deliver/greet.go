@@ -57,7 +57,7 @@ func (a *Agent) greet(ctx context.Context, p *peer) error {
 	if p.hop.Options.RequireTLS && !p.ext.requireTLS {
 		return refuse(mail.Fail(statusRequireTLS, "the host does not offer REQUIRETLS, which the sender asked for"))
 	}
-	a.noteSize(p)
+	a.noteSize(&p.receiver)
 	p.phase = PhaseAuth
 	if err := a.authenticate(ctx, p, limit); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package deliver
 
 import (
+	"context"
 	"errors"
 	"io"
 
@@ -14,18 +15,26 @@ var errNoMemory = errors.New("its large header or winmail.dat waits for memory u
 // reserve gets memory for the delivery in hand, since a message to many domains is held once for each
 // connection. The claim is in the name of the next hop, so that a slow one cannot take the whole share.
 func (s *session) reserve(octets int64) (err error) {
-	if s.reserved != nil {
-		err = s.reserved.Grow(octets)
-	} else {
+	if s.reserved == nil {
 		s.flush() // the end of the message before must not wait too
 		s.setScanning(true)
 		defer s.setScanning(false)
-		s.reserved, err = s.agent.opts.Memory.Take(s.ctx, budget.Accepted, s.peer.hop.Name, octets)
+	}
+	s.reserved, err = s.agent.growClaim(s.ctx, s.reserved, s.peer.hop, octets)
+	return err
+}
+
+// growClaim adds octets to a claim. If the claim is nil, it waits for a new one.
+func (a *Agent) growClaim(ctx context.Context, claim *budget.Claim, hop mail.Hop, octets int64) (_ *budget.Claim, err error) {
+	if claim != nil {
+		err = claim.Grow(octets)
+	} else {
+		claim, err = a.opts.Memory.Take(ctx, budget.Accepted, hop.Name, octets)
 	}
 	if err != nil {
-		return errNoMemory
+		return claim, errNoMemory
 	}
-	return nil
+	return claim, nil
 }
 
 // release gives the memory back once a delivery is written, because the host's reply may take minutes.

@@ -109,6 +109,23 @@ func (a *Agent) makePlan(t *mail.Transaction, p *receiver, now time.Time, reserv
 	return a.finishPlan(pl, env, p)
 }
 
+// planOrRefusal is [Agent.makePlan] for mail. If no plan can be made, the result defers all targets.
+func (a *Agent) planOrRefusal(t *mail.Transaction, p *receiver, reserve func(int64) error) plan {
+	pl, err := a.makePlan(t, p, a.opts.Clock(), reserve)
+	if err != nil {
+		return plan{refusal: new(notPlanned(err))}
+	}
+	return pl
+}
+
+func notPlanned(err error) mail.Outcome {
+	o := unreadable(err)
+	if errors.Is(err, errNoMemory) {
+		o.Text = err.Error()
+	}
+	return o
+}
+
 // finishPlan converts and signs the copy, whose text is final.
 func (a *Agent) finishPlan(pl plan, env *mail.Envelope, p *receiver) (plan, error) {
 	ext := &p.ext

@@ -25,13 +25,12 @@ const (
 func (a *Agent) Try(ctx context.Context, hop mail.Hop, t mail.Trial) (r mail.TrialResult) {
 	opening, cancel := WithPatience(ctx, t.Within, t.Delay)
 	defer cancel()
+	if usesGraph(hop) {
+		return openingResult(opening, a.openAndClose(opening, hop))
+	}
 	p, err := a.open(opening, hop, zap.DebugLevel)
 	if err != nil {
-		o := mail.Defer(mail.StatusNoAnswer, err.Error())
-		if c, ok := errors.AsType[*ConnectError](err); ok {
-			o = c.Outcome
-		}
-		return mail.TrialResult{Failure: &o, Late: opening.Err() != nil && o.Reply == nil}
+		return openingResult(opening, err)
 	}
 	stop := context.AfterFunc(ctx, func() { abort(p.socket) })
 	defer stop()
@@ -57,6 +56,18 @@ func (a *Agent) Try(ctx context.Context, hop mail.Hop, t mail.Trial) (r mail.Tri
 		a.unreliable.troubled(hop.Name, p.at.address, a.opts.Clock())
 	}
 	return r
+}
+
+// openingResult is the result of a trial that has ended with the opening of its connection. err may be nil.
+func openingResult(opening context.Context, err error) mail.TrialResult {
+	if err == nil {
+		return mail.TrialResult{}
+	}
+	o := mail.Defer(mail.StatusNoAnswer, err.Error())
+	if c, ok := errors.AsType[*ConnectError](err); ok {
+		o = c.Outcome
+	}
+	return mail.TrialResult{Failure: &o, Late: opening.Err() != nil && o.Reply == nil}
 }
 
 // pad sends packets that mean nothing, a few in each round trip, so that they fill no line.

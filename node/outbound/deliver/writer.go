@@ -2,7 +2,6 @@ package deliver
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -136,14 +135,7 @@ func (s *session) carryRest(d *delivery, flights int) {
 // prepare decides the recipients that cannot be sent at all, and groups the rest.
 func (s *session) prepare(d *delivery) [][]int {
 	now := s.agent.opts.Clock()
-	var err error
-	if d.plan, err = s.agent.makePlan(d.t, &s.peer.receiver, now, s.reserve); err != nil {
-		o := unreadable(err)
-		if errors.Is(err, errNoMemory) {
-			o.Text = err.Error()
-		}
-		d.plan = plan{refusal: &o}
-	}
+	d.plan = s.agent.planOrRefusal(d.t, &s.peer.receiver, s.reserve)
 	if r := d.plan.recoded; r != nil && d.plan.refusal == nil {
 		s.agent.log.Info("message_converted", zap.Stringer("id", d.t.Envelope.ID), zap.String("next_hop", s.peer.hop.Name),
 			zap.String("remote", s.peer.remote), zap.Int64("size", r.Size), zap.Bool("dkim_signed", r.Signed))

@@ -29,6 +29,9 @@ type Problem struct {
 // maxQuote bounds the words of a token service in a Problem.
 const maxQuote = 200
 
+// InspectedCure is the advice for an HTTPS host whose certificate is not trusted.
+const InspectedCure = "if a proxy inspects HTTPS, add its CA to this host's trusted certificates and restart the node"
+
 // errProxy tells the refusal of a proxy from that of the token service.
 var errProxy = errors.New("the proxy refuses the connection")
 
@@ -49,7 +52,7 @@ func (g *grant) problem(err error) *Problem {
 	if !ok {
 		p := &Problem{Cure: "let the node reach the token service by HTTPS, or set HTTPS_PROXY in the node's environment"}
 		if strings.Contains(err.Error(), "x509: ") {
-			p.Cure = "if a proxy inspects HTTPS, add its CA to this host's trusted certificates and restart the node"
+			p.Cure = InspectedCure
 		}
 		if strings.Contains(err.Error(), errProxy.Error()) { // the library wraps the error for some grants only
 			p.Cure = "check the user and the password in HTTPS_PROXY, and let the proxy allow " + host

@@ -61,6 +61,8 @@ type account struct {
 	// sharers is the number of running bridgeheads, and rank is this server's place among them.
 	sharers, rank int
 	next          int // recipients of the transaction that is waiting for the limit
+	// notBefore is the time (Unix ms) until which the provider has asked for no mail.
+	notBefore int64
 	// exhausted names a connector whose mail is waiting for a daily limit. It is empty while there is no such alarm.
 	exhausted string
 }
@@ -104,6 +106,7 @@ const (
 	unhindered hindrance = iota
 	peersUnheard
 	minuteFull
+	askedToWait
 	messagesUsedUp
 	recipientsUsedUp
 )
@@ -124,6 +127,8 @@ func (a *account) hindrance(at int64) hindrance {
 		return messagesUsedUp
 	case exceeds(a.RecipientsPerDay, lastDay.Recipients, recent.Recipients, a.piece(a.next)):
 		return recipientsUsedUp
+	case at < a.notBefore:
+		return askedToWait
 	case a.MessagesPerMinute > 0 && (recent.Messages >= a.share(a.MessagesPerMinute) || lastMinute.Messages >= max(a.MessagesPerMinute, a.sharers)):
 		return minuteFull
 	case at < a.began+max(awaitPeers, 2*a.Keepalive.Milliseconds()) && a.uninformed():
@@ -167,6 +172,8 @@ func (a *account) waitText(until, now int64) string {
 	switch a.hindrance(now) {
 	case peersUnheard:
 		return "the other servers to say how much has been sent with " + a.Name
+	case askedToWait:
+		return "the end of the pause that the provider has asked of " + a.Name + ", at " + TimeText(a.notBefore)
 	case messagesUsedUp:
 		text = fmt.Sprintf("the limit of %s (messages in 24 hours: %d)", a.Name, a.MessagesPerDay)
 	case recipientsUsedUp:
@@ -285,6 +292,18 @@ func (s *Scheduler) Spent(id ConnID, recipients, accepted int, now int64) {
 	}
 }
 
+// pauseAsAsked stops all mail of a link's account for as long as any of the outcomes asks.
+func (p *policies) pauseAsAsked(l *link, outcomes []mail.Outcome, now int64) {
+	for i := range outcomes {
+		if pause := outcomes[i].RetryAfter; pause > 0 && l.account != nil {
+			a := l.account.account
+			a.notBefore = max(a.notBefore, now+pause.Milliseconds())
+			p.pause(l.account, now)
+			return
+		}
+	}
+}
+
 func (p *policies) book(c *conn, tried, accepted Use, now int64) {
 	a := c.account.account
 	landed := Use{Messages: -tried.Messages, Recipients: -tried.Recipients}
@@ -343,6 +362,7 @@ func (p *policies) stepAccounts(by, now int64) {
 	for _, st := range p.accounts {
 		a := st.account
 		a.began += by
+		a.notBefore += by
 		a.minute.shift(by, now)
 		for _, peer := range a.others {
 			peer.minute.shift(by, now)

@@ -90,7 +90,8 @@ func (cs *connections) Troubled(id ConnID, outcomes []mail.Outcome) (is bool) {
 	}
 	for i := range outcomes {
 		if o := &outcomes[i]; o.Result == mail.Deferred {
-			if is = !o.Unanswered && c.link.setbackOf(o) == ownTrouble; !is {
+			invited := o.RetryAfter > 0 && c.link.account != nil // the pause of the account keeps it back until then
+			if is = invited || !o.Unanswered && c.link.setbackOf(o) == ownTrouble; !is {
 				break
 			}
 		}

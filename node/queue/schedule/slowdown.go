@@ -156,6 +156,7 @@ func (s *Scheduler) Replied(id ConnID, targets []mail.Target, outcomes []mail.Ou
 	if c.link.site == nil && c.link.account == nil && len(s.spareUntil) == 0 {
 		return
 	}
+	s.pauseAsAsked(c.link, outcomes, now)
 	if accepted {
 		s.noteAccepted(c.link, now)
 		for st := range c.link.sites {

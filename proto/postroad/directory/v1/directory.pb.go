@@ -1228,6 +1228,9 @@ const (
 	// High Volume Email of Microsoft 365, at smtp.hve.mx.microsoft. It takes only recipients inside
 	// your tenant, and messages of up to 10 MB.
 	ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_HVE ConnectorPreset = 6
+	// One mailbox of Microsoft 365, by HTTPS at graph.microsoft.com. It needs no SMTP AUTH, works
+	// through an HTTP proxy, and requires credentials with oauth.
+	ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_GRAPH ConnectorPreset = 7
 )
 
 // Enum value maps for ConnectorPreset.
@@ -1240,6 +1243,7 @@ var (
 		4: "CONNECTOR_PRESET_GMAIL",
 		5: "CONNECTOR_PRESET_AMAZON_SES",
 		6: "CONNECTOR_PRESET_MICROSOFT365_HVE",
+		7: "CONNECTOR_PRESET_MICROSOFT365_GRAPH",
 	}
 	ConnectorPreset_value = map[string]int32{
 		"CONNECTOR_PRESET_UNSPECIFIED":             0,
@@ -1249,6 +1253,7 @@ var (
 		"CONNECTOR_PRESET_GMAIL":                   4,
 		"CONNECTOR_PRESET_AMAZON_SES":              5,
 		"CONNECTOR_PRESET_MICROSOFT365_HVE":        6,
+		"CONNECTOR_PRESET_MICROSOFT365_GRAPH":      7,
 	}
 )
 
@@ -8400,8 +8405,12 @@ type SMTPConnector struct {
 	// requires tls: verified.
 	// Default: the host's own name. Example: [nexthop, dot-nexthop].
 	CertificateNames []string `protobuf:"bytes,350,rep,name=certificate_names,json=certificateNames,proto3" json:"certificate_names,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Keeps a tenth of each daily limit from the busiest client, so that one program cannot use up the
+	// quota of all others. That client's further mail waits until there is room. Leave it out if a
+	// whole site sends as one client. `postroad init` sets it for a relay.
+	ReserveQuota  bool `protobuf:"varint,360,opt,name=reserve_quota,json=reserveQuota,proto3" json:"reserve_quota,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SMTPConnector) Reset() {
@@ -8719,6 +8728,13 @@ func (x *SMTPConnector) GetCertificateNames() []string {
 		return x.CertificateNames
 	}
 	return nil
+}
+
+func (x *SMTPConnector) GetReserveQuota() bool {
+	if x != nil {
+		return x.ReserveQuota
+	}
+	return false
 }
 
 // The certificate that the connector presents to the hosts that it connects to. Set either the two
@@ -12872,7 +12888,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\fAddressSpace\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x18\n" +
 	"\apattern\x18\x02 \x01(\tR\apattern\x12\x12\n" +
-	"\x04cost\x18\x03 \x01(\x05R\x04cost\"\xa3\x11\n" +
+	"\x04cost\x18\x03 \x01(\x05R\x04cost\"\xc9\x11\n" +
 	"\rSMTPConnector\x12#\n" +
 	"\rrouting_group\x18\x01 \x01(\tR\froutingGroup\x12+\n" +
 	"\x11local_bridgeheads\x18\x02 \x03(\tR\x10localBridgeheads\x12\x1f\n" +
@@ -12919,7 +12935,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x12client_certificate\x18\xcb\x01 \x01(\v2(.postroad.directory.v1.ClientCertificateR\x11clientCertificate\x12?\n" +
 	"\x06limits\x18\xcc\x01 \x01(\v2&.postroad.directory.v1.ConnectorLimitsR\x06limits\x12\x19\n" +
 	"\asenders\x18\xcd\x01 \x03(\tR\asenders\x12,\n" +
-	"\x11certificate_names\x18\xde\x02 \x03(\tR\x10certificateNames\"v\n" +
+	"\x11certificate_names\x18\xde\x02 \x03(\tR\x10certificateNames\x12$\n" +
+	"\rreserve_quota\x18\xe8\x02 \x01(\bR\freserveQuota\"v\n" +
 	"\x11ClientCertificate\x12)\n" +
 	"\x10certificate_file\x18\x01 \x01(\tR\x0fcertificateFile\x12\x19\n" +
 	"\bkey_file\x18\x02 \x01(\tR\akeyFile\x12\x1b\n" +
@@ -13313,7 +13330,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x13SCOPE_ROUTING_GROUP\x10\x02*@\n" +
 	"\bFallback\x12\x18\n" +
 	"\x14FALLBACK_UNSPECIFIED\x10\x00\x12\x1a\n" +
-	"\x16FALLBACK_LESS_SPECIFIC\x10\x01*\x95\x02\n" +
+	"\x16FALLBACK_LESS_SPECIFIC\x10\x01*\xbe\x02\n" +
 	"\x0fConnectorPreset\x12 \n" +
 	"\x1cCONNECTOR_PRESET_UNSPECIFIED\x10\x00\x12+\n" +
 	"'CONNECTOR_PRESET_MICROSOFT365_CONNECTOR\x10\x01\x12,\n" +
@@ -13321,7 +13338,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x1dCONNECTOR_PRESET_GOOGLE_RELAY\x10\x03\x12\x1a\n" +
 	"\x16CONNECTOR_PRESET_GMAIL\x10\x04\x12\x1f\n" +
 	"\x1bCONNECTOR_PRESET_AMAZON_SES\x10\x05\x12%\n" +
-	"!CONNECTOR_PRESET_MICROSOFT365_HVE\x10\x06*M\n" +
+	"!CONNECTOR_PRESET_MICROSOFT365_HVE\x10\x06\x12'\n" +
+	"#CONNECTOR_PRESET_MICROSOFT365_GRAPH\x10\a*M\n" +
 	"\x0eSmartHostOrder\x12 \n" +
 	"\x1cSMART_HOST_ORDER_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15SMART_HOST_ORDER_EVEN\x10\x01*z\n" +
