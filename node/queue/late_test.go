@@ -152,7 +152,9 @@ func TestABacklogOfDeferredMailExpires(t *testing.T) {
 		hop := smartHost("out", 1)
 		g.router.set("SMTP:x", hop)
 		g.agent.answer = func(mail.Hop, *mail.Transaction, mail.Target) mail.Outcome {
-			return mail.FromReply(mail.Reply{Code: 452, Status: mail.Status{Class: 4, Subject: 2, Detail: 2}}, "out")
+			o := mail.FromReply(mail.Reply{Code: 452, Status: mail.Status{Class: 4, Subject: 2, Detail: 2}}, "out")
+			o.Command = mail.CommandRcpt // The full mailbox is the recipient's, so no hold begins.
+			return o
 		}
 		defer g.start(noNotice, func(c *Config) {
 			c.Accounts = []schedule.Account{{Key: "out", Connectors: []mail.GUID{hop.Connector}, MessagesPerMinute: 1}}

@@ -36,6 +36,9 @@ type office struct {
 	hop      mail.Hop
 	client   *deliver.Agent
 	sent     int
+	// These are what a test needs to give the client other options.
+	network   *standin.Network
+	authority *standin.Authority
 
 	mu    sync.Mutex
 	heads []*rig // nil: stopped
@@ -50,7 +53,7 @@ func newOffice(t *testing.T, p *standin.Provider, limits schedule.Account, bridg
 	if err := os.WriteFile(password, []byte("secret"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	o := &office{t: t, provider: p, limits: limits, heads: make([]*rig, bridgeheads)}
+	o := &office{t: t, provider: p, limits: limits, network: network, authority: authority, heads: make([]*rig, bridgeheads)}
 	o.hop = mail.Hop{
 		Kind: mail.HopSmartHost, Name: "smart host " + p.Host, Hosts: []string{p.Host + ":587"}, Connector: mail.GUID{0xc}, ConnectorName: "out",
 		Options: mail.HopOptions{TLS: mail.TLSVerified, Account: mailbox, PasswordFile: password},

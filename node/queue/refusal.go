@@ -26,13 +26,16 @@ func (f *connection) refusal(o *mail.Outcome) (r schedule.Refusal, ok bool) {
 }
 
 // holdRefused defers the recipients that a smart host has refused because of our account, or because
-// it refuses everything. The caller holds the dispatcher's lock.
+// it refuses or defers everything. The caller holds the dispatcher's lock.
 func (f *connection) holdRefused(d *delivery, outcomes []mail.Outcome, now int64) {
 	if !f.smartHost() {
 		return
 	}
 	accepted := slices.IndexFunc(outcomes, func(o mail.Outcome) bool { return o.Result == mail.Delivered })
 	s := f.dispatcher.sched
+	if accepted >= 0 && slices.ContainsFunc(outcomes, func(o mail.Outcome) bool { return defersForTheHost(&o) }) {
+		s.PartlyDeferred(f.id, now)
+	}
 	for n := range d.parts {
 		p := &d.parts[n]
 		if reached(outcomes[p.from:p.to]) {
@@ -46,6 +49,8 @@ func (f *connection) holdRefused(d *delivery, outcomes []mail.Outcome, now int64
 				held = s.Refused(f.id, p.queue, p.ref.ID, r, o, now)
 			} else if accepted < 0 && mayBeTheHost(o) {
 				held, ok = s.Rejected(f.id, d.serial, p.queue, p.ref, o, now)
+			} else if accepted < 0 && defersForTheHost(o) {
+				held, ok = s.Deferred(f.id, p.queue, p.ref, o, now)
 			}
 			if ok {
 				o.Result = mail.Deferred
@@ -63,6 +68,12 @@ func mayBeTheHost(o *mail.Outcome) bool {
 		return false
 	}
 	return o.Reply != nil && o.Remote != "" && !blamesTheMessage(o)
+}
+
+// defersForTheHost is like mayBeTheHost for a temporary refusal.
+func defersForTheHost(o *mail.Outcome) bool {
+	replied := o.Reply != nil && o.Reply.Code/100 == 4 && o.Remote != ""
+	return o.Result == mail.Deferred && !o.Quarantine && replied && !blamesTheMessage(o)
 }
 
 // blamesTheMessage reports whether a reply is about the size of the message or about its recipient. A mailbox counts
@@ -87,6 +98,7 @@ func (f *connection) noteRefusal(end *schedule.Ending, now int64) {
 	}
 	o := end.Refusal
 	if o == nil {
+		f.dispatcher.sched.ShutOut(f.id, nil, now)
 		return
 	}
 	r, ok := f.refusal(o)
@@ -102,7 +114,11 @@ func (f *connection) noteRefusal(end *schedule.Ending, now int64) {
 	case permanent:
 		r = schedule.Refusal{Cause: "connection", Text: "the smart host refuses the connection", All: true,
 			Cure: "look up the last error in the documentation of the smart host, and remove its cause"}
+	case f.smartHost() && defersForTheHost(o):
+		f.dispatcher.sched.ShutOut(f.id, o, now)
+		return
 	default:
+		f.dispatcher.sched.ShutOut(f.id, nil, now)
 		return
 	}
 	f.dispatcher.sched.Refused(f.id, "", mail.ID{}, r, o, now)

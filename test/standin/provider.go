@@ -81,6 +81,7 @@ type Provider struct {
 	orders   map[Stage]string
 	hangs    map[Stage]chan struct{} // each is closed when the provider answers again
 	script   Script
+	fault    *suffering
 	accounts map[string]*account
 }
 

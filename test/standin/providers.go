@@ -9,6 +9,8 @@ const (
 	MicrosoftMailboxFull        = "554 5.2.2 mailbox full; STOREDRV.Submission.Exception:QuotaExceededException.MapiExceptionShutoffQuotaExceeded"
 	MicrosoftSendAsDenied       = "554 5.2.252 SendAsDenied; the mailbox is not allowed to send as this sender; " +
 		"STOREDRV.Submission.Exception:SendAsDeniedException.MapiExceptionSendAsDenied"
+	MicrosoftNoPermission = "430 4.2.0 STOREDRV; mailbox logon failure; " +
+		"STOREDRV.Submission.Exception:ConnectionFailedTransientException.MapiExceptionLogonFailed"
 	MicrosoftThrottled     = "550 5.2.251 Sender throttled due to continuous mailbox full errors."
 	MicrosoftTenantLimit   = "550 5.7.233 Your message can't be sent because your tenant exceeded its daily limit for sending email to external recipients"
 	MicrosoftTooLarge      = "554 5.2.270 MapiExceptionMaxSubmissionExceeded; Message size exceeds maximum size limit."
@@ -28,6 +30,7 @@ const (
 	HVEOtherSender        = "550 5.7.62 The sender does not match the authenticated account."
 	HVEOtherAuthor        = "550 5.6.241 Mandatory From Header is missing or invalid."
 	HVENoPermission       = "535 5.7.144 XOAUTH2 authentication failed. Invalid API permissions."
+	HVETokenExpired       = "535 5.7.143 XOAUTH2 authentication failed. Expired token."
 	HVETooManyConnections = "421 4.3.240 The maximum number of concurrent server connections has been exceeded."
 	HVEOutsideRecipient   = "550 5.7.1 The recipient is outside the tenant."
 )
@@ -49,6 +52,7 @@ const (
 	SESUnverified    = "554 Message rejected: Email address is not verified."
 	SESTwoSignatures = "554 Transaction failed: Duplicate header 'DKIM-Signature'."
 	SESNoDomain      = "554 Transaction failed: Missing final '@domain'"
+	SESEmptySender   = "501 Invalid MAIL FROM address provided"
 	SESNotSignedIn   = "530 Authentication required"
 	SESBadLogin      = "535 Authentication Credentials Invalid"
 )

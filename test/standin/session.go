@@ -77,7 +77,7 @@ func (s *session) signIn(user, password, token string) error {
 	p := s.p
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if reply := p.ordered(AtAuth, ""); reply != "" {
+	if reply := cmp.Or(p.ordered(AtAuth, ""), p.fault.reply(AtAuth, user, password, "")); reply != "" {
 		return p.refusal(reply)
 	}
 	valid := password != "" && p.Passwords[user] == password
@@ -106,6 +106,8 @@ func (s *session) Mail(from string, _ *smtp.MailOptions) error {
 		return p.refusal(p.notSignedIn)
 	case !s.ends.IsZero() && time.Now().After(s.ends), s.password != "" && s.password != p.Passwords[s.user]:
 		return p.refusal(SessionExpired)
+	case p.amazon && from == "":
+		return p.refusal(SESEmptySender)
 	case p.highVolume && !strings.EqualFold(from, s.user):
 		return p.refusal(HVEOtherSender)
 	case !s.counted && p.Connections.Max > 0 && a.connections >= p.Connections.Max:
@@ -115,7 +117,12 @@ func (s *session) Mail(from string, _ *smtp.MailOptions) error {
 		a.connections++
 	}
 	s.from = from
-	return p.refusal(p.ordered(AtMail, from))
+	return p.refusal(s.demanded(AtMail))
+}
+
+// demanded returns the reply that the test or a fault of the account demands, if any.
+func (s *session) demanded(at Stage, to ...string) string {
+	return cmp.Or(s.p.ordered(at, s.from, to...), s.p.fault.reply(at, s.user, s.password, s.from))
 }
 
 func (s *session) Rcpt(to string, _ *smtp.RcptOptions) error {
@@ -123,7 +130,7 @@ func (s *session) Rcpt(to string, _ *smtp.RcptOptions) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	known := p.ListedAddress && (p.owns(s.from) || p.google && p.owns(s.conn.Hostname()))
-	reply := p.ordered(AtRcpt, s.from, to)
+	reply := s.demanded(AtRcpt, to)
 	stranger := s.user == "" && !known && !p.owns(s.certificate())
 	needsRelay := p.google || !p.owns(to)
 	if stranger && needsRelay {
@@ -170,7 +177,7 @@ func (s *session) Data(r io.Reader) error {
 	p := s.p
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch reply := p.ordered(AtData, s.from, s.to...); {
+	switch reply := s.demanded(AtData, s.to...); {
 	case reply != "":
 		return p.refusal(reply)
 	case p.amazon && len(headerOf(string(content))["Dkim-Signature"]) > 1:

@@ -246,7 +246,8 @@ var clusterChecks = []Check{
 		Causes: []string{SmartHostRecovered, PasswordFile, SecretExpired, SmartHostName, SmartHost, SmartHostLogin},
 		Passed: "No mail is held for an account at a provider.",
 		Impact: Hurts, Title: "mail for the smart host is held",
-		Explanation: "A smart host refuses mail because of your account or its quota, or it refuses one message after another. " +
+		Explanation: "A smart host refuses mail because of your account or its quota, refuses one message after another, " +
+			"or has deferred all mail for half an hour. " +
 			"The mail is held instead of bounced. The check " +
 			"only warns if a daily limit in the connector's `limits` holds the mail back, or if another bridgehead has taken the mail over."},
 	linkDegradedCheck,

@@ -149,7 +149,7 @@ var worldChecks = []Check{
 		Explanation: "Each smart host must meet the `tls` setting of its connector or virtual server. " +
 			"A smart host with credentials must offer TLS in any case."},
 	{Code: SmartHostLogin, Area: World, Limit: answerLimit, Causes: []string{PasswordFile, SecretExpired, SmartHostLogin},
-		Passed: "No smart host refuses its credentials.",
+		Passed: "No smart host refuses its credentials. Only a sent message shows that the account may send.",
 		Impact: Hurts, OfWarning: Endangers, Title: "the sign-in at a smart host fails",
 		Explanation: "Each bridgehead signs in once, at the first smart host that answers. To keep the account from being locked, " +
 			"a refused password is not tried again for five minutes, unless the password file or the connector changes. " +

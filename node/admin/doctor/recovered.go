@@ -33,7 +33,7 @@ func outdated() map[string]string {
 // supersede rewords the findings that a smart host has disproved a moment ago. It leaves them alone
 // while that smart host still fails on another node.
 func supersede(all []*doctorv1.Finding) {
-	const cure = "Nothing is left to correct. The mail leaves at the next attempt, or at once if you retry it."
+	const cure = "Retry the mail, or wait for the next attempt. Only a sent message shows that the smart host takes mail."
 	for _, r := range all {
 		stillFails := func(f *doctorv1.Finding) bool {
 			return f.GetResult() == Fail && f.GetObject() == r.GetObject() &&

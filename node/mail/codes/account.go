@@ -24,6 +24,7 @@ const (
 	causeThrottled   = "throttled"
 	causeBilling     = "billing"
 	causeBlocked     = "blocked"
+	causePermission  = "permission"
 )
 
 const (
@@ -31,6 +32,11 @@ const (
 	emptySentItems = "empty its folder Sent Items, and give that folder a retention policy"
 	lookForSpam    = "look for spam in the queue and delete it, then "
 )
+
+// GrantSendRole is the cure for an application that Microsoft 365 does not let send by SMTP. With an API permission in Entra,
+// Exchange asks for a right on the mailbox and ignores the role.
+const GrantSendRole = "give the application the role Application SMTP.SendAsApp for the mailbox with New-ServicePrincipal, New-ManagementScope and " +
+	"New-ManagementRoleAssignment, remove its API permission SMTP.SendAsApp in Microsoft Entra, and allow two hours for the change"
 
 // AboutAccount says whether a smart host's refusal is about our account or its quota, and not
 // about the message. It goes by the reply alone, because providers have more host names than any

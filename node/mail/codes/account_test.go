@@ -1,10 +1,32 @@
 package codes
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/test/standin"
 )
+
+// queue.TestEachCureWorks follows the cure for each fault of the stand-ins, so each row for SMTP needs such a fault.
+func TestEachRefusalHasAFaultOfTheStandIns(t *testing.T) {
+	tried := map[Refusal]bool{}
+	for _, f := range standin.Faults() {
+		reply, _ := mail.ParseReply(f.Reply)
+		r, _ := AboutAccount(reply)
+		tried[r] = true
+	}
+	ofGraph := func(phrase string) bool {
+		return strings.HasPrefix(phrase, "graph ") || strings.HasPrefix(phrase, "error")
+	}
+	for _, k := range knownReplies {
+		onlyOfGraph := len(k.statuses) == 0 && slices.ContainsFunc(k.phrases, ofGraph)
+		if k.refusal.Cause != "" && !onlyOfGraph && !tried[k.refusal] {
+			t.Errorf("no test follows the cure for %q", k.refusal.Text)
+		}
+	}
+}
 
 func TestAboutAccount(t *testing.T) {
 	for text, want := range map[string]string{
@@ -42,6 +64,9 @@ func TestAboutAccount(t *testing.T) {
 		"550 5.2.240 The account is not set up properly for the HVE service.":                                             causeSignIn,
 		"550 5.7.240 The application is not allowed for use with this High Volume Email account":                          causeSignIn,
 		"550 5.6.241 Mandatory From Header is missing or invalid":                                                         causeSender,
+		"550 5.7.60 SMTP; Client doesn't have permissions to send as this sender":                                         causeSender,
+		"550 5.2.2 Submission quota exceeded":                                                                             causeQuota,
+		standin.MicrosoftNoPermission:                                                                                     causePermission,
 
 		// The same numbers, about the message or its recipient.
 		"554 5.2.2 mailbox full; STOREDRV.Deliver.Exception:QuotaExceededException.MapiExceptionShutoffQuotaExceeded": "",

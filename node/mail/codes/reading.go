@@ -32,6 +32,7 @@ const (
 	PasswordsOff      // The host takes only tokens. This holds only for a reply to AUTH.
 	AppPasswordNeeded // The account's own password is not enough.
 	ClientCertificate // The reply is about our TLS certificate.
+	TokenEnds         // The token is near or past its end.
 )
 
 // Reading is a reply of another host, prepared for the table.

@@ -13,14 +13,15 @@ var knownReplies = []knownReply{
 		refusal: Refusal{causeThrottled, "Microsoft 365 has blocked the mailbox for its repeated errors",
 			"remove the cause that the reply names, in every program that uses the mailbox; then wait until Microsoft ends the block, or use another mailbox",
 			true, true}},
-	{meaning: OurAccount, statuses: []string{"5.1.90"}, phrases: []string{"submissionquotaexceeded"},
+	{meaning: OurAccount, statuses: []string{"5.1.90"}, phrases: []string{"submissionquotaexceeded", "submission quota exceeded"},
 		refusal: Refusal{causeQuota, "the mailbox has reached Microsoft's daily limit of recipients", waitOrSpread, true, false}},
 	{meaning: OurAccount, statuses: []string{"5.7.232", "5.7.233"},
 		refusal: Refusal{causeQuota, "the tenant has reached Microsoft's daily limit of outside recipients",
 			"wait until the last 24 hours have room again, and send bulk mail through another provider", false, false}},
 	{meaning: OurAccount, statuses: []string{"5.7.236"},
 		refusal: Refusal{causeQuota, "the tenant has reached Microsoft's daily limit for senders at onmicrosoft.com",
-			"send from a domain of your own", false, false}},
+			"rewrite the sender and From to an address in a domain of your own with a MailRule at departure, " +
+				"or wait until the last 24 hours have room again", false, false}},
 	{meaning: OurAccount, phrases: []string{"daily user sending limit exceeded", "daily user sending quota exceeded",
 		"daily sending quota exceeded", "daily message quota exceeded"},
 		refusal: Refusal{causeQuota, "the account has reached its daily limit", waitOrSpread, true, false}},
@@ -29,6 +30,9 @@ var knownReplies = []knownReply{
 	// Without "submission", the full mailbox would be that of the recipient.
 	{meaning: OurAccount, phrases: []string{"storedrv.submission.exception:quotaexceeded"},
 		refusal: Refusal{causeMailboxFull, "the mailbox that sends is full", emptySentItems, true, true}},
+	// Microsoft takes the token of such an application, and finds the fault only when it has the message.
+	{meaning: OurAccount, phrases: []string{"storedrv; mailbox logon failure"},
+		refusal: Refusal{causePermission, "the application has no permission to send from the mailbox", GrantSendRole, true, false}},
 
 	// These rows are for Microsoft Graph, whose answers package graph writes as replies. Its other errors fit rows for SMTP.
 	{meaning: OurAccount, phrases: []string{"graph http 403 erroraccessdenied", "graph http 403 authorization_requestdenied"},
@@ -58,14 +62,16 @@ var knownReplies = []knownReply{
 			"write an account from the page High Volume Email of the Exchange admin center into credentials.user", true, false}},
 	{meaning: OurAccount, statuses: []string{"5.7.240"},
 		refusal: Refusal{causeSignIn, "the account of High Volume Email does not allow this application",
-			"add the application to the account's allowed applications with Add-HVEAppAccess", true, false}},
+			"allow the application with Add-HVEAppAccess, whose -AppIds takes the object ID of the enterprise application and not the client ID",
+			true, false}},
 	{meaning: BadSender, statuses: []string{"5.7.62", "5.6.241"},
 		refusal: Refusal{causeSender, "High Volume Email takes only the account's own address as the sender and in From",
 			"rewrite the sender and From to the account's address with a MailRule at departure", false, false}},
 
-	{meaning: BadSender, statuses: []string{"5.2.252"}, phrases: []string{"sendasdenied", "does not have permissions to send as this sender"},
+	{meaning: BadSender, statuses: []string{"5.2.252"}, phrases: []string{"sendasdenied", "have permissions to send as this sender"},
 		refusal: Refusal{causeSender, "the mailbox may not send as this sender",
-			"rewrite the sender and From to the mailbox's address with a MailRule at departure, or give the mailbox the permission Send As", false, true}},
+			"rewrite the sender and From to the mailbox's address with a MailRule at departure, " +
+				"or give the mailbox the permission Send As for that sender with Add-RecipientPermission", false, true}},
 	{meaning: BadSender, phrases: []string{"email address is not verified"},
 		refusal: Refusal{causeSender, "an address is not verified in Amazon SES",
 			"verify the sender's domain in this region, or rewrite the sender with a MailRule at departure; in the sandbox, recipients must be verified too",
@@ -75,13 +81,15 @@ var knownReplies = []knownReply{
 			"allow ses:SendRawEmail for the sender's identity in the user's policy", false, false}},
 	{meaning: BadSender, phrases: []string{"invalid mail from address provided"},
 		refusal: Refusal{causeSender, "Amazon SES takes neither the empty sender of bounces nor a malformed one",
-			"rewrite the sender to a verified address with a MailRule at departure", false, false}},
+			"rewrite the sender to a verified address with a MailRule at departure; " +
+				"the rule replaces the empty sender of a client only if the connector has the preset amazon-ses or a host of SES", false, false}},
 
 	{meaning: OurAccount, statuses: []string{"5.7.64", "5.7.51", "5.7.68", "4.4.62", "5.7.750"},
 		phrases: []string{"tenantattribution", "tenantinboundattribution"},
 		refusal: Refusal{causeRelay, "no connector of the tenant matches this server and the sender",
 			"in the Exchange admin center, make the inbound connector name this server's certificate or public IP address; " +
-				"the certificate or the envelope sender must be in an accepted domain", false, false}},
+				"the certificate or the envelope sender must be in an accepted domain; " +
+				"if Microsoft has created the connector disabled, ask its support to enable it", false, false}},
 	{meaning: OurAccount, phrases: []string{"mail relay denied", "invalid credentials for relay"},
 		refusal: Refusal{causeRelay, "Google's relay does not recognise this server or the sender's domain",
 			"in the Google Admin console, list this server's public IP address under SMTP relay service; " +
@@ -102,10 +110,12 @@ var knownReplies = []knownReply{
 				"to gain time, have the tenant's administrator switch passwords for SMTP on again, if Microsoft still allows it", true, false}},
 	{meaning: OurAccount, phrases: []string{"smtpclientauthentication is disabled"},
 		refusal: Refusal{causeSignIn, "SMTP AUTH is off for the mailbox or the tenant",
-			"switch it on with Set-CASMailbox -SmtpClientAuthenticationDisabled $false, which tokens need too", true, false}},
+			"switch it on with Set-CASMailbox -SmtpClientAuthenticationDisabled $false, which tokens need too, " +
+				"or use the preset microsoft365-graph", true, false}},
 	{meaning: OurAccount, statuses: []string{"5.7.139"},
 		refusal: Refusal{causeSignIn, "Microsoft 365 does not let the mailbox sign in",
-			"look up the reason in the sign-in log of Microsoft Entra; with a password, change to credentials.oauth", true, false}},
+			"look up the reason in the sign-in log of Microsoft Entra; with a password, which security defaults block, change to credentials.oauth",
+			true, false}},
 	// RFC 4954 section 6 and RFC 3207 section 4 give 530 no other meaning. Microsoft adds 5.7.57.
 	{meaning: OurAccount, code: 530,
 		refusal: Refusal{causeSignIn, "this server has not signed in", "give the connector credentials, and leave TLS on", true, false}},
@@ -113,6 +123,7 @@ var knownReplies = []knownReply{
 	// These rows explain a failed sign-in or TLS handshake.
 	{meaning: SMTPAuthOff, phrases: []string{"smtpclientauthentication is disabled"}},
 	{meaning: SignInForbidden, statuses: []string{"5.7.139"}},
+	{meaning: TokenEnds, statuses: []string{"5.7.142", "5.7.143"}, phrases: []string{"token will expire soon"}},
 	{meaning: PasswordsOff, statuses: []string{"5.7.30"}},
 	{meaning: AppPasswordNeeded, phrases: []string{"application-specific password"}},
 	{meaning: ClientCertificate, phrases: []string{"client certificate"}},

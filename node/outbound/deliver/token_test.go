@@ -76,7 +76,8 @@ func TestTokens(t *testing.T) {
 		p             *standin.Provider
 		refusal, cure string
 	}{
-		"microsoft":   {standin.Microsoft365Submission(), standin.MicrosoftBadLogin, "SMTP.SendAsApp"},
+		"microsoft":   {standin.Microsoft365Submission(), standin.MicrosoftBadLogin, "role Application SMTP.SendAsApp"},
+		"old token":   {standin.Microsoft365Submission(), standin.HVETokenExpired, "this host's clock"},
 		"auth is off": {standin.Microsoft365Submission(), standin.MicrosoftAuthDisabled, "Set-CASMailbox " + mailbox},
 		"google":      {standin.Gmail(), standin.GoogleBadLogin, "has Gmail"},
 		"oauthbearer": {onlyBearer, standin.GoogleBadLogin, "has Gmail"},

@@ -147,6 +147,8 @@ func LoginCure(p provider.Provider, o *mail.OAuth, user string, reply mail.Reply
 		own = p.PasswordCure
 	}
 	switch r := codes.Read(reply, 0); {
+	case o != nil && r.Is(codes.TokenEnds):
+		return "the token is near or past its end, and the node asks for a new one by itself; if this lasts, correct this host's clock"
 	case own != "" && reply.Code/100 == 4:
 		return ""
 	case own != "":
@@ -155,7 +157,8 @@ func LoginCure(p provider.Provider, o *mail.OAuth, user string, reply mail.Reply
 		return "switch SMTP AUTH on for the mailbox with `Set-CASMailbox " + user + " -SmtpClientAuthenticationDisabled $false`; " + passwordsOffCure
 	case r.Is(codes.SMTPAuthOff), o != nil && r.Is(codes.SignInForbidden):
 		return "switch SMTP AUTH on for the mailbox with `Set-CASMailbox " + user +
-			" -SmtpClientAuthenticationDisabled $false`, and check that no sign-in policy of the tenant blocks it"
+			" -SmtpClientAuthenticationDisabled $false`, and check that no sign-in policy of the tenant blocks it; " +
+			"if security defaults or a policy must stay, use the preset microsoft365-graph"
 	case o == nil && r.Is(codes.PasswordsOff, codes.SignInForbidden):
 		return "check the password if the reply blames it; otherwise note that " + passwordsOffCure
 	case o == nil && r.Is(codes.AppPasswordNeeded):
@@ -163,8 +166,7 @@ func LoginCure(p provider.Provider, o *mail.OAuth, user string, reply mail.Reply
 	case o == nil || reply.Code/100 == 4:
 		return ""
 	case o.Tenant != "":
-		return "Microsoft has issued the token, so a permission is probably missing: grant admin consent for SMTP.SendAsApp, " +
-			"run New-ServicePrincipal with the object ID of the enterprise application, and give it FullAccess to " + user + " with Add-MailboxPermission"
+		return "Microsoft has issued the token, so a permission is probably missing for " + user + ": " + codes.GrantSendRole
 	case o.ServiceAccountFile != "":
 		return "check that " + user + " has Gmail, and that the token's scope is " + googleScope
 	}

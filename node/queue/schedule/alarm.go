@@ -84,7 +84,21 @@ func (s *Scheduler) Refused(id ConnID, queue string, message mail.ID, r Refusal,
 		return held
 	}
 	l := c.link
-	connector := l.hop.ConnectorName
+	a := s.raise(l.hop, queue, message, r, replyText(o), now)
+	if e := s.queues.inFlight(queue, message); e != nil && r.Sparing {
+		held.Due = a.rest(l.by.Retry.Interval(e.Attempts+1), now)
+	}
+	if r.All && queue != "" { // a few attempts are enough to notice that the cause is gone
+		for st := range l.sites {
+			s.slowDown(st, o, now)
+		}
+	}
+	return held
+}
+
+// raise begins or renews the alarm for a refusal, and extends the lifetime of the connector's mail.
+func (s *Scheduler) raise(h mail.Hop, queue string, message mail.ID, r Refusal, reply string, now int64) *alarm {
+	connector := h.ConnectorName
 	s.spareUntil[connector] = now + heldFor.Milliseconds()
 	if queue != "" { // this connection has logged in
 		s.endAlarms(func(a *alarm) bool { return a.Connector == connector && a.lapses == 0 && a.Cause != r.Cause })
@@ -94,27 +108,19 @@ func (s *Scheduler) Refused(id ConnID, queue string, message mail.ID, r Refusal,
 	if raised {
 		a = &alarm{held: map[heldEntry]struct{}{}}
 		if !s.heldBefore(queue) { // Otherwise the hold began on another bridgehead, which alone knows the number.
-			a.Bounced = s.streaks[streakKey(l.hop)].bouncedBeforeHold()
+			a.Bounced = s.streaks[streakKey(h)].bouncedBeforeHold()
 		}
 		s.alarms = append(s.alarms, a)
 	}
-	a.Alarm = Alarm{Refusal: r, Connector: connector, Reply: replyText(o), HandedTo: a.HandedTo, Bounced: a.Bounced}
+	a.Alarm = Alarm{Refusal: r, Connector: connector, Reply: reply, HandedTo: a.HandedTo, Bounced: a.Bounced}
 	if queue != "" {
 		a.held[heldEntry{queue, message}] = struct{}{}
-		a.lapses = l.by.Retry.quietAt(now)
-	}
-	if e := s.queues.inFlight(queue, message); e != nil && r.Sparing {
-		held.Due = a.rest(l.by.Retry.Interval(e.Attempts+1), now)
+		a.lapses = s.sender(h).Retry.quietAt(now)
 	}
 	if raised {
 		s.effect(Effect{Kind: EffectAlarm, Alarm: new(a.info())})
 	}
-	if r.All && queue != "" { // a few attempts are enough to notice that the cause is gone
-		for st := range l.sites {
-			s.slowDown(st, o, now)
-		}
-	}
-	return held
+	return a
 }
 
 // quietAt returns when an alarm ends if no further refusal comes (Unix ms).
@@ -180,6 +186,7 @@ func (s *Scheduler) sweepAlarms(now int64) {
 	for _, a := range s.alarms {
 		s.probe(a, now)
 	}
+	s.sweepDeferrals(now)
 	maps.DeleteFunc(s.streaks, func(_ string, k *Streak) bool { return now-k.Last > heldFor.Milliseconds() })
 	before := len(s.spareUntil)
 	maps.DeleteFunc(s.spareUntil, func(_ string, until int64) bool { return until <= now })

@@ -44,6 +44,7 @@ func (p *policies) saveHolds(m *Memory) {
 	for key, k := range p.streaks {
 		saved := *k
 		saved.Refused = slices.Clone(k.Refused)
+		saved.Deferred.Passed = slices.Clone(k.Deferred.Passed)
 		m.Streaks[key] = saved
 	}
 }

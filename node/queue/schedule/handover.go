@@ -6,9 +6,11 @@ import "slices"
 // because the smart host still refuses this server.
 
 // OfServer reports whether the smart host may accept the same mail from another bridgehead. That is assumed unless the cause
-// is known to lie with the account, which all bridgeheads share.
+// is known to lie with the account, which all bridgeheads share. Deferred mail is left to the verdict on the link, which finds
+// it another way much sooner.
 func (r Refusal) OfServer() bool {
-	return !slices.Contains([]string{"quota", "throttled", "mailbox-full", "sender", "billing", CauseDailyLimit}, r.Cause) && !(r.Cause == "blocked" && r.Sparing)
+	stays := []string{"quota", "throttled", "mailbox-full", "sender", "billing", "permission", CauseDailyLimit, CauseDefersAll}
+	return !slices.Contains(stays, r.Cause) && !(r.Cause == "blocked" && r.Sparing)
 }
 
 // followHeld keeps an entry under its alarms when it moves to another queue.

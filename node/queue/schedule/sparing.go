@@ -52,6 +52,7 @@ func (s *Scheduler) Accepted(id ConnID, serial uint64, queue string, message mai
 	}
 	l := c.link
 	s.endStreak(l.hop, serial, hostOf(o), now)
+	s.endDeferrals(l.hop, now)
 	for _, a := range s.alarms {
 		// An accepted message proves nothing about held mail of other senders, unless the alarm covers the whole account.
 		_, held := a.held[heldEntry{queue, message}]

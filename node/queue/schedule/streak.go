@@ -32,9 +32,10 @@ func refusesAll() Refusal {
 		Cure: "look up the last error in the documentation of the smart host, and remove its cause; delete the held mail if it is spam"}
 }
 
-// Streak records the permanent refusals of a smart host since it last accepted a message.
+// Streak records the refusals of a smart host since it last accepted a message.
 type Streak struct {
-	Refused []Rejection
+	Refused  []Rejection
+	Deferred Deferrals // see alarm_deferred.go
 	// HeldFrom is when the hold began, and is 0 without one. Last is the latest refusal. Both are Unix ms.
 	HeldFrom, Last int64
 	// Ended is the previous hold, whose mail is getting its last attempt.
@@ -89,13 +90,7 @@ func (s *Scheduler) Rejected(id ConnID, serial uint64, queue string, ref Ref, o 
 	if c == nil {
 		return Held{}, false
 	}
-	key := streakKey(c.link.hop)
-	k := s.streaks[key]
-	if k == nil {
-		k = &Streak{}
-		s.streaks[key] = k
-	}
-	k.Last = now
+	k := s.streakOf(c.link.hop, now)
 	r := Rejection{ref.ID, codesOf(o), hostOf(o), serial}
 	ended := &k.Ended
 	switch {
@@ -199,7 +194,7 @@ func (s *Scheduler) endStreak(h mail.Hop, serial uint64, host string, now int64)
 		}
 		ended.Codes = append(ended.Codes, r.Codes)
 	}
-	*k = Streak{Last: now, Ended: ended}
+	*k = Streak{Last: now, Ended: ended, Deferred: k.Deferred}
 	if a := s.alarmFor(h.ConnectorName, CauseRefusesAll); a != nil {
 		a.resting = false
 	}
@@ -211,6 +206,7 @@ func (s *Scheduler) endStreak(h mail.Hop, serial uint64, host string, now int64)
 func (k *Streak) shift(by int64) {
 	k.Last = k.Last + by
 	k.Ended = EndedHold{}
+	k.Deferred.shift(by)
 	if k.HeldFrom != 0 {
 		k.HeldFrom += min(by, 0)
 	}
