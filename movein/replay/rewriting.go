@@ -10,10 +10,11 @@ import (
 )
 
 // rewritten applies the rewrite rules of a stage to an envelope.
-func (s *server) rewritten(stage rewrite.Stage, env *mail.Envelope, to []mail.Address, connector string) rewrite.Result {
+func (s *server) rewritten(stage rewrite.Stage, env *mail.Envelope, to []mail.Address, hop *mail.Hop) rewrite.Result {
 	conf := s.cluster.conf
 	m := vserver.Rewritable(conf, s.Name, env, to, nil)
-	m.Connector = connector
+	m.Connector = hop.ConnectorName
+	m.NeedsSender = env.Null() && conf.RefusesEmptySender(*hop, to)
 	m.Unknown = []filter.Field{filter.MessageID, filter.Priority, filter.Authentication}
 	if env.Size == 0 {
 		m.Unknown = append(m.Unknown, filter.Size)
@@ -34,7 +35,7 @@ func (s *server) rewriteAtArrival(env *mail.Envelope) {
 	for i, r := range env.Recipients {
 		to[i] = r.Address
 	}
-	res := s.rewritten(rewrite.Arrival, env, to, "")
+	res := s.rewritten(rewrite.Arrival, env, to, new(mail.Hop))
 	env.From = res.Sender
 	env.Recipients = slices.Clone(env.Recipients)
 	for i, a := range res.Recipients {
@@ -46,6 +47,6 @@ func (s *server) rewriteAtDeparture(env *mail.Envelope, to mail.Address, hop *ma
 	if !s.cluster.conf.Rewrites().Has(rewrite.Departure) {
 		return env.From, to
 	}
-	res := s.rewritten(rewrite.Departure, env, []mail.Address{to}, hop.ConnectorName)
+	res := s.rewritten(rewrite.Departure, env, []mail.Address{to}, hop)
 	return res.Sender, res.Recipients[0]
 }

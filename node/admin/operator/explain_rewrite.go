@@ -255,6 +255,8 @@ func (e *entrance) depart(env *mail.Envelope, t mail.Target, hop mail.Hop, r *to
 			lines = append(lines, fmt.Sprintf("%smasqueradeDomain changes %s to %s", when, env.From, m.Sender))
 		}
 	}
+	hop.ConnectorName = m.Connector
+	m.NeedsSender = !e.anybody && e.conf.RefusesEmptySender(hop, m.Recipients)
 	list, more := e.describe(e.rules.Apply(rewrite.Departure, m), m, when)
 	r.Rewritings = list
 	r.Reasons = slices.Concat(r.Reasons, lines, more)
@@ -290,6 +292,11 @@ func (e *entrance) describe(res rewrite.Result, m rewrite.Message, when string) 
 		}
 		if len(lines) == before {
 			say("rule %s matches, but replaces none of these addresses", rule.Name)
+		}
+	}
+	for _, s := range res.Steps { // A rule for reports lends its address to mail from the empty sender.
+		if !slices.ContainsFunc(res.Applied, func(r *rewrite.Rule) bool { return r.Name == s.Rule }) {
+			say("%s", s)
 		}
 	}
 	if !m.Envelope.System {

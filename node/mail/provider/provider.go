@@ -46,6 +46,11 @@ type Provider struct {
 	OneSender bool
 	// RefusesEmptySender says that the provider takes no mail from the empty sender, which bounces have.
 	RefusesEmptySender bool
+	// RelaysBySender says that the provider finds the customer by the envelope sender, unless the server has a client certificate.
+	// Mail from the empty sender then reaches only the customer's own domains.
+	RelaysBySender bool
+	// VerifiesFrom says that the address in From must be in the customer's domains too.
+	VerifiesFrom bool
 	// InsideOnly says that the provider takes only recipients in the customer's own domains.
 	InsideOnly bool
 
@@ -171,7 +176,8 @@ func (p Provider) SmartHost(tenantDomain, region string, implicitTLS bool) strin
 		}
 		host = strings.Replace(host, "*", part, 1)
 	}
-	if name, _, _ := strings.Cut(host, ":"); implicitTLS && p.ImplicitTLS {
+	if implicitTLS && p.ImplicitTLS {
+		name, _, _ := strings.Cut(host, ":")
 		return name + ":465"
 	}
 	return host

@@ -7,7 +7,8 @@ var table = []Provider{
 		Host: "*.mail.protection.outlook.com:25", HostFrom: FromTenantDomain,
 		HostNames: []string{"*.mail.protection.outlook.com", "*.mx.microsoft"},
 		// The tenant's daily limit depends on its licences, and counts only outside recipients.
-		SignIn: ByAddress | ByCertificate,
+		SignIn:         ByAddress | ByCertificate,
+		RelaysBySender: true,
 	},
 	{
 		Name: "microsoft365-submission", Title: "Microsoft 365",
@@ -15,7 +16,7 @@ var table = []Provider{
 		HostNames: []string{"*.office365.com", "smtp.office365.us", "smtp.partner.outlook.cn"},
 		Limits:    Limits{Connections: 3, MessagesPerMinute: 30, RecipientsPerDay: 10_000},
 		SignIn:    ByPassword | ByEntra, PasswordsEnd: true,
-		OneSender: true,
+		OneSender: true, RefusesEmptySender: true,
 	},
 	{
 		Name: "google-relay", Title: "Google's SMTP relay",
@@ -39,7 +40,7 @@ var table = []Provider{
 		// Each account has its own rate and daily quota.
 		Limits: Limits{RecipientsPerMessage: 50},
 		SignIn: ByPassword, Password: "the SMTP password",
-		RefusesEmptySender: true,
+		RefusesEmptySender: true, VerifiesFrom: true,
 		// SES replaces Date and Message-ID, which would break a signature of ours.
 		Unsigned: "Amazon SES signs the mail", RefusesRepeats: true,
 	},
@@ -54,8 +55,9 @@ var table = []Provider{
 		PasswordCure: "check the password of USER, and that neither the tenant's security defaults nor an authentication policy without " +
 			"AllowBasicAuthSmtp forbids it; or sign in with credentials.oauth, which High Volume Email requires after September 2028",
 		TokenCure: "Microsoft has issued the token, so a permission is probably missing: grant admin consent for the application permission Mail.Send " +
-			"of Office 365 Exchange Online, and allow the application for USER with Add-HVEAppAccess",
-		OneSender: true, InsideOnly: true,
+			"of Office 365 Exchange Online, and if USER has a list of allowed applications, add the object ID of the enterprise application " +
+			"with Add-HVEAppAccess",
+		OneSender: true, RefusesEmptySender: true, InsideOnly: true,
 		Remark: "High Volume Email takes only recipients inside the tenant, and only the account's own address as the sender",
 	},
 	{

@@ -24,6 +24,8 @@ type Result struct {
 	Header     header.Fields
 	// ReportsTo is that of the last rule that has one and has replaced the sender; zero: there is none.
 	ReportsTo mail.Address
+	// Filled says that the empty sender of a client has been replaced, so nobody should report on the message.
+	Filled bool
 
 	// Steps are the changes in their order, and the changes that were withheld.
 	Steps []Step
@@ -35,6 +37,7 @@ type Result struct {
 // Apply returns what the rules of a stage make of a message.
 func (s Set) Apply(stage Stage, m Message) Result {
 	w := work{Result: Result{Sender: m.Sender, Recipients: m.Recipients, Header: m.Header}, record: record{Message: &m}}
+	w.fillsSender = m.fillsSender(stage)
 	for _, rule := range s {
 		unplaced := len(rule.Servers) > 0 && slices.Contains(m.Unknown, filter.Node)
 		if rule.Stage != stage {
@@ -54,6 +57,9 @@ func (s Set) Apply(stage Stage, m Message) Result {
 		case filter.Yes:
 			w.apply(rule, each)
 		}
+	}
+	if w.fillsSender {
+		w.finishEmptySender(s)
 	}
 	return w.Result
 }
@@ -104,7 +110,8 @@ func (s Set) Derived(m Message, field string, a mail.Address) (steps []Step) {
 // work is one pass of the rules over a message.
 type work struct {
 	Result
-	record record
+	record      record
+	fillsSender bool // see empty_sender.go
 
 	rule    *Rule // that is being applied
 	authors bool  // it may change who the message is from
@@ -119,7 +126,7 @@ func (w *work) apply(rule *Rule, each []bool) {
 	w.authors = w.record.mayChangeAuthors(rule)
 	sender := w.Sender
 	// The null sender stops loops of bounces. Our own reports cannot loop, because they answer no report.
-	if rule.sender && (!sender.IsZero() || w.record.Envelope.System) {
+	if rule.sender && (!sender.IsZero() || w.record.Envelope.System || w.fillsSender) {
 		if w.Sender = w.address(Sender, sender); w.Sender != sender && !rule.ReportsTo.IsZero() {
 			w.ReportsTo = rule.ReportsTo
 		}

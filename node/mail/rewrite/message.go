@@ -37,6 +37,8 @@ type Message struct {
 	Forged bool
 	// OwnAuthors says that the client may write only its own addresses into From and Sender.
 	OwnAuthors bool
+	// NeedsSender says that the host to which the message departs refuses the empty sender.
+	NeedsSender bool
 	// MayName says whether the client may send to an address. If it is nil, only trusted clients may.
 	MayName func(mail.Address) bool
 }

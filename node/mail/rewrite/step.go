@@ -16,7 +16,7 @@ type Step struct {
 	Field    string
 	Old, New mail.Address
 	// Edit is "adds", "replaces" or "removes" for a change of a whole header field, and "keeps" if Old
-	// went into Reply-To. It is "" if the address Old became New.
+	// went into Reply-To, and "marks" for the field Auto-Submitted. It is "" if the address Old became New.
 	Edit string
 	// Withheld says why the change was not made; "": it was made.
 	Withheld string
@@ -24,6 +24,7 @@ type Step struct {
 
 const (
 	keeps     = "keeps"
+	marks     = "marks"
 	untrusted = "the message comes from an untrusted client"
 )
 
@@ -34,6 +35,8 @@ func (s Step) String() string {
 	switch {
 	case s.Edit == keeps:
 		text = "keeps " + old + " in Reply-To"
+	case s.Edit == marks:
+		text = "marks the message as " + s.Field + ", because the smart host refuses its empty sender"
 	case s.Edit != "" && s.Withheld != "":
 		text = "leaves the header field " + s.Field + " as it is"
 	case s.Edit != "":
@@ -50,7 +53,7 @@ func (s Step) String() string {
 }
 
 // OfTable says whether the step is about an address, and not about an entry of the rule's headers.
-func (s Step) OfTable() bool { return s.Edit == "" || s.Edit == keeps }
+func (s Step) OfTable() bool { return s.Edit == "" || s.Edit == keeps || s.Edit == marks }
 
 // HeaderChanged says whether the header differs from that of the message.
 func (r *Result) HeaderChanged() bool {

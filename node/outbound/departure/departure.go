@@ -32,14 +32,15 @@ type Routes interface {
 	Bridgeheads(connector string) []string
 }
 
-// departing describes a copy that leaves over a connector, for the rewrite rules.
-func (r *Rules) departing(conf *directory.Configuration, server, connector string, e *mail.Envelope, targets []mail.Target, f header.Fields) rewrite.Message {
+// departing describes a copy that leaves over a hop, for the rewrite rules.
+func (r *Rules) departing(conf *directory.Configuration, server string, hop *mail.Hop, e *mail.Envelope, targets []mail.Target, f header.Fields) rewrite.Message {
 	to := make([]mail.Address, len(targets))
 	for i, t := range targets {
 		to[i] = t.Address
 	}
 	m := r.Rewritable(conf, server, e, to, f)
-	m.Connector = connector
+	m.Connector = hop.ConnectorName
+	m.NeedsSender = e.Null() && conf.RefusesEmptySender(*hop, to)
 	return m
 }
 
@@ -52,14 +53,14 @@ func (r *Rules) Apply(hop *mail.Hop, e *mail.Envelope, out deliver.Outgoing) (de
 		return out, nil
 	}
 	// Most mail matches no rule, which the envelope shows without a look at the disk.
-	if res := set.Apply(rewrite.Departure, r.departing(conf, r.Server, hop.ConnectorName, e, out.Targets, nil)); len(res.Applied)+len(res.Open) == 0 {
+	if res := set.Apply(rewrite.Departure, r.departing(conf, r.Server, hop, e, out.Targets, nil)); len(res.Applied)+len(res.Open)+len(res.Steps) == 0 {
 		return out, nil
 	}
 	fields, err := header.Of(out.Content)
 	if err != nil {
 		return out, err
 	}
-	m := r.departing(conf, r.Server, hop.ConnectorName, e, out.Targets, fields)
+	m := r.departing(conf, r.Server, hop, e, out.Targets, fields)
 	disowned := out.From != e.From && strings.HasSuffix(out.From.Domain, ".invalid") // see package vouch
 	m.Forged = m.Forged || disowned
 	if !srs.Is(out.From.Local) {
@@ -75,6 +76,9 @@ func (r *Rules) Apply(hop *mail.Hop, e *mail.Envelope, out deliver.Outgoing) (de
 	out.Targets = slices.Clone(out.Targets)
 	for i, a := range res.Recipients {
 		out.Targets[i].Address = a
+		if res.Filled { // A provider that has DSN then writes no bounce either.
+			out.Targets[i].Notify = mail.NotifyNever
+		}
 	}
 	if res.HeaderChanged() {
 		if out.Content, err = header.Replace(out.Content, res.Header); err != nil {
@@ -117,8 +121,9 @@ func (r *Rules) ReportsTo(e *mail.Envelope, targets []mail.Target, outcomes []ma
 	}
 	fields, _ := header.Of(content) // without it, rules that test the header do not match
 	var res rewrite.Result
+	exit := &mail.Hop{ConnectorName: connector}
 	for _, server := range servers {
-		if res = conf.Rewrites().Apply(rewrite.Departure, r.departing(conf, server, connector, e, targets, fields)); !res.ReportsTo.IsZero() {
+		if res = conf.Rewrites().Apply(rewrite.Departure, r.departing(conf, server, exit, e, targets, fields)); !res.ReportsTo.IsZero() {
 			return res.ReportsTo, true
 		}
 	}
@@ -163,6 +168,7 @@ func (r *Rules) senderBy(conf *directory.Configuration, stage rewrite.Stage, con
 	}
 	m := r.Rewritable(conf, r.Server, e, to, nil)
 	m.Connector = connector
+	m.NeedsSender = e.Null() && conf.RefusesEmptySender(mail.Hop{ConnectorName: connector}, to)
 	for _, s := range conf.Rewrites().Apply(stage, m).Steps {
 		if s.Field == rewrite.Sender && s.Withheld == "" {
 			rule, sender = s.Rule, s.New
