@@ -55,6 +55,9 @@ type Answers struct {
 	GroupListens bool `json:"groupListens,omitempty"`
 	// CompletesAddresses is no flag either. It is false on a relay that was set up without that setting.
 	CompletesAddresses bool `json:"completesAddresses,omitempty"`
+	// ReservesQuota and SparesSigned are no flags either. They are false on a relay that was set up without those settings.
+	ReservesQuota bool `json:"reservesQuota,omitempty"`
+	SparesSigned  bool `json:"sparesSigned,omitempty"`
 	// DistrustsOwnAddress is no flag either. It is false in an organisation that was founded without that setting.
 	DistrustsOwnAddress bool `json:"distrustsOwnAddress,omitempty"`
 	// Typed says that the answers come from the dialogue, so that the flags of a later start do not describe the whole host.

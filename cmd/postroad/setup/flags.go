@@ -42,8 +42,8 @@ func (a Answers) withPlaceholder(objs []*directoryv1.Object) ([]*directoryv1.Obj
 		bridgeheads = ""
 	}
 	connector, err := document.DecodeYAML(strings.NewReader(fmt.Sprintf(
-		`{kind: SMTPConnector, name: internet, spec: {routingGroup: %q, localBridgeheads: [%s], addressSpaces: ["SMTP:*"], disabled: true}}`,
-		a.Group, bridgeheads)), "postroad init")
+		`{kind: SMTPConnector, name: internet, spec: {routingGroup: %q, localBridgeheads: [%s], addressSpaces: ["SMTP:*"], disabled: true, reserveQuota: %t}}`,
+		a.Group, bridgeheads, a.ReservesQuota)), "postroad init")
 	return overlay(connector, objs), err
 }
 
@@ -162,6 +162,9 @@ func (f *follower) objectsOf(ctx context.Context, d store, a Answers) ([]*direct
 		server, _ := d.Get(ctx, directory.KindServer, a.Server) // Without it, the objects are refused for their routing group.
 		a.Group = cmp.Or(server.GetServer().GetRoutingGroup(), a.Group)
 	}
+	// An older relay may have got the newer rule since, and a recovered host has lost its answers.
+	rule, _ := d.Get(ctx, directory.KindMailRule, senderRule) // Without it, the answers decide.
+	a.SparesSigned = a.SparesSigned || sparesSigned(rule)
 	return a.objects(f.host.etc(organizationFile))
 }
 
@@ -179,6 +182,11 @@ func (f *follower) isDue(ctx context.Context, d store, was, next *directoryv1.Ob
 		// No flag decides this field. An older relay may have got it since, and a recovered host has lost its answers.
 		was.GetVirtualServer().CompleteAddresses = listener.CompleteAddresses
 		next.GetVirtualServer().CompleteAddresses = listener.CompleteAddresses
+	}
+	if connector := stored.GetSmtpConnector(); connector != nil && was != nil && next != nil {
+		// No flag decides this field either, and an administrator may switch it off.
+		was.GetSmtpConnector().ReserveQuota = connector.ReserveQuota
+		next.GetSmtpConnector().ReserveQuota = connector.ReserveQuota
 	}
 	switch {
 	case err != nil || isMounted(stored) && f.host.follows():

@@ -171,6 +171,8 @@ func (f *founder) plan(ctx context.Context, a *Answers) error {
 	a.DistrustsOwnAddress = true
 	a.GroupListens = a.Type == TypeRelay // each host on the Internet has a name and a certificate of its own
 	a.CompletesAddresses = a.Type == TypeRelay
+	a.ReservesQuota = a.Type == TypeRelay
+	a.SparesSigned = a.Type == TypeRelay
 	objs, err := f.firstObjects(*a)
 	if err != nil {
 		return err

@@ -179,6 +179,18 @@ func (a Answers) SparesUsers() bool {
 	return !a.provider().OneSender
 }
 
+// SignedMail is the filter for the signed mail whose sender the provider takes, because a new From would break its signature.
+func (a Answers) SignedMail() string {
+	own := "sender = @" + a.Domain
+	if a.provider().VerifiesFrom {
+		own += " and header.From ~ *@" + a.Domain + "*"
+	}
+	return own + " and (" + hasSignature + ")"
+}
+
+// hasSignature matches DKIM, both forms of S/MIME (RFC 8551 section 3.5), and PGP/MIME.
+const hasSignature = "header = DKIM-Signature or header.Content-Type ~ multipart/signed* or header.Content-Type ~ application/*pkcs7-mime*"
+
 // destination names the provider or the smart host. It is empty if there is neither.
 func (a Answers) destination() string {
 	host, _, _ := splitSmartHost(a.SmartHost)

@@ -131,7 +131,7 @@ func (f *founder) judgeSignIn(a Answers, findings []*doctorv1.Finding) (text str
 	case a.SecretKind == "" || a.provider().RefusesCredentials():
 		return fmt.Sprintf("Connected to %s. Only a message to an address outside your domain shows whether it relays for this host.", name), true
 	}
-	return fmt.Sprintf("Signed in to %s as %s.", name, a.User()), true
+	return fmt.Sprintf("Signed in to %s as %s. Only a test message shows whether that account may send.", name, a.User()), true
 }
 
 // offerTestMessage reports whether it has sent a message. A script is not asked, even at a terminal.

@@ -61,11 +61,15 @@ func (s *steward) applyValues(ctx context.Context, d *etcd.Directory) error {
 	if err := s.readValues(ctx); err != nil {
 		return errors.Join(directory.ErrUnavailable, err)
 	}
-	listeners, _, err := d.List(ctx, directory.KindVirtualServer)
-	if err != nil {
-		return errors.Join(directory.ErrUnavailable, err)
+	var stored []*directoryv1.Object
+	for _, kind := range []string{directory.KindVirtualServer, directory.KindSMTPConnector, directory.KindMailRule} {
+		list, _, err := d.List(ctx, kind)
+		if err != nil {
+			return errors.Join(directory.ErrUnavailable, err)
+		}
+		stored = append(stored, list...)
 	}
-	objs, err := s.values.objects(ctx, s.release, s.charter.organization, listeners...)
+	objs, err := s.values.objects(ctx, s.release, s.charter.organization, stored...)
 	if err != nil {
 		return err
 	}

@@ -84,17 +84,18 @@ func (v values) publicNames() []string {
 }
 
 // objects returns the configuration of all pods, without their Servers. An empty organization is taken from the domain.
-// listeners are the virtual servers that the organisation has now, and there are none before it is founded.
-func (v values) objects(ctx context.Context, r release, organization string, listeners ...*directoryv1.Object) ([]*directoryv1.Object, error) {
+// stored are the virtual servers, connectors and mail rules that the organisation has now, and there are none before it is founded.
+func (v values) objects(ctx context.Context, r release, organization string, stored ...*directoryv1.Object) ([]*directoryv1.Object, error) {
 	if v.err != nil {
 		return nil, v.err
 	}
 	a := v.answers(r, organization)
+	a.KeepDefaults(stored)
 	basic, err := v.basicObjects(ctx, a)
 	if err != nil {
 		return nil, err
 	}
-	keepAddresses(basic, listeners)
+	keepAddresses(basic, stored)
 	own, err := v.ownObjects(r)
 	if err != nil {
 		return nil, err
@@ -112,12 +113,12 @@ func (v values) objects(ctx context.Context, r release, organization string, lis
 
 // keepAddresses takes completeAddresses out of the basic objects of a release that was installed without it, so that
 // an upgrade does not change where mail goes.
-func keepAddresses(basic, listeners []*directoryv1.Object) {
+func keepAddresses(basic, stored []*directoryv1.Object) {
 	completes := func(o *directoryv1.Object) bool {
 		isBasic := slices.ContainsFunc(basic, func(b *directoryv1.Object) bool { return directory.KeyOf(b) == directory.KeyOf(o) })
 		return isBasic && o.GetVirtualServer().GetCompleteAddresses()
 	}
-	if len(listeners) == 0 || slices.ContainsFunc(listeners, completes) {
+	if len(stored) == 0 || slices.ContainsFunc(stored, completes) {
 		return
 	}
 	for _, o := range basic {
