@@ -7,6 +7,7 @@ import (
 
 	"github.com/postroad/postroad/node/categorize"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/provider"
 	"github.com/postroad/postroad/node/outbound/deliver"
 )
 
@@ -35,6 +36,8 @@ func (p *Pipeline) callOut(ctx context.Context, to mail.Address) mail.Outcome {
 	case hop.Kind == mail.HopFail || hop.Kind == mail.HopUnreachable:
 		return mail.Defer(hop.Status, hop.Reason)
 	case hop.Kind == mail.HopNode || hop.Kind == mail.HopLocal || hop.Kind == mail.HopDrop || hop.Options.Remote:
+		return passes
+	case provider.OfHop(hop).Graph: // it cannot be asked about an address, and each check would cost a token
 		return passes
 	}
 	c := p.Agent.Check(ctx, hop, &mail.Transaction{Envelope: env, Targets: r.Targets, Content: emptyMessage{}})

@@ -86,6 +86,35 @@ func TestConnectorPresetsAreChecked(t *testing.T) {
 	}
 }
 
+func TestGraphTakesOnlyTokensAndNoSettingOfSMTP(t *testing.T) {
+	const graph = "preset: microsoft365-graph, "
+	const token = graph + "credentials: {user: scan@example.com, oauth: {tenant: example.com, clientId: 11111111-2222-3333-4444-555555555555, secretFile: /s}}"
+	for fields, want := range map[string]string{
+		token:                     "",
+		token + ", tls: verified": "",
+		token + `, smartHosts: ["graph.microsoft.us:443"], bandwidth: 1Mbit/s`: "",
+		graph + "disabled: true": "credentials: must have oauth",
+		graph + login:            "credentials: must have oauth",
+		graph + "credentials: {user: scan@example.com, oauth: {serviceAccountFile: /g}}": "credentials: must have oauth",
+		token + ", smartHosts: [a.example, b.example]":                                   "only one host",
+		token + ", tls: required":                                                        "tls: is a setting of SMTP",
+		token + ", implicitTls: true":                                                    "implicitTls: is a setting of SMTP",
+		token + ", certificateNames: [a.example]":                                        "certificateNames: is a setting of SMTP",
+		token + ", clientCertificate: {certificateFile: /c, keyFile: /k}":                "clientCertificate: is a setting of SMTP",
+		token + ", remoteTriggered: true":                                                "remoteTriggered: is a setting of SMTP",
+	} {
+		var got string
+		for _, p := range directory.Validate(connectorWith(t, fields)) {
+			if strings.Contains(p.Error(), "SMTPConnector/out") && !strings.Contains(p.Error(), "guid") {
+				got += p.Error() + "\n"
+			}
+		}
+		if want == "" && got != "" || !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", fields, got, want)
+		}
+	}
+}
+
 func TestHighVolumeEmailHasItsOwnSizeAndScope(t *testing.T) {
 	const hve = `preset: microsoft365-hve, credentials: {user: u, oauth: {tenant: t.example, clientId: c, secretFile: /s`
 	for fields, want := range map[string]string{

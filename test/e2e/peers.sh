@@ -29,6 +29,8 @@ installed="$installed amavisd-new rspamd opendkim opendkim-tools clamav-milter c
 installed="$installed postgrey postfix-policyd-spf-python"
 # The comparison with Postfix needs its users' delivery program, its passwords and its tables.
 installed="$installed procmail sasl2-bin postfix-ldap postfix-pcre postfix-mta-sts-resolver postfix-sqlite sqlite3"
+# An HTTP proxy, for mail to Microsoft Graph.
+installed="$installed tinyproxy-bin"
 # Backups are encrypted in its format.
 installed="$installed age"
 # Unpacked rich text is compared with its files.

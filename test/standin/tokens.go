@@ -186,7 +186,7 @@ func (s *Tokens) microsoft(r *http.Request) *TokenError {
 	case form.Get("client_id") != ClientID:
 		return &TokenError{400, "unauthorized_client",
 			"AADSTS700016: Application with identifier '" + form.Get("client_id") + "' was not found in the directory."}
-	case form.Get("scope") != mailboxScope && form.Get("scope") != highVolumeScope:
+	case form.Get("scope") != mailboxScope && form.Get("scope") != highVolumeScope && form.Get("scope") != graphScope:
 		return &TokenError{400, "invalid_scope", "AADSTS1002012: The provided value for scope is not valid."}
 	case form.Get("client_assertion_type") == "urn:ietf:params:oauth:client-assertion-type:jwt-bearer":
 		return s.assertion(form.Get("client_assertion"), "https://"+r.Host+r.URL.Path)

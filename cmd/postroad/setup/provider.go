@@ -27,6 +27,14 @@ func (a Answers) provider() provider.Provider { return provider.Named(a.Provider
 
 func usesEntra(p provider.Provider) bool { return p.Takes(provider.ByEntra) }
 
+func takesOnlyEntra(p provider.Provider) bool { return p.SignIn == provider.ByEntra }
+
+// needsTenant says whether the provider or the other answers rule a password out.
+func (a *Answers) needsTenant() bool {
+	hasClientID := a.ProviderClientID != "" && a.ProviderClientID != none
+	return takesOnlyEntra(a.provider()) || usesEntra(a.provider()) && hasClientID
+}
+
 func hasRegions(p provider.Provider) bool { return p.HostFrom == provider.FromRegion }
 
 // providerQuestions are the answers that describe the connector internet and the rule one-sender.
@@ -49,9 +57,10 @@ func (a *Answers) providerQuestions() []question {
 			asked: func() bool { return namesUser() || relay() && a.Provider == "" && a.SmartHost != "" }, needed: namesUser,
 			lacking: "the user name of your SMTP credentials"},
 		{flag: "provider-tenant", value: &a.ProviderTenant, check: a.checkTenant,
-			text:  "Your tenant for OAuth, such as example.onmicrosoft.com. To sign in with a password, answer none",
-			asked: func() bool { return usesEntra(a.provider()) }, needed: func() bool { return usesEntra(a.provider()) && a.ProviderClientID != "" && a.ProviderClientID != none },
-			lacking: "OAuth needs both the tenant and the client ID"},
+			text:  "Your tenant for OAuth, such as example.onmicrosoft.com. Only a sign-in with a password needs none",
+			asked: func() bool { return usesEntra(a.provider()) }, needed: a.needsTenant,
+			lacking: "OAuth needs both the tenant and the client ID, and " + providersThat(takesOnlyEntra) + " takes no password; " +
+				"register an application in Microsoft Entra"},
 		{flag: "provider-client-id", value: &a.ProviderClientID, text: "The application (client) ID", check: a.checkClientID,
 			asked: func() bool { return a.ProviderTenant != "" }, needed: func() bool { return a.ProviderTenant != "" },
 			lacking: "OAuth needs both the tenant and the client ID"},
@@ -148,6 +157,8 @@ func (a *Answers) checkProviderFlags() error {
 		return errors.New("--provider-user: also give --provider or --smart-host")
 	case direct && a.Sender != "" && a.Type != TypeRelay:
 		return errors.New("--sender: also give --provider or --smart-host")
+	case a.provider().Graph && a.SmartHost != "":
+		return errors.New("--smart-host: Microsoft Graph has its own host; leave the flag out, and name a proxy in the node's variable HTTPS_PROXY")
 	case a.provider().RefusesCredentials() && a.ProviderUser != "":
 		return errors.New("--provider-user: Microsoft's connector recognises your IP address or certificate, and has no sign-in; leave the flag out")
 	}

@@ -66,6 +66,8 @@ func TestObjectsOfEachProvider(t *testing.T) {
 		{Answers{Provider: "microsoft365-submission", ProviderTenant: "example.onmicrosoft.com", ProviderClientID: clientID, ProviderSecretFile: pair},
 			"preset: microsoft365-submission, " + entra + ", certificateFile: /e/microsoft365-submission-certificate.secret, " +
 				"keyFile: /e/microsoft365-submission-certificate.secret}}", all},
+		{Answers{Provider: "microsoft365-graph", ProviderTenant: "example.onmicrosoft.com", ProviderClientID: clientID, ProviderSecretFile: password},
+			"preset: microsoft365-graph, " + entra + ", secretFile: /e/microsoft365-graph-oauth.secret}}", all},
 		{Answers{Provider: "Google-Relay"}, "preset: google-relay", spared},
 		{Answers{Provider: "gmail", ProviderSecretFile: password}, "preset: gmail, credentials: {user: " + devices + ", passwordFile: /e/gmail.secret}", all},
 		{Answers{Provider: "gmail", ProviderSecretFile: secretIn(t, "\ufeff{\r\n\"private_key\": \"hush\"\r\n}")},
@@ -150,9 +152,12 @@ func TestBadProviderFlags(t *testing.T) {
 		"must be the ID of your tenant":               {Provider: "microsoft365-submission", Sender: devices, ProviderTenant: "common"},
 		"must be the application (client) ID":         {Provider: "microsoft365-submission", Sender: devices, ProviderTenant: "example.com", ProviderClientID: "hush"},
 		"takes no password":                           {Provider: "microsoft365-connector", ProviderSecretFile: password},
-		"--sender: also give":                         {Sender: devices},
-		"only used with --provider or --smart-host":   {ProviderSecretFile: password},
-		"a name is required with a secret":            {SmartHost: "192.0.2.1", ProviderSecretFile: password},
+		"microsoft365-graph takes no password":        {Provider: "microsoft365-graph", Sender: devices, ProviderSecretFile: password},
+		"Microsoft Graph has its own host": {Provider: "microsoft365-graph", Sender: devices, SmartHost: "proxy.example.com:3128",
+			ProviderTenant: "example.com", ProviderClientID: clientID, ProviderSecretFile: password},
+		"--sender: also give":                       {Sender: devices},
+		"only used with --provider or --smart-host": {ProviderSecretFile: password},
+		"a name is required with a secret":          {SmartHost: "192.0.2.1", ProviderSecretFile: password},
 	} {
 		a = onRelay(a)
 		if err := new(prompter).complete(t.Context(), &a); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hush") {

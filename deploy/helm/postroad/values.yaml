@@ -49,6 +49,8 @@ secrets: []
 # A Secret of the type kubernetes.io/tls, such as one from cert-manager, for SMTP and the HTTP API. Without it,
 # the pods show certificates of the organisation's own CA, which have the names of the Service.
 tlsSecret: ""
+# Further variables of the node's container, each with name and value or valueFrom, such as HTTPS_PROXY. A change restarts the pods.
+extraEnv: []
 
 service:
   # With LoadBalancer and NodePort, the Service keeps the addresses of clients.

@@ -86,7 +86,11 @@ func (w *world) dnsUses() (uses []dnsUse) {
 			// Without a connector the node delivers by MX whether or not anybody wants it to.
 			uses = append(uses, dnsUse{e.Hop.VirtualServer, exposed || !e.Hop.Connector.IsZero(), ""})
 		}
-		for _, host := range e.Hop.Hosts {
+		dialled := e.Hop.Hosts
+		if proxy, _ := w.Stages.Agent.GraphProxy(e.Hop); proxy != nil { // the check smart-host reports a proxy that is no URL
+			dialled = []string{proxy.Host}
+		}
+		for _, host := range dialled {
 			if name := hostName(host); e.Hop.Kind == mail.HopSmartHost && name != "" && !w.Stages.DNS.InHostsFile(name) {
 				uses = append(uses, dnsUse{e.Hop.VirtualServer, true, name})
 			}

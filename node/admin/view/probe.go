@@ -3,6 +3,7 @@ package view
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/internal/syntax"
@@ -217,6 +218,10 @@ func Dialogue(m *probev1.DialogueResponse) string {
 func dialogueVerdict(m *probev1.DialogueResponse, node string) string {
 	switch m.GetVerdict() {
 	case probev1.Verdict_VERDICT_ACCEPTED:
+		if speaksHTTP(m) {
+			return fmt.Sprintf("OK: %s answers, and the node has a token. %s "+
+				"Only a message shows whether the application may send, and whether the host takes the sender and the recipient.", m.GetRemote(), protection(m))
+		}
 		return fmt.Sprintf("OK: %s accepts the sender and the recipient. %s No message was sent, so the host may still refuse the content.",
 			m.GetRemote(), protection(m))
 	case probev1.Verdict_VERDICT_STORED:
@@ -231,6 +236,11 @@ func dialogueVerdict(m *probev1.DialogueResponse, node string) string {
 		"tls": "TLS", "auth": "Authentication", "mail": "MAIL FROM", "rcpt": "RCPT TO",
 	}[m.GetStep()], m.GetStep())
 	return fmt.Sprintf("%s %s failed%s: %s", verdict, step, clause(" at ", m.GetRemote()), withStatus(m.GetStatus(), m.GetReason()))
+}
+
+// speaksHTTP reports whether a dialogue is one with Microsoft Graph, to which no address can be offered without a message.
+func speaksHTTP(m *probev1.DialogueResponse) bool {
+	return slices.ContainsFunc(m.GetLines(), func(l *probev1.Line) bool { return l.GetDirection() == ">" && strings.HasPrefix(l.GetText(), "GET ") })
 }
 
 func protection(m *probev1.DialogueResponse) string {

@@ -132,8 +132,8 @@ func (c *graphClient) send(ctx context.Context, t *mail.Transaction, m graphCopy
 			return *failure, false
 		}
 		c.noteTimes(t.Transfer, began)
-		o := &c.hop.Options
-		if answer.Status != http.StatusUnauthorized || renewed || !c.agent.opts.Tokens.Refused(*o.OAuth, o.Account, token) {
+		login := &c.hop.Options
+		if answer.Status != http.StatusUnauthorized || renewed || !c.agent.opts.Tokens.Refused(*login.OAuth, login.Account, token) {
 			return answer.Outcome(c.remote()), answer.RefusesRecipient()
 		}
 	}

@@ -19,6 +19,12 @@ func TestLint(t *testing.T) {
 	}
 }
 
+func TestTheNodeGetsAProxy(t *testing.T) {
+	const variables = `[{name: HTTPS_PROXY, value: "http://proxy.example.com:3128"}]`
+	pod := render(t, least, "provider: microsoft365-graph\nextraEnv: "+variables)[statefulSet].at("spec.template.spec")
+	pod.at("containers").named("postroad").has(t, "env", variables)
+}
+
 // Argo CD and Flux render the chart again and again, and without a cluster.
 func TestRendersTheSameEachTime(t *testing.T) {
 	first := template(t, source, guide(t), extras).OK(t).Stdout

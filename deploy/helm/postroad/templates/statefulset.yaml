@@ -66,6 +66,10 @@ spec:
           # is deleted during its start could run on for the whole grace period.
           lifecycle:
             preStop: {sleep: {seconds: 2}}
+          {{- with .Values.extraEnv }}
+          env:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
           ports:
             - {name: smtp, containerPort: 25}
             - {name: submission, containerPort: 587}
