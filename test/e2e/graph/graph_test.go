@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/postroad/postroad/test/e2e/harness"
 	"github.com/postroad/postroad/test/standin"
@@ -94,6 +95,17 @@ func TestAScanIsStreamedThroughAProxy(t *testing.T) {
 		harness.Letter(mailbox, pat, "huge@example.test", scan.String()+scan.String()[:18e6]), pat))
 	harness.Has(t, c.WaitMail(patience, "relay", "olav@example.test", "Graph HTTP 413"), "Status: 5.3.4")
 	shows(t, c, "doctor --check smart-host-size", "WARN", "413", "maxMessageSize")
+}
+
+func TestTheBandwidthCountsTheEncodedCall(t *testing.T) {
+	w := newWorld(t)
+	c := harness.Up(t, oneRelay+strings.Replace(w.connector(), "preset:", "bandwidth: 800kbit/s, preset:", 1))
+	harness.Must(t, c.Send("relay", mailbox, "paced@example.test", strings.Repeat(strings.Repeat("x", 73)+"\r\n", 6000), pat))
+	w.takes(t, "paced@example.test", pat)
+	// The call has 600 kB, which need six seconds. A busy machine only makes it slower.
+	if took := w.Accepted()[0].At.Sub(w.Calls()[0]); took < 3*time.Second {
+		t.Errorf("the call has taken only %v", took)
+	}
 }
 
 func TestEachCureEndsItsHold(t *testing.T) {

@@ -22,7 +22,7 @@ const (
 func TestMain(m *testing.M) { harness.Isolate(m, harness.LocalResolver) }
 
 const oneRelay = `
-- {kind: Organization, name: example, spec: {postmaster: olav@example.test, maxMessageSize: 60MB, linkState: {keepalive: 1s}}}
+- {kind: Organization, name: example, spec: {postmaster: olav@example.test, maxMessageSize: 60MB, failedMail: {keep: true}, linkState: {keepalive: 1s}}}
 - {kind: RecipientPolicy, name: default, spec: {domains: [{domain: example.test, shared: true}]}}
 - {kind: RoutingGroup, name: oslo}
 - {kind: Server, name: relay, spec: {routingGroup: oslo, fqdn: relay.example.test, smtpAddress: "127.0.0.1:2501"}}
