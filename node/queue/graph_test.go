@@ -126,6 +126,17 @@ func TestGraphGetsANewTokenAtOnce(t *testing.T) {
 	})
 }
 
+func TestGraphGetsNoAddressThatItCouldDecode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, g := graphOffice(t)
+		o.send(0, mailbox, "=?utf-8?q?eve?=@example.net", "pat@example.net")
+		time.Sleep(time.Minute)
+		if got := g.Accepted(); len(got) != 1 || len(got[0].To) != 1 || len(o.bounces(0)) != 1 {
+			t.Errorf("Graph has %+v, and the bounces are %q", got, o.bounces(0))
+		}
+	})
+}
+
 func TestARecipientThatGraphRefusesBouncesAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o, g := graphOffice(t)

@@ -101,6 +101,9 @@ func (c *graphClient) copies(d *delivery, decide func([]int, mail.Outcome)) (all
 		if refusal == nil {
 			refusal = pl.check(pl.targets[i].Address)
 		}
+		if refusal == nil && !graph.CanName(pl.targets[i].Address) {
+			refusal = new(mail.Fail(mail.StatusBadSyntax, `the recipient's address has "=?", which Microsoft Graph could read as another address`))
+		}
 		if refusal != nil {
 			decide([]int{i}, *refusal)
 			continue

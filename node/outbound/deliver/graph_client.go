@@ -119,7 +119,7 @@ func (c *graphClient) reach(ctx context.Context) (err error) {
 	}
 	c.roundTrip = time.Since(*asked.Load())
 	if answer := c.hear(response, ""); answer.Status >= http.StatusInternalServerError {
-		return c.refused(PhaseGreeting, answer.Outcome(c.remote()))
+		return c.refused(PhaseGreeting, answer.Unavailable(c.remote()))
 	}
 	return nil
 }

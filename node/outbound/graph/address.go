@@ -44,6 +44,10 @@ func Address(old header.Fields, recipients []mail.Address) header.Fields {
 	return fields
 }
 
+// CanName reports whether an address means the same in a header. Some readers decode an encoded word even in a local part, and
+// would then find another recipient.
+func CanName(a mail.Address) bool { return !strings.Contains(a.Local, "=?") }
+
 // withoutStrayOctets replaces a bare CR and a NUL, behind which some readers would find another field.
 func withoutStrayOctets(f header.RawField) header.RawField {
 	return header.RawField(strings.NewReplacer("\r\n", "\r\n", "\r", " ", "\x00", " ").Replace(string(f)))

@@ -79,36 +79,41 @@ func (a Answer) refuses(code string) bool { return a.Status/100 == 4 && a.Code =
 
 // Outcome returns the outcome for all recipients of the call. Only three known refusals bounce the mail.
 func (a Answer) Outcome(remote string) mail.Outcome {
-	reply := func(code int, subject, detail uint16) mail.Outcome {
-		status := mail.Status{Class: uint16(code / 100), Subject: subject, Detail: detail}
-		return mail.FromReply(mail.Reply{Code: code, Status: status, Lines: []string{a.String()}}, remote)
-	}
 	var o mail.Outcome
 	switch {
 	case a.Status == http.StatusAccepted:
 		a.Message = "handed over"
-		o = reply(250, 0, 0)
+		o = a.reply(remote, 250, 0, 0)
 		o.Relayed = true // Graph has no parameter with which to ask for a report.
 	case a.Status == http.StatusRequestEntityTooLarge, a.refuses("ErrorMessageSizeExceeded"):
-		o = reply(552, 3, 4)
+		o = a.reply(remote, 552, 3, 4)
 	case a.RefusesRecipient():
-		o = reply(553, 1, 3)
+		o = a.reply(remote, 553, 1, 3)
 	case a.refuses("ErrorMimeContentInvalidBase64String"):
-		o = reply(554, 6, 0)
+		o = a.reply(remote, 554, 6, 0)
 	case a.Status == http.StatusTooManyRequests:
-		o = reply(450, 7, 0)
+		o = a.reply(remote, 450, 7, 0)
 		if o.RetryAfter = a.RetryAfter; o.RetryAfter == 0 {
 			o.RetryAfter = usualPause
 		}
 	case a.Status == http.StatusServiceUnavailable:
-		o = reply(451, 3, 2)
+		o = a.Unavailable(remote)
 		o.RetryAfter = a.RetryAfter
 	case a.Status/100 == 3, a.Status/100 == 4:
-		o = reply(450, 0, 0)
+		o = a.reply(remote, 450, 0, 0)
 	default:
-		// The mail may have left, as after a timeout inside Microsoft. Each quick retry would then be another copy.
-		o = reply(451, 3, 0)
+		// The mail may have left, as after a timeout inside Microsoft. Each quick retry would then be another copy. The reply
+		// must not read as a trouble of the host, or the link would be degraded, and bridgeheads would pass the mail back and forth.
+		o = a.reply(remote, 450, 0, 0)
 		o.Unanswered = true
 	}
 	return o
+}
+
+// Unavailable returns the outcome of an answer which shows that Graph is out of order, and has taken no mail.
+func (a Answer) Unavailable(remote string) mail.Outcome { return a.reply(remote, 451, 3, 2) }
+
+func (a Answer) reply(remote string, code int, subject, detail uint16) mail.Outcome {
+	status := mail.Status{Class: uint16(code / 100), Subject: subject, Detail: detail}
+	return mail.FromReply(mail.Reply{Code: code, Status: status, Lines: []string{a.String()}}, remote)
 }

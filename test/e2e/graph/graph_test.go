@@ -157,7 +157,33 @@ func TestASpareConnectorTakesOverWhileGraphFails(t *testing.T) {
 	for n := range 5 {
 		spare.Wait(fmt.Sprintf("pat%d@partner%[1]d.test", n), "outage")
 	}
-	shows(t, c, "linkstate list", "degraded")
+
+	w.Fail()
+	sent := 0
+	harness.Eventually(t, 2*patience, func() error {
+		if len(w.Accepted()) > 0 {
+			return nil
+		}
+		sent++
+		send(t, c, fmt.Sprint("afterwards", sent), "", pat)
+		return fmt.Errorf("Graph has got none of %d later messages", sent)
+	})
+}
+
+// Graph sends each message although it answers 504, or closes the connection.
+func TestBridgeheadsDoNotPassOnMailThatMayHaveLeft(t *testing.T) {
+	const messages = 8
+	w := newWorld(t)
+	c := harness.Up(t, oneRelay+secondServer+w.connector())
+	w.Fail(append(slices.Repeat([]standin.GraphError{{Status: 504, Sends: true}}, messages-1), standin.GraphError{Sends: true})...)
+	for n := range messages {
+		send(t, c, fmt.Sprint("doubt", n), "", fmt.Sprintf("pat%d@partner%[1]d.test", n))
+	}
+	w.takes(t, "doubt0", "pat0@partner0.test")
+	time.Sleep(10 * time.Second) // A degraded link would have moved its mail by now.
+	for n := range messages {
+		w.takes(t, fmt.Sprint("doubt", n), fmt.Sprintf("pat%d@partner%[1]d.test", n))
+	}
 }
 
 func TestDoctorNamesAProxyThatRefuses(t *testing.T) {
@@ -170,16 +196,13 @@ func TestDoctorNamesAProxyThatRefuses(t *testing.T) {
 // A node of the previous release would speak SMTP to Graph, so it must be named before it gets such mail.
 func TestApplyNamesANodeThatDoesNotKnowGraph(t *testing.T) {
 	w := newWorld(t)
-	c := harness.Up(t, oneRelay+`
-- {kind: Server, name: older, spec: {routingGroup: oslo, fqdn: older.example.test, smtpAddress: "127.0.0.1:2502"}}
-- {kind: VirtualServer, name: older, spec: {server: older, bindings: ["127.0.0.1:2502"], relay: {networks: [127.0.0.1]}}}
-`)
-	c.Terminate(c.Node("older").PID)
-	c.StartNodeWith(harness.Previous(t, "postroad"), "older")
+	c := harness.Up(t, oneRelay+secondServer)
+	c.Terminate(c.Node("second").PID)
+	c.StartNodeWith(harness.Previous(t, "postroad"), "second")
 	applied := c.AtNode("relay", strings.Replace(w.connector(), "preset:", "localBridgeheads: [relay], preset:", 1), "apply", "-f", "-").OK(t)
-	harness.Has(t, harness.OneLine(applied.Stdout+applied.Stderr), "microsoft365-graph", "does not know it: older")
+	harness.Has(t, harness.OneLine(applied.Stdout+applied.Stderr), "microsoft365-graph", "does not know it: second")
 
 	c.Settle()
-	harness.Must(t, c.Send("older", mailbox, "relayed@example.test", "A page.", pat))
+	harness.Must(t, c.Send("second", mailbox, "relayed@example.test", "A page.", pat))
 	w.takes(t, "relayed@example.test", pat)
 }

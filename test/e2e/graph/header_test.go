@@ -19,7 +19,7 @@ import (
 func people() []mail.Address {
 	return []mail.Address{
 		{Local: "ann", Domain: "a.test"}, {Local: "Bob.B+tag", Domain: "b.test"}, {Local: "o'neil", Domain: "xn--bcher-kva.test"},
-		{Local: "two words", Domain: "a.test"}, {Local: "x@y.test,z", Domain: "c.test"}, {Local: "root", Domain: "[192.0.2.1]"},
+		{Local: "two words", Domain: "a.test"}, {Local: "x@y.test,z", Domain: "c.test"}, {Local: "SRS0=x=y=a.test=b", Domain: "c.test"},
 	}
 }
 

@@ -30,6 +30,11 @@ const oneRelay = `
 - {kind: Recipient, name: olav, spec: {addresses: [olav@example.test], mailbox: {homeServer: relay}}}
 `
 
+const secondServer = `
+- {kind: Server, name: second, spec: {routingGroup: oslo, fqdn: second.example.test, smtpAddress: "127.0.0.1:2502"}}
+- {kind: VirtualServer, name: second, spec: {server: second, bindings: ["127.0.0.1:2502"], relay: {networks: [127.0.0.1]}}}
+`
+
 // world is what lies beyond the nodes.
 type world struct {
 	*standin.Graph
