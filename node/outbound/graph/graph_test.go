@@ -54,7 +54,8 @@ func FuzzAddress(f *testing.F) {
 			return
 		}
 		m, err := standin.ReadWithGo(text + "\r\n")
-		if slices.Sort(m.To); err != nil || !slices.Equal(m.To, []string{"a@x", "b@x"}) {
+		slices.Sort(m.To)
+		if err != nil || !slices.Equal(m.To, []string{"a@x", "b@x"}) {
 			t.Fatalf("%q has the recipients %q, %v", text, m.To, err)
 		}
 		if strings.ContainsAny(strings.ReplaceAll(text, "\r\n", ""), "\r\x00") {

@@ -81,7 +81,8 @@ func TestTheHeaderNamesExactlyTheRecipients(t *testing.T) {
 			want = append(want, a.Local+"@"+a.Domain)
 		}
 		slices.Sort(want)
-		if slices.Sort(m.To); !slices.Equal(m.To, slices.Compact(want)) {
+		slices.Sort(m.To)
+		if !slices.Equal(m.To, slices.Compact(want)) {
 			t.Fatalf("the recipients are %q in\n%s", m.To, sent)
 		}
 		if shown, _, _ := strings.Cut("\r\n"+m.Content, "\r\n\r\n"); strings.Contains(shown, "blind@") {
