@@ -90,7 +90,7 @@ func TestGraphsAnswersHoldDeferOrBounce(t *testing.T) {
 		status       int
 		code, result string // the result is a bounce, the cause of a hold, or empty for a deferral
 	}{
-		{403, "ErrorAccessDenied", "sign-in"}, {404, "MailboxNotEnabledForRESTAPI", "sign-in"}, {403, "ErrorSendAsDenied", "sender"},
+		{403, "ErrorAccessDenied", "permission"}, {404, "MailboxNotEnabledForRESTAPI", "sign-in"}, {403, "ErrorSendAsDenied", "sender"},
 		{403, "ErrorQuotaExceeded", "mailbox-full"}, {403, "ErrorSubmissionQuotaExceeded", "quota"}, {429, "ErrorExceededMessageLimit", "quota"},
 		{403, "ErrorMessageSubmissionBlocked", "blocked"}, {400, "ErrorOfNextYear", ""}, {302, "", ""},
 		{413, "", "bounce"}, {400, "ErrorMessageSizeExceeded", "bounce"},

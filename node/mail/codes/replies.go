@@ -36,7 +36,7 @@ var knownReplies = []knownReply{
 
 	// These rows are for Microsoft Graph, whose answers package graph writes as replies. Its other errors fit rows for SMTP.
 	{meaning: OurAccount, phrases: []string{"graph http 403 erroraccessdenied", "graph http 403 authorization_requestdenied"},
-		refusal: Refusal{causeSignIn, "the application may not send from this mailbox",
+		refusal: Refusal{causePermission, "the application may not send from this mailbox",
 			"give the application the role Application Mail.Send for the mailbox with New-ManagementRoleAssignment, and wait up to two hours for it",
 			true, false}},
 	{meaning: OurAccount, phrases: []string{"graph http 401"},

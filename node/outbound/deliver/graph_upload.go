@@ -68,12 +68,13 @@ func (c *graphClient) unanswered(body *graphBody, err error, ours bool) mail.Out
 	if ours {
 		o = mail.Defer(mail.StatusNoAnswer, "the connection was given up: "+err.Error())
 	}
-	c.failed = c.refused("", o)
-	if handed == body.encoded.Length {
-		// With the status of a broken connection, the queue would try again at once, and Graph cannot tell that it has the message already.
-		o = mail.Defer(mail.Status{Class: 4, Subject: 3}, "Microsoft Graph may have taken the message, but "+o.Text)
-		o.Unanswered = true
+	if handed < body.encoded.Length {
+		c.failed = c.refused("", o)
+		return o
 	}
+	// After a failed connection, the mail would be tried again at once or elsewhere, and Graph cannot tell that it has it already.
+	o = mail.Defer(mail.Status{Class: 4, Subject: 3}, "Microsoft Graph may have taken the message, but "+o.Text)
+	o.Unanswered = true
 	return o
 }
 
