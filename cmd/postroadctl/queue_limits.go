@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,7 +17,8 @@ func queueLimits(c *cli) *cobra.Command {
 		Short: "Show how much of your providers' limits is used",
 		Long: `Show the limits of each account at a provider, and how much of them is used. The limits come from
 the preset or the field limits of an SMTPConnector. The table has a row for each node that sends
-with the account.`,
+with the account. A second table shows how much each client has sent in 24 hours, how much of its
+mail waits, and whether it has reached its share of a daily limit.`,
 		Args: needs(),
 		RunE: c.run(func(ctx context.Context, _ []string) error {
 			m, err := queuev1.NewQueueServiceClient(c.conn).List(ctx, &queuev1.ListRequest{Node: c.passedOn(), AllNodes: c.node == "", PageSize: 1})
@@ -27,7 +29,7 @@ with the account.`,
 			if len(m.GetAccounts()) == 0 && c.format == "table" {
 				err = printText(c.out, "no node that answered sends over a connector with a preset or limits\n")
 			} else {
-				err = c.answerTable(m, view.ProviderLimits(m.GetAccounts()))
+				err = c.answerTables(m, view.ProviderLimits(m.GetAccounts()), view.ProviderClients(m.GetAccounts(), time.Now()))
 			}
 			return cmp.Or(err, c.missing(m.GetMissing()))
 		}),

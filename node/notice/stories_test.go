@@ -189,3 +189,13 @@ func TestKillsAreToldAfterOneSighting(t *testing.T) {
 		w.expect(31*time.Second, "fail node-killed b")
 	})
 }
+
+func TestUrgentWarningDoesNotWaitLikeOthers(t *testing.T) {
+	simulate(t, "a", channels, func(w *world) {
+		expiry := fault(doctor.Warn, doctor.SecretExpiring, "SMTPConnector/out", "a")
+		w.fail(expiry)
+		w.expect(7*time.Minute, "warn secret-expiring a")
+		w.fail(expiry, fault(doctor.Warn, doctor.BusyClient, "client 192.0.2.1", "a"))
+		w.expect(promised, "warn client-floods a")
+	})
+}

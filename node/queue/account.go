@@ -13,8 +13,9 @@ import (
 func (f *connection) admit(d *delivery) bool {
 	all, targets := d.parts, d.Targets
 	d.parts, d.Targets = nil, nil
+	d.client = schedule.IdentityOf(d.Envelope)
 	f.dispatcher.do(func(now int64) {
-		room := f.dispatcher.sched.Admit(f.id, len(targets), now)
+		room := f.dispatcher.sched.Admit(f.id, d.client, len(targets), now)
 		for _, p := range all {
 			n := min(len(p.plan), room-len(d.Targets))
 			if n == 0 {
@@ -34,14 +35,14 @@ func (f *connection) admit(d *delivery) bool {
 }
 
 // spend counts a finished transaction against its account. A lost reply counts as accepted, because the provider may have the mail.
-func (f *connection) spend(outcomes []mail.Outcome) {
+func (f *connection) spend(who schedule.Identity, outcomes []mail.Outcome) {
 	accepted := 0
 	for _, o := range outcomes {
 		if o.Result == mail.Delivered || o.Unanswered || broken(o) && o.Reply == nil {
 			accepted++
 		}
 	}
-	f.dispatcher.do(func(now int64) { f.dispatcher.sched.Spent(f.id, len(outcomes), accepted, now) })
+	f.dispatcher.do(func(now int64) { f.dispatcher.sched.Spent(f.id, who, len(outcomes), accepted, now) })
 }
 
 // noteAlarm performs an EffectAlarm. The caller holds mu.
@@ -62,12 +63,6 @@ func (d *dispatcher) Alarmed() <-chan struct{} { return d.alarmed }
 // Alarms lists the reasons for which mail to providers is held.
 func (d *dispatcher) Alarms() (all []schedule.Alarm) {
 	d.do(func(now int64) { all = d.sched.Alarms(now) })
-	return all
-}
-
-// Accounts lists the limits of the accounts at providers, and their use.
-func (d *dispatcher) Accounts() (all []schedule.AccountStatus) {
-	d.do(func(now int64) { all = d.sched.Accounts(now) })
 	return all
 }
 

@@ -61,6 +61,7 @@ type delivery struct {
 	admitted bool   // it counts against the limits of an account
 	serial   uint64 // numbers the transactions in the order in which they began
 	transfer mail.Transfer
+	client   schedule.Identity // set if it was admitted
 	// connecting is how long it has waited for its connection to open.
 	connecting time.Duration
 }
@@ -339,7 +340,7 @@ func (f *connection) Done(t *mail.Transaction, outcomes []mail.Outcome) {
 		}
 	}
 	if d.admitted {
-		f.spend(outcomes)
+		f.spend(d.client, outcomes)
 	}
 	f.settler.finish(d, outcomes, f)
 }

@@ -27,6 +27,7 @@ type reader struct {
 	controlRecord *controlRecord
 	quarantine    *quarantine
 	ages          ages
+	backlogs      backlogs
 }
 
 // List describes all queues: first those that are always listed, then the others by name. It reads no message.

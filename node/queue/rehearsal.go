@@ -50,6 +50,8 @@ func (r *Runner) Rehearse(router Router, sizeLimits []int64, judge func(*mailrul
 type Placement struct {
 	Key schedule.Key
 	Hop mail.Hop
+	// Client is empty if the envelope does not say where the message comes from.
+	Client schedule.Identity
 	// Failed is set if the recipient bounces and gets no queue.
 	Failed *mail.Outcome
 	// Diverted is the order of a rule that discards the message, or sends it to another address.
@@ -74,6 +76,9 @@ func (h *Rehearsal) Place(env *mail.Envelope, sender mail.Sender, t mail.Target,
 		at.Key = groups[0].key
 		at.Hop = h.planner.c.hop(groups[0].key)
 	}
+	if env.System || env.Authenticated() || env.Source().Client != "" {
+		at.Client = schedule.IdentityOf(env)
+	}
 	at.Spread = h.router.spread
 	return at
 }
@@ -81,7 +86,7 @@ func (h *Rehearsal) Place(env *mail.Envelope, sender mail.Sender, t mail.Target,
 // Obstacles lists the deliberate delays in a placement's queue; see [schedule.Scheduler.Obstacles].
 func (h *Rehearsal) Obstacles(p Placement) (texts []string) {
 	d := h.planner.dispatcher
-	d.do(func(now int64) { texts = d.sched.Obstacles(p.Key, p.Hop, now) })
+	d.do(func(now int64) { texts = d.sched.Obstacles(p.Key, p.Hop, p.Client, now) })
 	return texts
 }
 

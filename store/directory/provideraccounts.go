@@ -21,6 +21,8 @@ type ProviderAccount struct {
 	// Limits are the strictest of all its connectors. If they are in several routing groups, each
 	// group gets an equal part, because news between groups is slow and may not come at all.
 	Limits *directoryv1.ConnectorLimits
+	// Reserve says that one of its connectors has reserveQuota.
+	Reserve bool
 	// OtherGroups are the routing groups that get the other parts.
 	OtherGroups []GUID
 	// Peers are the other bridgeheads in the routing group, sorted by name. They are left out if
@@ -69,6 +71,7 @@ func (c *Configuration) providerAccount(connectors []SMTPConnector, self Server)
 	groups := map[string]bool{group: true}
 	for _, e := range connectors {
 		a.Connectors = append(a.Connectors, e.GUID)
+		a.Reserve = a.Reserve || e.Spec.GetReserveQuota()
 		if name := e.Spec.GetRoutingGroup(); !e.Spec.GetDisabled() && !groups[name] {
 			other, _ := c.Group(name)
 			groups[name] = true

@@ -49,6 +49,8 @@ type Check struct {
 	Title string
 	// Consequence is set for a finding so grave that people must hear of it even if it is only the effect of another.
 	Consequence string
+	// Urgent marks a check whose warnings are told in a notice as soon as failures are.
+	Urgent bool
 	// Passed is the sentence that is shown if the check finds nothing.
 	Passed string
 	// Explanation is the manual's text, in Markdown: what is checked, and why it matters.

@@ -252,10 +252,11 @@ var clusterChecks = []Check{
 			"only warns if a daily limit in the connector's `limits` holds the mail back, or if another bridgehead has taken the mail over."},
 	linkDegradedCheck,
 	spareRefusesCheck,
+	busyClientCheck,
 	{Code: MailStalled, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "No mail has stalled.",
 		Causes: []string{HostHidden, SmartHostRecovered, DiskFull, PasswordFile, PortClosed, NodeSilent, NodeRefusesMail, NodeTakesNoMail, Drained,
 			LinkDown, ServerDown, GroupCutOff, NoWayOut, Resolver, OutboundPort, SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin, Milter, LMTP,
-			MailFolder, ProviderHold, DiskSlow, LinkDegraded},
+			MailFolder, ProviderHold, DiskSlow, LinkDegraded, BusyClient},
 		Impact: Hurts, Title: "mail has stalled",
 		Explanation: "Mail waits, and the finding gives the reason of its queue. For your own nodes, mailbox stores and smart hosts, the " +
 			"check warns after a minute and fails after 15 minutes. For other people's mail hosts it warns after an hour and never fails, " +

@@ -40,6 +40,8 @@ type Queue struct {
 	// HeldUp is how long mail that is due has waited without a failure and without a limit that explains it. HeldUpBy says for what.
 	HeldUp   time.Duration
 	HeldUpBy string
+	// Restrained names the client whose share of a daily limit the mail waits for, if there is no other reason.
+	Restrained string
 }
 
 // Queues judges the mail that waits on a node, and its standing freezes.
@@ -134,6 +136,9 @@ func (q Queue) withDependencies(f Finding, reason string, names dependencies) Fi
 	f.DependsOn = names.in(strings.Join([]string{q.GetDestination(), q.GetNextHop(), q.GetConnector(), reason}, " "))
 	if v := q.GetVirtualServer(); v != "" {
 		f.DependsOn = append(f.DependsOn, "VirtualServer/"+v)
+	}
+	if q.Restrained != "" {
+		f.DependsOn = append(f.DependsOn, ClientObject(q.Restrained))
 	}
 	if q.Outside && f.Result == Warn {
 		f.DependsOn = append(f.DependsOn, OutsideQueues)

@@ -45,6 +45,7 @@ func (n *Node) ownExams() []Exam {
 		known(n.channels, doctor.NoChannel, doctor.ChannelFails),
 		known(n.webhooks, doctor.WebhookUnusable, doctor.WebhookFailing, doctor.WebhookDropped),
 		known(n.holds, doctor.ProviderHold),
+		known(n.busyClients, doctor.BusyClient),
 		known(func() []doctor.Finding { return doctor.DegradedLinks(name, topology()) }, doctor.LinkDegraded),
 		known(func() []doctor.Finding { return n.spares(topology()) }, doctor.SpareRefuses),
 		known(func() []doctor.Finding { return n.queues(topology()) }, doctor.MailStalled, doctor.MailFrozen, doctor.MailQuarantined, doctor.OutboundDisabled),

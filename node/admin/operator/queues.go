@@ -36,7 +36,7 @@ func (qs *mailQueues) WaitingQueues() (all []doctor.Queue) {
 		all = append(all, doctor.Queue{
 			Queue: qs.describe(q), Outside: q.HopKind == mail.HopMX, Unrouted: q.Wait == schedule.WaitRoute, OutboundDisabled: q.Wait == schedule.WaitOutbound,
 			Quarantine: q.Kind == schedule.KindQuarantine || q.Kind == schedule.KindPoison && q.State == schedule.Frozen,
-			HeldUp:     q.HeldUp.For, HeldUpBy: q.HeldUp.By,
+			HeldUp:     q.HeldUp.For, HeldUpBy: q.HeldUp.By, Restrained: q.Restrained,
 		})
 	}
 	for _, q := range qs.folderQueues(time.Now()) {

@@ -102,7 +102,7 @@ func Pause(items []Item, sent []time.Time, speed Speed, now time.Time) time.Dura
 		return 0
 	}
 	gap := Round
-	if !slices.ContainsFunc(items, func(it Item) bool { return it.Finding.GetResult() == doctor.Fail }) {
+	if !slices.ContainsFunc(items, func(it Item) bool { return urgent(it.Finding) }) {
 		gap = 10 * time.Minute
 	} else if len(sent) >= manyInAnHour && now.Sub(sent[len(sent)-manyInAnHour]) < speed.Of(time.Hour) {
 		gap = 5 * time.Minute

@@ -189,13 +189,19 @@ func (w *Watch) lingers(s *sighting, now time.Time) bool {
 	return now.Sub(s.explained) < w.speed.Of(aftermath)
 }
 
+// urgent says whether people must hear of a fault without the delays of a warning.
+func urgent(f *doctorv1.Finding) bool {
+	check, _ := doctor.Lookup(f.GetCode())
+	return f.GetResult() == doctor.Fail || check.Urgent
+}
+
 // ripe says whether a fault is a cause that deserves a notice.
 func (w *Watch) ripe(s *sighting, now time.Time) bool {
 	f := s.finding
 	if s.causeSince.IsZero() || w.lingers(s, now) || w.log.SilenceOf(f, now) != nil {
 		return false
 	}
-	if f.GetResult() == doctor.Warn {
+	if !urgent(f) {
 		return now.Sub(s.causeSince) >= w.speed.Of(holdWarning)
 	}
 	// A node that is killed again and again may never answer twice in a row, and its own record shows that the fault has lasted.

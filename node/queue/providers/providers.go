@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -37,6 +38,7 @@ func Accounts(conf *directory.Configuration, server string) (all []schedule.Acco
 			Connections: int(l.GetMaxConnections()), MessagesPerMinute: int(l.GetMaxMessagesPerMinute()),
 			MessagesPerDay: int(l.GetMaxMessagesPerDay()), RecipientsPerDay: int(l.GetMaxRecipientsPerDay()),
 			RecipientsPerMessage: cmp.Or(int(l.GetMaxRecipientsPerMessage()), directory.DefaultRecipientsPerMessage),
+			Reserve:              a.Reserve,
 		}
 		for _, s := range conf.Servers() {
 			if s.Name != server && s.Spec.GetRoutingGroup() == self.Spec.GetRoutingGroup() {
@@ -103,6 +105,7 @@ func (v *Usage) Tell(peer mail.GUID) func(*linkstatev1.Keepalive) {
 		for _, c := range changed {
 			k.Counts = append(k.Counts, &linkstatev1.AccountCount{
 				Account: c.Account, Server: c.Server[:], Group: c.Group[:], Run: c.Run, Version: c.Version, Day: encodeUses(c.Day, now),
+				Clients: encodeClients(c.Clients, now),
 			})
 		}
 	}
@@ -118,6 +121,7 @@ func (v *Usage) Hear(peer mail.GUID, k *linkstatev1.Keepalive) {
 	}
 	for _, w := range k.GetCounts() {
 		c := schedule.Count{Account: w.GetAccount(), Run: w.GetRun(), Version: w.GetVersion(), Day: decodeUses(w.GetDay(), now)}
+		c.Clients = decodeClients(w.GetClients(), now)
 		copy(c.Server[:], w.GetServer())
 		copy(c.Group[:], w.GetGroup())
 		r.Counts = append(r.Counts, c)
@@ -148,6 +152,27 @@ func decodeUses(wire []*linkstatev1.AccountUse, now int64) (uses schedule.Uses) 
 		uses = append(uses, schedule.Use{At: now - int64(u.GetAgeMs()), Messages: int(u.GetMessages()), Recipients: int(u.GetRecipients())})
 	}
 	return uses
+}
+
+// longestClient bounds the name of a client that another server reports.
+const longestClient = 512
+
+func encodeClients(clients schedule.ClientUses, now int64) (wire []*linkstatev1.ClientCount) {
+	for who, uses := range clients {
+		// A name that is not UTF-8 would keep the whole keep-alive from being sent.
+		wire = append(wire, &linkstatev1.ClientCount{Client: strings.ToValidUTF8(string(who), "?"), Day: encodeUses(uses, now)})
+	}
+	return wire
+}
+
+func decodeClients(wire []*linkstatev1.ClientCount, now int64) schedule.ClientUses {
+	clients := schedule.ClientUses{}
+	for _, c := range wire[:min(len(wire), schedule.ToldClients)] {
+		if len(c.GetClient()) <= longestClient {
+			clients[schedule.Identity(c.GetClient())] = decodeUses(c.GetDay(), now)
+		}
+	}
+	return clients
 }
 
 // File implements counts. A node that has nothing to remember writes no file.

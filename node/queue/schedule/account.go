@@ -28,6 +28,8 @@ type Account struct {
 	Connections, MessagesPerMinute   int
 	MessagesPerDay, RecipientsPerDay int
 	RecipientsPerMessage             int
+	// Reserve keeps the last tenth of each daily limit from the busiest client; see reserve.go.
+	Reserve bool
 
 	// Peers are the other bridgeheads that report their usage to this server. The first Senior peers rank before this server
 	// when a limit does not divide evenly.
@@ -57,7 +59,10 @@ type account struct {
 	counts *counts
 	minute Uses // this server's attempts
 	others map[mail.GUID]*peerUsage
-	flying Use // the transactions without an answer
+	// flying has the transactions without an answer, and flyingOf has them by client.
+	flying     Use
+	flyingOf   map[Identity]Use
+	restraints map[Client]*restraint
 	// sharers is the number of running bridgeheads, and rank is this server's place among them.
 	sharers, rank int
 	next          int // recipients of the transaction that is waiting for the limit
@@ -160,8 +165,11 @@ func (a *account) free(now int64) int64 {
 // piece is how many of a message's recipients one transaction takes.
 func (a *account) piece(recipients int) int {
 	most := a.RecipientsPerMessage
-	if a.RecipientsPerDay > 0 {
-		most = lesser(most, max(a.RecipientsPerDay/a.sharers, 1))
+	if limit := a.RecipientsPerDay; limit > 0 {
+		if a.Reserve {
+			limit = unreserved(limit)
+		}
+		most = lesser(most, max(limit/a.sharers, 1))
 	}
 	return max(lesser(recipients, most), 1)
 }
@@ -204,7 +212,9 @@ func (s *Scheduler) setAccounts(now int64) {
 	for _, terms := range s.senders.Accounts {
 		st := s.accountByKey(terms.Key)
 		if st == nil {
-			st = &site{account: &account{began: now, counts: &s.counts, others: map[mail.GUID]*peerUsage{}}}
+			st = &site{account: &account{
+				began: now, next: 1, counts: &s.counts, others: map[mail.GUID]*peerUsage{}, flyingOf: map[Identity]Use{}, restraints: map[Client]*restraint{},
+			}}
 			st.timer = timer{index: -1, site: st}
 			st.limit.choosers = newChoosers()
 		}
@@ -250,6 +260,7 @@ func (s *Scheduler) applyAccount(st *site, now int64) {
 	if a.hindrance(now) != unhindered {
 		s.pause(st, now)
 	}
+	s.reviewRestraints(st, now)
 	s.serveWaitLists([]*connLimit{&st.limit}, now)
 }
 
@@ -259,23 +270,34 @@ func (cs *connections) Limited(id ConnID) bool {
 	return c != nil && c.account != nil && !c.handedOver && c.link.sends()
 }
 
-// Admit returns how many recipients a connection may send a message to now. If the result is 0, the caller returns the
+// Admit returns how many recipients a connection may send a client's message to now. If the result is 0, the caller returns the
 // entries. Otherwise it calls Spent after the reply.
-func (s *Scheduler) Admit(id ConnID, recipients int, now int64) int {
+func (s *Scheduler) Admit(id ConnID, who Identity, recipients int, now int64) int {
 	c := s.conns[id]
 	if c == nil {
 		return 0
 	}
 	a := c.account.account
+	if a.shareHindrance(who, recipients, now) != unhindered {
+		if n := len(c.underway); n > 0 {
+			c.underway[n-1].entry.Client = who.Client() // a fill may not have read the envelope, and the entry must not come again
+		}
+		a.restrain(who, recipients)
+		s.reviewRestraints(c.account, now)
+		return 0
+	}
+	if r := a.restraints[who.Client()]; r != nil {
+		r.next = 1
+	}
 	n := 0
 	a.next = recipients
 	if a.hindrance(now) == unhindered {
 		n = a.piece(recipients)
 		a.next = 1
 		use := Use{Messages: 1, Recipients: n}
-		a.flying = a.flying.plus(use)
-		c.flying = c.flying.plus(use)
-		s.counts.add(&a.Account, use, Use{}, now)
+		a.fly(who, use)
+		c.flights = append(c.flights, flight{who, use})
+		s.counts.add(&a.Account, who, use, Use{}, now)
 	} else {
 		c.account.limit.choosers.owed = c.link
 	}
@@ -286,10 +308,17 @@ func (s *Scheduler) Admit(id ConnID, recipients int, now int64) int {
 }
 
 // Spent records a finished transaction: its number of recipients, and how many the provider may have accepted.
-func (s *Scheduler) Spent(id ConnID, recipients, accepted int, now int64) {
-	if c := s.conns[id]; c != nil {
-		s.book(c, Use{Messages: 1, Recipients: recipients}, Use{Messages: min(accepted, 1), Recipients: accepted}, now)
+func (s *Scheduler) Spent(id ConnID, who Identity, recipients, accepted int, now int64) {
+	c := s.conns[id]
+	if c == nil {
+		return
 	}
+	f := flight{who, Use{Messages: 1, Recipients: recipients}}
+	if i := slices.Index(c.flights, f); i >= 0 {
+		c.flights = slices.Delete(c.flights, i, i+1)
+	}
+	s.book(c, f, Use{Messages: min(accepted, 1), Recipients: accepted}, now)
+	s.reviewRestraints(c.account, now)
 }
 
 // pauseAsAsked stops all mail of a link's account for as long as any of the outcomes asks.
@@ -304,14 +333,13 @@ func (p *policies) pauseAsAsked(l *link, outcomes []mail.Outcome, now int64) {
 	}
 }
 
-func (p *policies) book(c *conn, tried, accepted Use, now int64) {
+func (p *policies) book(c *conn, tried flight, accepted Use, now int64) {
 	a := c.account.account
 	landed := Use{Messages: -tried.Messages, Recipients: -tried.Recipients}
-	a.flying = a.flying.plus(landed)
-	c.flying = c.flying.plus(landed)
+	a.fly(tried.who, landed)
 	tried.At = now
-	a.minute = a.minute.with(tried, minute, minuteGrain)
-	p.counts.add(&a.Account, landed, accepted, now)
+	a.minute = a.minute.with(tried.Use, minute, minuteGrain)
+	p.counts.add(&a.Account, tried.who, landed, accepted, now)
 	if c.account.limit.paused {
 		p.pause(c.account, now)
 	}
@@ -363,6 +391,9 @@ func (p *policies) stepAccounts(by, now int64) {
 		a := st.account
 		a.began += by
 		a.notBefore += by
+		for _, r := range a.restraints {
+			r.until += by
+		}
 		a.minute.shift(by, now)
 		for _, peer := range a.others {
 			peer.minute.shift(by, now)

@@ -1,29 +1,126 @@
 package schedule
 
+import (
+	"cmp"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/postroad/postroad/node/mail"
+)
+
 // Allowance is a limit, and how much of it is used. A limit of 0 means none.
 type Allowance struct{ Limit, Used int }
 
 // AccountStatus has the limits of an account as they hold for this server now.
 type AccountStatus struct {
-	Name string
+	Name       string
+	Connectors []mail.GUID
 	// Divided says that other routing groups have parts of the account's limits.
 	Divided bool
 	// The first two are this server's share, and the daily limits are those of its routing group.
 	Connections, MessagesPerMinute, MessagesPerDay, RecipientsPerDay Allowance
+	Reserve                                                          bool
+	// Clients have sent mail through this server or have mail waiting here. The busiest is first.
+	Clients []ClientStatus
+	// WaitingUnknown says that Clients lacks the waiting mail.
+	WaitingUnknown bool
 }
 
-// Accounts returns the same counts by which the scheduler admits mail.
-func (p *policies) Accounts(now int64) (all []AccountStatus) {
+// ClientStatus is one client's use of an account.
+type ClientStatus struct {
+	Identity Identity
+	// Here is its mail of the last 24 hours through this server, and All that of the routing group.
+	Here, All Use
+	Waiting   Use
+	// Needs is the least time that the account's limits need for the waiting mail.
+	Needs time.Duration
+	// Reached says that the client has reached its share of a daily limit, with or without a reserve.
+	Reached   bool
+	HeldUntil int64 // the end of its restraint (Unix ms); 0 if its mail is not held
+}
+
+// Backlogs has the waiting mail by the key of its account and by client.
+type Backlogs map[string]map[Identity]Use
+
+// mostListed bounds the clients in an [AccountStatus].
+const mostListed = 100
+
+// Accounts returns the same counts by which the scheduler admits mail. The scheduler knows only a part of the waiting mail,
+// so the caller counts it. nil means that it is not known.
+func (p *policies) Accounts(waiting Backlogs, now int64) (all []AccountStatus) {
 	for _, st := range p.accounts {
 		a := st.account
 		lastDay := a.counts.used(&a.Account, now-day)
 		all = append(all, AccountStatus{
-			Name: a.Name, Divided: len(a.OtherGroups) > 0,
+			Name: a.Name, Connectors: a.Connectors, Divided: len(a.OtherGroups) > 0, Reserve: a.Reserve,
 			Connections:       Allowance{a.share(a.Connections), st.limit.open},
 			MessagesPerMinute: Allowance{a.share(a.MessagesPerMinute), a.minute.since(now - minute).plus(a.flying).Messages},
 			MessagesPerDay:    Allowance{a.MessagesPerDay, lastDay.Messages},
 			RecipientsPerDay:  Allowance{a.RecipientsPerDay, lastDay.Recipients},
+			Clients:           a.clientStatus(waiting[a.Key], now), WaitingUnknown: waiting == nil,
 		})
 	}
 	return all
+}
+
+func (a *account) clientStatus(waiting map[Identity]Use, now int64) (all []ClientStatus) {
+	clients := a.counts.clients(&a.Account)
+	for who := range waiting {
+		clients[who] = true
+	}
+	for who := range clients {
+		c := ClientStatus{Identity: who, Waiting: waiting[who]}
+		if c.All, c.Here = a.counts.usedBy(&a.Account, who, now-day); c.Here.Messages+c.Waiting.Messages > 0 {
+			all = append(all, c)
+		}
+	}
+	slices.SortFunc(all, func(x, y ClientStatus) int {
+		return cmp.Or(cmp.Compare(y.Here.plus(y.Waiting).Recipients, x.Here.plus(x.Waiting).Recipients), cmp.Compare(x.Identity, y.Identity))
+	})
+	all = all[:min(len(all), mostListed)]
+	used := a.counts.used(&a.Account, now-day)
+	for i := range all {
+		c := &all[i]
+		next := Use{Messages: 1, Recipients: 1}
+		if r := a.restraints[c.Identity.Client()]; r != nil && r.until > now {
+			c.HeldUntil = r.until
+			next = a.atWorst(Use{}, Use{}, r.next)
+		}
+		c.Reached = a.beyondShare(c.All, used.plus(next)) != unhindered
+		c.Needs = span(a.needs(c.Waiting, now))
+	}
+	return all
+}
+
+// needs returns the least time (ms) in which the limits let a backlog leave. A daily limit counts only for a backlog that
+// is larger than its reserve, so that a client is not blamed for a quota that others have used up.
+func (a *account) needs(waiting Use, now int64) (ms int64) {
+	if a.MessagesPerMinute > 0 {
+		ms = int64(waiting.Messages) * minute / int64(a.share(a.MessagesPerMinute))
+	}
+	daily := func(limit int, amount func(Use) int) int64 {
+		reserve, n := limit-unreserved(limit), amount(waiting)
+		if reserve == 0 || n <= reserve {
+			return 0
+		}
+		days := (n - 1) / limit
+		fits := func(ms int) bool { return amount(a.counts.used(&a.Account, now+int64(ms)-day))+n-days*limit <= limit }
+		return int64(days)*day + int64(sort.Search(int(day), fits))
+	}
+	return max(ms, daily(a.MessagesPerDay, func(u Use) int { return u.Messages }), daily(a.RecipientsPerDay, func(u Use) int { return u.Recipients }))
+}
+
+// AccountQueues returns the key of the account for each queue whose mail leaves with one.
+func (s *Scheduler) AccountQueues() map[string]string {
+	keys := map[string]string{}
+	if len(s.accounts) == 0 {
+		return keys
+	}
+	for name, q := range s.queues {
+		if q.account != nil {
+			keys[name] = q.account.account.Key
+		}
+	}
+	return keys
 }

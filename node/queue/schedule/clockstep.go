@@ -157,10 +157,11 @@ func (s *Scheduler) stepQueue(q *queue, by, now int64) {
 	for _, e := range append([]*entry(nil), q.window.all()...) {
 		// After a step forward the entries are due early, which costs at most one attempt.
 		if by < 0 && !q.key.Held {
-			e.reset(e.at + by)
+			e.reset(e.ownAt + by)
 		}
 		s.watch(e)
 	}
+	q.followRestraints()
 	s.refresh(q, now)
 }
 

@@ -50,7 +50,7 @@ type conn struct {
 	// site, account and line are those that its link had when it was dialled.
 	site, account *site
 	line          *throttle
-	flying        Use // transactions that Admit allowed and that have no reply yet
+	flights       []flight
 }
 
 // Worked records that the peer replied to a message.
@@ -139,8 +139,8 @@ func (s *Scheduler) Closed(id ConnID, end Ending, now int64) {
 	}
 	l.bulk -= c.bulk
 	s.timers.set(&c.timer, 0)
-	if c.flying.Messages > 0 {
-		s.book(c, c.flying, c.flying, now)
+	for _, f := range c.flights {
+		s.book(c, f, f.Use, now)
 	}
 	s.removeConn(c)
 	if end.Err != "" {

@@ -23,6 +23,8 @@ type Count struct {
 	// Version orders the copies of a count. The highest wins.
 	Version int64
 	Day     Uses
+	// Clients has the parts of Day by client. It may lack clients that have sent little, and a server of an older version drops it.
+	Clients ClientUses `json:",omitempty"`
 }
 
 type count struct {
@@ -31,13 +33,19 @@ type count struct {
 	flying  Use   // transactions without a reply; only in an own count
 	stamp   int64 // the value of counts.stamp at its last change
 	changed int64 // Unix ms
+	// bare says that the newest copy came without clients, so Clients is that of an earlier copy.
+	bare bool
 }
 
-// told returns the count as it is reported to others, including the open transactions.
-func (c *count) told(now int64) Count {
+// told returns the count as it is reported to others, including the open transactions and at most so many clients.
+func (c *count) told(clients int, now int64) Count {
 	told, open := c.Count, c.flying
 	open.At = now
 	told.Day = slices.Clone(c.Day).with(open, day, dayGrain)
+	told.Clients = nil
+	if clients > 0 {
+		told.Clients = c.Clients.busiest(clients, now)
+	}
 	return told
 }
 
@@ -68,8 +76,13 @@ func (cs *counts) merge(news Count, now int64) {
 	case c == nil && len(cs.all) < maxCounts && news.Day.since(now-day).Messages > 0:
 		c = &count{}
 		cs.all = append(cs.all, c)
-	case c == nil || c.own || c.Version >= news.Version:
+	case c == nil || c.own || c.Version > news.Version:
 		return
+	case c.Version == news.Version && (!c.bare || len(news.Clients) == 0):
+		return
+	}
+	if c.bare = len(news.Clients) == 0; c.bare {
+		news.Clients = c.Clients
 	}
 	c.Count = news
 	cs.touch(c, now)
@@ -85,7 +98,7 @@ func (cs *counts) mergeSum(a *Account, server mail.GUID, sum Uses, now int64) {
 }
 
 // add updates this process's own count with a change in the open transactions and with newly accepted mail.
-func (cs *counts) add(a *Account, flying, accepted Use, now int64) {
+func (cs *counts) add(a *Account, who Identity, flying, accepted Use, now int64) {
 	i := slices.IndexFunc(cs.all, func(c *count) bool { return c.own && c.Account == a.Key })
 	if i < 0 {
 		c := &count{Count: Count{Account: a.Key, Server: a.Self, Group: a.Group, Run: now}, own: true}
@@ -99,6 +112,7 @@ func (cs *counts) add(a *Account, flying, accepted Use, now int64) {
 	accepted.At = now
 	c.flying = c.flying.plus(flying)
 	c.Day = c.Day.with(accepted, day, dayGrain)
+	c.Clients = c.Clients.with(who, accepted)
 	c.Group = a.Group
 	c.Version = c.Version + 1
 	cs.touch(c, now)
@@ -129,7 +143,7 @@ func (cs *counts) sum(account string, wanted func(*count) bool, now int64) (sum 
 	var all Uses
 	for _, c := range cs.all {
 		if c.Account == account && wanted(c) {
-			all = append(all, c.told(now).Day...)
+			all = append(all, c.told(0, now).Day...)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Use) int { return cmp.Compare(a.At, b.At) })
@@ -147,7 +161,7 @@ func (cs *counts) sweep(now int64) {
 // step shifts all times after a clock step.
 func (cs *counts) step(by, now int64) {
 	for _, c := range cs.all {
-		c.Day.shift(by, now)
+		c.shift(by, now)
 		c.changed += by
 	}
 	for g := range cs.heard {
@@ -160,7 +174,7 @@ func (cs *counts) step(by, now int64) {
 func (p *policies) Counts(after int64, own bool, now int64) (news []Count, stamp int64) {
 	for _, c := range p.counts.all {
 		if c.stamp > after && (c.own || !own) {
-			news = append(news, c.told(now))
+			news = append(news, c.told(ToldClients, now))
 		}
 	}
 	return news, p.counts.stamp

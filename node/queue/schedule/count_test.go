@@ -47,7 +47,7 @@ func (k *keeper) bridgeheads(servers ...byte) {
 }
 
 func (k *keeper) sent(messages int) {
-	k.counts.add(&k.terms, Use{}, Use{Messages: messages, Recipients: messages}, countsAt)
+	k.counts.add(&k.terms, script, Use{}, Use{Messages: messages, Recipients: messages}, countsAt)
 }
 
 func (k *keeper) tell(to *keeper) {

@@ -26,6 +26,7 @@
 //     although it is not frozen.
 //   - A client is the sign-in or the host that handed a message to the organisation. On a connector with an account or a
 //     bandwidth, the clients take turns. A lane is one client's mail in one queue, and a rota is the order of a link's clients.
+//     A restraint holds back the mail of a client that has reached its share of a daily limit.
 //
 // # Memory
 //
@@ -63,7 +64,7 @@
 //   - connections has the links, connections and limits: connection.go, rest.go, limits.go, concurrency.go, link.go,
 //     opening.go, trigger.go; estimate.go, demand.go and underway.go for the times.
 //   - policies has the retry policies, sites, accounts and alarms: policy.go, recheck.go; site.go, slowdown.go, bandwidth.go;
-//     account.go, usage.go, count.go; alarm*.go, streak.go, sparing.go, handover.go, exit_hold.go.
+//     account*.go, usage.go, count*.go, reserve.go; alarm*.go, streak.go, sparing.go, handover.go, exit_hold.go.
 //   - ages corrects ages for clock steps (clockstep.go). The part deadlines embeds ages and policies, and computes when an
 //     entry causes a delay notice or expires (late.go).
 //   - freezes has the freezes and holds (freeze.go), and effects has the output and the timers (effect.go, timers.go).

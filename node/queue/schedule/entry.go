@@ -21,6 +21,7 @@ type entry struct {
 	state entryState
 	// at is when the entry may be sent (Unix ms). It can differ from Due, because not every change is written to disk.
 	at            int64
+	ownAt         int64 // the same without a restraint on its client; see reserve.go
 	quietUntil    int64 // no delay notice or expiration before (Unix ms)
 	sparedUntil   int64 // it does not expire by age before this time (Unix ms); see late.go
 	lastTurn      bool  // sparedUntil only lets it wait for one more attempt
@@ -270,7 +271,8 @@ func (p *policies) ready(q *queue, r Ref, now int64) int64 {
 // place puts an entry into the window, to be sent at that time.
 func (s *Scheduler) place(e *entry, at, now int64) {
 	q := e.queue
-	e.state, e.at = waiting, at
+	e.state = waiting
+	e.setTime(at)
 	e.begin(now)
 	s.keep(e)
 	s.enterWindow(e)
@@ -364,7 +366,7 @@ func (q *queue) retryNow(now int64) {
 	q.retriedAt = now
 	items := append([]*entry(nil), q.window.all()...)
 	for _, e := range items {
-		if e.at > now {
+		if e.ownAt > now {
 			e.reset(now)
 		}
 	}
@@ -374,11 +376,11 @@ func (q *queue) retryNow(now int64) {
 func (e *entry) reset(at int64) {
 	e.queue.window.remove(e)
 	if ls := e.queue.lanes; ls == nil {
-		e.at = at
+		e.setTime(at)
 	} else {
 		ln := ls.of[e.Client]
 		ln.waiting.remove(e)
-		e.at = at
+		e.setTime(at)
 		ln.waiting.push(e)
 		ln.takePlace()
 	}

@@ -63,7 +63,7 @@ func (s *Scheduler) Forecast(name string, ref Ref, note *Note, now int64) (p For
 			p.Progress = s.progressOf(e, now)
 		}
 		if e.state == waiting {
-			at = e.at
+			at = e.ownAt
 			p.Ahead = slices.Index(e.line().all(), e)
 		}
 	}
@@ -102,7 +102,10 @@ func (d *deadlines) forecastEnd(q *queue, ref Ref, note *Note, now int64, p *For
 		e.agesFrom, e.sparedUntil = known.agesFrom, known.sparedUntil
 	}
 	e.begin(now)
-	p.End, p.Notice = d.end(&e), d.notice(&e)
+	p.End = d.end(&e)
+	if !e.surplus() {
+		p.Notice = d.notice(&e)
+	}
 }
 
 // blocks adds the freezes and rule holds that apply to a queue.
@@ -178,7 +181,10 @@ func (s *Scheduler) forecastWaits(q *queue, ref Ref, at, now int64, p *Forecast)
 		}
 		p.Blocks = append(p.Blocks, Block{Kind: BlockRetry, Text: text, Until: at})
 	}
-	if st := l.awaitedSite(); st != nil && len(l.conns) == l.idle {
+	if r := q.restraintOn(ref.Client); r != nil && r.until > now && !p.InFlight {
+		p.Blocks = append(p.Blocks, Block{Kind: BlockSite, Text: q.account.account.shareWaitText(r, now)})
+		open = false
+	} else if st := l.awaitedSite(); st != nil && len(l.conns) == l.idle {
 		p.Blocks = append(p.Blocks, Block{Kind: BlockSite, Text: st.waitText(now)})
 		open = false
 	} else if l.waitsAt != nil && len(l.conns) == 0 {

@@ -78,6 +78,7 @@ type Info struct {
 	OldestAge     time.Duration // age of the oldest message, or 0; in a long queue it may be a few minutes out of date
 	WaitingFor    string        // the reason for waiting, in words; empty while mail flows
 	Wait          Wait          // that reason as a value, where other packages need it
+	Restrained    string        // the client whose share of a daily limit is the only reason, or ""
 	HeldUp        HeldUp
 	LastError     string
 	LastHost      string    // the host of the next hop that answered last

@@ -74,16 +74,18 @@ func (d *deadlines) spareDue(e *entry, now int64) bool {
 	c := d.policyOf(e.queue)
 	from, opens := l.opening(now).Chance(now)
 	cameLate := e.sparedUntil != 0 || e.Failed == 0 && d.late(e, e.Due)
-	if e.at > now || now < d.end(e) || !d.mayWait(e, now) || !opens {
+	// The surplus of a restrained client gets no delay notices, because they would use up the reserve.
+	spared := now >= d.end(e) || e.surplus()
+	if e.ownAt > now || !spared || !d.mayWait(e, now) || !opens {
 		return false
 	}
-	if l.closed(now) && !cameLate {
+	if l.closed(now) && !cameLate && now >= d.end(e) {
 		return false
 	}
 	// On a slow link, deferred mail is nearly always due. If each turn gave it a new grace, it would never expire.
 	e.sparedUntil = from + c.Grace()
 	e.lastTurn = e.Failed != 0
-	return d.overdue(e) > now && (e.Notified || !c.NoticeDue(d.created(e), now))
+	return d.overdue(e) > now && (e.Notified || e.surplus() || !c.NoticeDue(d.created(e), now))
 }
 
 // SparedUntil returns the time before which a failed attempt does not bounce an entry (Unix ms).

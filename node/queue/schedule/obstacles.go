@@ -3,8 +3,8 @@ package schedule
 import "github.com/postroad/postroad/node/mail"
 
 // Obstacles lists the deliberate delays that new mail for a queue would meet: a freeze, a schedule, a wait for ETRN, or a
-// provider's limit or refusal. The queue need not exist, and nothing is changed.
-func (s *Scheduler) Obstacles(key Key, hop mail.Hop, now int64) (texts []string) {
+// provider's limit or refusal. The queue need not exist, and nothing is changed. who is empty if the client is not known.
+func (s *Scheduler) Obstacles(key Key, hop mail.Hop, who Identity, now int64) (texts []string) {
 	q := &queue{key: key, name: key.Name(), hop: hop}
 	s.matchPattern(q)
 	var p Forecast
@@ -24,6 +24,15 @@ func (s *Scheduler) Obstacles(key Key, hop mail.Hop, now int64) (texts []string)
 	if st := s.accountFor(hop); st != nil && st.limit.paused {
 		if len(st.limit.waitList) > 0 || st.timer.at > now+lingerFor {
 			texts = append(texts, st.waitText(now))
+		}
+	}
+	if st := s.accountFor(hop); st != nil {
+		for _, r := range st.account.holding(now) {
+			if who == r.who {
+				texts = append(texts, st.account.shareWaitText(r, now))
+			} else if who == "" {
+				texts = append(texts, st.account.shareWaitText(r, now)+", if it comes from that client")
+			}
 		}
 	}
 	if a := s.alarmOf(q); a != nil {

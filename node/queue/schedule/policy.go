@@ -360,9 +360,9 @@ func (s *Scheduler) applyPolicy(q *queue, old RetryPolicy, now int64) {
 	q.deadline = 0
 	for _, e := range slices.Clone(q.window.all()) {
 		// An entry keeps its time if a broken connection or an administrator set it.
-		if e.Failed != 0 && e.at == old.retries(q).ready(e.Ref, now) {
+		if e.Failed != 0 && e.ownAt == old.retries(q).ready(e.Ref, now) {
 			at := s.ready(q, e.Ref, now)
-			q.early = q.early || q.more && at < e.at
+			q.early = q.early || q.more && at < e.ownAt
 			e.reset(at)
 		}
 		s.watch(e)

@@ -13,6 +13,7 @@ type queue struct {
 	hop     mail.Hop
 	link    *link
 	pattern *FreezePattern // the freeze pattern that stops it; nil: none does
+	account *site          // the account whose restraints its entries follow; arrange takes it from the link
 
 	refs   map[mail.ID]*entry // all entries in memory, whatever their state
 	window window             // the entries that are waiting
@@ -187,7 +188,11 @@ func (s *Scheduler) reportOverdue(q *queue, now int64) {
 		if now >= end {
 			kind = EffectExpire
 		}
-		s.effect(Effect{Kind: kind, Queue: q.name, Ref: e.Ref, Hop: q.hop, Delay: s.delayReason(q, e.Returned(), now), Begun: s.created(e), End: end})
+		why := s.delayReason(q, e.Returned(), now)
+		if e.waitsForShare(now) && working {
+			why = DelayReason{Status: statusCongested, Text: "its client has used up its share of the provider's daily limit", Tried: why.Tried}
+		}
+		s.effect(Effect{Kind: kind, Queue: q.name, Ref: e.Ref, Hop: q.hop, Delay: why, Begun: s.created(e), End: end})
 	}
 }
 

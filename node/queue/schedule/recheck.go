@@ -152,7 +152,7 @@ func (s *Scheduler) planTrial(l *link, now int64) {
 	}
 	if e := a.trial; e != nil {
 		a.trials++
-		e.reset(min(e.at, max(first, now+earlyPause(a.trials))))
+		e.reset(min(e.ownAt, max(first, now+earlyPause(a.trials))))
 		s.refresh(e.queue, now)
 	}
 }
@@ -176,7 +176,7 @@ func (s *Scheduler) recovered(l *link, now int64) {
 	*a = ailment{tookAt: now}
 	for _, q := range queues {
 		for _, e := range slices.Clone(q.window.all()) {
-			if at := s.ready(q, e.Ref, now); e.Troubled && at < e.at {
+			if at := s.ready(q, e.Ref, now); e.Troubled && at < e.ownAt {
 				e.reset(at)
 			}
 		}

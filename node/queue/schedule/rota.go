@@ -3,40 +3,11 @@ package schedule
 import (
 	"cmp"
 	"container/heap"
-
-	"github.com/postroad/postroad/node/mail"
 )
 
 // On a limited connector the clients take turns, one message each, so that a long batch does not delay the mail of others.
 // Each link has a rota of clients for each priority. In its turn a client sends its oldest message, whatever the queue.
 // Where several links wait for the same limit, the clients also take turns to choose the link that goes next.
-
-// Client identifies the account or the host that handed a message to the organisation. Zero means that it is not known yet.
-// It is a hash, and two clients with the same hash share their turns.
-type Client uint32
-
-// NoClient stands for the client of a message whose envelope cannot be read.
-const NoClient Client = 1
-
-// ClientOf returns the client of a message: its account, or else the address from which it entered the organisation. All
-// reports count as one client, and so does all other mail that did not come over the network.
-func ClientOf(env *mail.Envelope) Client {
-	kind := 'h'
-	name := env.Source().Client
-	if env.System {
-		kind = 's'
-		name = ""
-	} else if env.Account != "" {
-		kind = 'a'
-		name = env.Account
-	}
-	const offset, prime = 2166136261, 16777619 // FNV-1a, written out because hash/fnv would allocate
-	h := (offset ^ Client(kind)) * prime
-	for i := range len(name) {
-		h = (h ^ Client(name[i])) * prime
-	}
-	return max(h, NoClient+1)
-}
 
 // limited reports whether the link's connector has limits or a bandwidth.
 func (l *link) limited() bool { return l.account != nil || l.line != nil }

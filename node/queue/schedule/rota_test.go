@@ -25,6 +25,9 @@ type limitedConnector struct {
 
 	disk       map[string][]Ref
 	recipients map[Client]int // of each message of a client; the default is 1
+	identities map[Client]Identity
+	refused    int // messages that Admit has sent back
+	expired    int
 	busy       map[ConnID]transfer
 	sent       func(queue string, r Ref)
 	noticed    func(r Ref)
@@ -132,6 +135,8 @@ func (c *limitedConnector) perform() {
 			c.take(e.Conn)
 		case EffectHangUp:
 			c.s.Closed(e.Conn, Ending{}, c.now)
+		case EffectExpire:
+			c.expired++
 		case EffectDelay:
 			i, _ := c.find(e.Queue, e.Ref.Position())
 			c.disk[e.Queue][i].Notified = true
@@ -158,7 +163,7 @@ func (c *limitedConnector) fill(e Effect) {
 func (c *limitedConnector) take(id ConnID) {
 	if taken := c.s.Take(id, c.now); taken != nil {
 		tr := transfer{taken[0], max(c.recipients[taken[0].Ref.Client], 1), c.now + transferTime}
-		if !c.s.Limited(id) || c.s.Admit(id, tr.recipients, c.now) > 0 {
+		if !c.s.Limited(id) || c.s.Admit(id, c.identities[tr.Ref.Client], tr.recipients, c.now) > 0 {
 			if c.s.Paced(id) {
 				_, at := c.s.Pace(id, 5<<10, c.now)
 				tr.ends = at + transferTime
@@ -167,6 +172,7 @@ func (c *limitedConnector) take(id ConnID) {
 			c.sent(tr.Queue, tr.Ref)
 			return
 		}
+		c.refused++
 		c.s.Return(tr.Queue, tr.Ref.ID, false, c.now)
 	}
 	switch c.s.Idle(id, c.now) {
@@ -186,7 +192,7 @@ func (c *limitedConnector) land(id ConnID) {
 	}
 	c.disk[tr.Queue] = slices.Delete(c.disk[tr.Queue], i, i+1)
 	if c.s.Limited(id) {
-		c.s.Spent(id, tr.recipients, tr.recipients, c.now)
+		c.s.Spent(id, c.identities[tr.Ref.Client], tr.recipients, tr.recipients, c.now)
 	}
 	c.s.Worked(id, c.now)
 	c.s.Gone(tr.Queue, tr.Ref.ID, c.now)

@@ -152,7 +152,7 @@ func (s *Scheduler) Retry(names []string, dry bool, now int64) (links int, waite
 			seen[l] = true
 			links++
 		}
-		if waits || q.window.len() > 0 && slices.ContainsFunc(q.window.all(), func(e *entry) bool { return e.at > now }) {
+		if waits || q.window.len() > 0 && slices.ContainsFunc(q.window.all(), func(e *entry) bool { return e.ownAt > now }) {
 			waited = append(waited, q.name)
 		}
 	}

@@ -47,6 +47,7 @@ func (s *Scheduler) info(q *queue, now int64) Info {
 	i.sooner = q.sooner()
 	i.HeldUp = q.heldUp(now)
 	s.explain(q, &i, now)
+	q.explainShares(&i, now)
 	for st := range l.sites {
 		st.explain(&i)
 	}
@@ -65,7 +66,7 @@ func (s *Scheduler) explain(q *queue, i *Info, now int64) {
 	l := q.link
 	head := int64(0)
 	if q.window.len() > 0 {
-		head = q.window.front().at
+		head = q.window.front().ownAt
 	}
 	switch {
 	case s.closed:
@@ -100,6 +101,8 @@ func (s *Scheduler) explain(q *queue, i *Info, now int64) {
 			i.WaitingFor += ": " + q.lastErr
 		}
 		i.retry(head)
+	case q.window.len() > 0 && q.window.front().waitsForShare(now):
+		i.NextAttempt = mail.TimeOf(q.window.front().at) // explainShares has the words
 	case l.awaitedSite() != nil && len(l.conns) == l.idle:
 		i.WaitingFor = l.awaitedSite().waitText(now)
 	case len(l.conns) > 0:

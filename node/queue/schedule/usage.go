@@ -135,7 +135,9 @@ type Memory struct {
 func (p *policies) Memory(now int64) Memory {
 	m := Memory{Spared: maps.Clone(p.spareUntil)}
 	p.saveHolds(&m)
-	m.Counts, _ = p.Counts(0, false, now)
+	for _, c := range p.counts.all {
+		m.Counts = append(m.Counts, c.told(maxClients, now))
+	}
 	for _, st := range p.accounts {
 		a := st.account
 		m.Usage = append(m.Usage, a.told(func(c *count) bool { return c.Server == a.Self }, now))
@@ -154,7 +156,7 @@ func (s *Scheduler) Remember(m Memory, now int64) {
 		s.spareUntil[connector] = min(until, now+heldFor.Milliseconds())
 	}
 	for _, c := range m.Counts {
-		c.Day.shift(0, now)
+		c.shift(0, now)
 		s.counts.merge(c, now)
 	}
 	for _, u := range m.Usage {

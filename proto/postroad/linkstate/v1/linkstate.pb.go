@@ -1639,7 +1639,9 @@ type AccountCount struct {
 	// Of two copies of a count, the one with the higher version is newer.
 	Version int64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
 	// The mail of the last 24 hours, the oldest first.
-	Day           []*AccountUse `protobuf:"bytes,6,rep,name=day,proto3" json:"day,omitempty"`
+	Day []*AccountUse `protobuf:"bytes,6,rep,name=day,proto3" json:"day,omitempty"`
+	// The parts of day that its busiest clients have sent. A server of version 0.6.0 leaves them out.
+	Clients       []*ClientCount `protobuf:"bytes,7,rep,name=clients,proto3" json:"clients,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1716,6 +1718,68 @@ func (x *AccountCount) GetDay() []*AccountUse {
 	return nil
 }
 
+func (x *AccountCount) GetClients() []*ClientCount {
+	if x != nil {
+		return x.Clients
+	}
+	return nil
+}
+
+// ClientCount is one client's part of an AccountCount.
+type ClientCount struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The client: "a" and the name of its Account, "h" and its address, or "s" for the reports of servers.
+	Client string `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
+	// The mail of the last 24 hours, the oldest first.
+	Day           []*AccountUse `protobuf:"bytes,2,rep,name=day,proto3" json:"day,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientCount) Reset() {
+	*x = ClientCount{}
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientCount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientCount) ProtoMessage() {}
+
+func (x *ClientCount) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientCount.ProtoReflect.Descriptor instead.
+func (*ClientCount) Descriptor() ([]byte, []int) {
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ClientCount) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *ClientCount) GetDay() []*AccountUse {
+	if x != nil {
+		return x.Day
+	}
+	return nil
+}
+
 // AccountUsage is what one bridgehead has sent with one account at a provider.
 type AccountUsage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1731,7 +1795,7 @@ type AccountUsage struct {
 
 func (x *AccountUsage) Reset() {
 	*x = AccountUsage{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[16]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +1807,7 @@ func (x *AccountUsage) String() string {
 func (*AccountUsage) ProtoMessage() {}
 
 func (x *AccountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[16]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +1820,7 @@ func (x *AccountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountUsage.ProtoReflect.Descriptor instead.
 func (*AccountUsage) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{16}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AccountUsage) GetAccount() string {
@@ -1795,7 +1859,7 @@ type AccountUse struct {
 
 func (x *AccountUse) Reset() {
 	*x = AccountUse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[17]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1807,7 +1871,7 @@ func (x *AccountUse) String() string {
 func (*AccountUse) ProtoMessage() {}
 
 func (x *AccountUse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[17]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1820,7 +1884,7 @@ func (x *AccountUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountUse.ProtoReflect.Descriptor instead.
 func (*AccountUse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{17}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AccountUse) GetAgeMs() uint32 {
@@ -1853,7 +1917,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[18]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1865,7 +1929,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[18]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1878,7 +1942,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{18}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ExchangeRequest) GetFrame() *Frame {
@@ -1897,7 +1961,7 @@ type ExchangeResponse struct {
 
 func (x *ExchangeResponse) Reset() {
 	*x = ExchangeResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[19]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1909,7 +1973,7 @@ func (x *ExchangeResponse) String() string {
 func (*ExchangeResponse) ProtoMessage() {}
 
 func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[19]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1922,7 +1986,7 @@ func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{19}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ExchangeResponse) GetFrame() *Frame {
@@ -1945,7 +2009,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[20]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1957,7 +2021,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[20]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1970,7 +2034,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{20}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *WatchRequest) GetServer() string {
@@ -2005,7 +2069,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[21]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2017,7 +2081,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[21]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2030,7 +2094,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{21}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *WatchResponse) GetNode() string {
@@ -2088,7 +2152,7 @@ type LinkChange struct {
 
 func (x *LinkChange) Reset() {
 	*x = LinkChange{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[22]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2100,7 +2164,7 @@ func (x *LinkChange) String() string {
 func (*LinkChange) ProtoMessage() {}
 
 func (x *LinkChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[22]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2113,7 +2177,7 @@ func (x *LinkChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkChange.ProtoReflect.Descriptor instead.
 func (*LinkChange) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{22}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *LinkChange) GetTimeUnixMs() int64 {
@@ -2183,7 +2247,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[23]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2195,7 +2259,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[23]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2208,7 +2272,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{23}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GetRequest) GetServer() string {
@@ -2233,7 +2297,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[24]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2245,7 +2309,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[24]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2258,7 +2322,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{24}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetResponse) GetNode() string {
@@ -2295,7 +2359,7 @@ type DiffRequest struct {
 
 func (x *DiffRequest) Reset() {
 	*x = DiffRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[25]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2307,7 +2371,7 @@ func (x *DiffRequest) String() string {
 func (*DiffRequest) ProtoMessage() {}
 
 func (x *DiffRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[25]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2320,7 +2384,7 @@ func (x *DiffRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffRequest.ProtoReflect.Descriptor instead.
 func (*DiffRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{25}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DiffRequest) GetNodeA() string {
@@ -2356,7 +2420,7 @@ type DiffResponse struct {
 
 func (x *DiffResponse) Reset() {
 	*x = DiffResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[26]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2368,7 +2432,7 @@ func (x *DiffResponse) String() string {
 func (*DiffResponse) ProtoMessage() {}
 
 func (x *DiffResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[26]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2381,7 +2445,7 @@ func (x *DiffResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffResponse.ProtoReflect.Descriptor instead.
 func (*DiffResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{26}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DiffResponse) GetNodeA() string {
@@ -2438,7 +2502,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[27]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2450,7 +2514,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[27]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2463,7 +2527,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{27}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Difference) GetServer() string {
@@ -2510,7 +2574,7 @@ type ValidateRequest struct {
 
 func (x *ValidateRequest) Reset() {
 	*x = ValidateRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[28]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2522,7 +2586,7 @@ func (x *ValidateRequest) String() string {
 func (*ValidateRequest) ProtoMessage() {}
 
 func (x *ValidateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[28]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2535,7 +2599,7 @@ func (x *ValidateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateRequest.ProtoReflect.Descriptor instead.
 func (*ValidateRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{28}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{29}
 }
 
 // ValidateResponse is the answer of the call Validate.
@@ -2551,7 +2615,7 @@ type ValidateResponse struct {
 
 func (x *ValidateResponse) Reset() {
 	*x = ValidateResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[29]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2563,7 +2627,7 @@ func (x *ValidateResponse) String() string {
 func (*ValidateResponse) ProtoMessage() {}
 
 func (x *ValidateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[29]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2576,7 +2640,7 @@ func (x *ValidateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateResponse.ProtoReflect.Descriptor instead.
 func (*ValidateResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{29}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ValidateResponse) GetNode() string {
@@ -2611,7 +2675,7 @@ type Check struct {
 
 func (x *Check) Reset() {
 	*x = Check{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[30]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2623,7 +2687,7 @@ func (x *Check) String() string {
 func (*Check) ProtoMessage() {}
 
 func (x *Check) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[30]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2636,7 +2700,7 @@ func (x *Check) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Check.ProtoReflect.Descriptor instead.
 func (*Check) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{30}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Check) GetName() string {
@@ -2678,7 +2742,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[31]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2690,7 +2754,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[31]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2703,7 +2767,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{31}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListRequest) GetAllNodes() bool {
@@ -2734,7 +2798,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[32]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2746,7 +2810,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[32]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2759,7 +2823,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{32}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListResponse) GetNode() string {
@@ -2823,7 +2887,7 @@ type TableEntry struct {
 
 func (x *TableEntry) Reset() {
 	*x = TableEntry{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[33]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2835,7 +2899,7 @@ func (x *TableEntry) String() string {
 func (*TableEntry) ProtoMessage() {}
 
 func (x *TableEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[33]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2848,7 +2912,7 @@ func (x *TableEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableEntry.ProtoReflect.Descriptor instead.
 func (*TableEntry) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{33}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *TableEntry) GetServer() string {
@@ -2913,7 +2977,7 @@ type ConnectorEntry struct {
 
 func (x *ConnectorEntry) Reset() {
 	*x = ConnectorEntry{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[34]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2925,7 +2989,7 @@ func (x *ConnectorEntry) String() string {
 func (*ConnectorEntry) ProtoMessage() {}
 
 func (x *ConnectorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[34]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2938,7 +3002,7 @@ func (x *ConnectorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectorEntry.ProtoReflect.Descriptor instead.
 func (*ConnectorEntry) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{34}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ConnectorEntry) GetConnector() string {
@@ -3027,7 +3091,7 @@ type NodeDigest struct {
 
 func (x *NodeDigest) Reset() {
 	*x = NodeDigest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[35]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3039,7 +3103,7 @@ func (x *NodeDigest) String() string {
 func (*NodeDigest) ProtoMessage() {}
 
 func (x *NodeDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[35]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3052,7 +3116,7 @@ func (x *NodeDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDigest.ProtoReflect.Descriptor instead.
 func (*NodeDigest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{35}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *NodeDigest) GetNode() string {
@@ -3142,7 +3206,7 @@ type Neighbour struct {
 
 func (x *Neighbour) Reset() {
 	*x = Neighbour{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[36]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3154,7 +3218,7 @@ func (x *Neighbour) String() string {
 func (*Neighbour) ProtoMessage() {}
 
 func (x *Neighbour) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[36]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3167,7 +3231,7 @@ func (x *Neighbour) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Neighbour.ProtoReflect.Descriptor instead.
 func (*Neighbour) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{36}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Neighbour) GetServer() string {
@@ -3338,14 +3402,18 @@ const file_postroad_linkstate_v1_linkstate_proto_rawDesc = "" +
 	"\x06age_ms\x18\x03 \x01(\x03R\x05ageMs\"K\n" +
 	"\aProcess\x12&\n" +
 	"\x0fstarted_unix_ns\x18\x01 \x01(\x03R\rstartedUnixNs\x12\x18\n" +
-	"\aaddress\x18\x02 \x01(\fR\aaddress\"\xb7\x01\n" +
+	"\aaddress\x18\x02 \x01(\fR\aaddress\"\xf5\x01\n" +
 	"\fAccountCount\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\fR\x06server\x12\x14\n" +
 	"\x05group\x18\x03 \x01(\fR\x05group\x12\x10\n" +
 	"\x03run\x18\x04 \x01(\x03R\x03run\x12\x18\n" +
 	"\aversion\x18\x05 \x01(\x03R\aversion\x123\n" +
-	"\x03day\x18\x06 \x03(\v2!.postroad.linkstate.v1.AccountUseR\x03day\"\x98\x01\n" +
+	"\x03day\x18\x06 \x03(\v2!.postroad.linkstate.v1.AccountUseR\x03day\x12<\n" +
+	"\aclients\x18\a \x03(\v2\".postroad.linkstate.v1.ClientCountR\aclients\"Z\n" +
+	"\vClientCount\x12\x16\n" +
+	"\x06client\x18\x01 \x01(\tR\x06client\x123\n" +
+	"\x03day\x18\x02 \x03(\v2!.postroad.linkstate.v1.AccountUseR\x03day\"\x98\x01\n" +
 	"\fAccountUsage\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x129\n" +
 	"\x06minute\x18\x02 \x03(\v2!.postroad.linkstate.v1.AccountUseR\x06minute\x123\n" +
@@ -3507,7 +3575,7 @@ func file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_linkstate_v1_linkstate_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_postroad_linkstate_v1_linkstate_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_postroad_linkstate_v1_linkstate_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_postroad_linkstate_v1_linkstate_proto_goTypes = []any{
 	(Status)(0),              // 0: postroad.linkstate.v1.Status
 	(Drain)(0),               // 1: postroad.linkstate.v1.Drain
@@ -3529,27 +3597,28 @@ var file_postroad_linkstate_v1_linkstate_proto_goTypes = []any{
 	(*Clone)(nil),            // 17: postroad.linkstate.v1.Clone
 	(*Process)(nil),          // 18: postroad.linkstate.v1.Process
 	(*AccountCount)(nil),     // 19: postroad.linkstate.v1.AccountCount
-	(*AccountUsage)(nil),     // 20: postroad.linkstate.v1.AccountUsage
-	(*AccountUse)(nil),       // 21: postroad.linkstate.v1.AccountUse
-	(*ExchangeRequest)(nil),  // 22: postroad.linkstate.v1.ExchangeRequest
-	(*ExchangeResponse)(nil), // 23: postroad.linkstate.v1.ExchangeResponse
-	(*WatchRequest)(nil),     // 24: postroad.linkstate.v1.WatchRequest
-	(*WatchResponse)(nil),    // 25: postroad.linkstate.v1.WatchResponse
-	(*LinkChange)(nil),       // 26: postroad.linkstate.v1.LinkChange
-	(*GetRequest)(nil),       // 27: postroad.linkstate.v1.GetRequest
-	(*GetResponse)(nil),      // 28: postroad.linkstate.v1.GetResponse
-	(*DiffRequest)(nil),      // 29: postroad.linkstate.v1.DiffRequest
-	(*DiffResponse)(nil),     // 30: postroad.linkstate.v1.DiffResponse
-	(*Difference)(nil),       // 31: postroad.linkstate.v1.Difference
-	(*ValidateRequest)(nil),  // 32: postroad.linkstate.v1.ValidateRequest
-	(*ValidateResponse)(nil), // 33: postroad.linkstate.v1.ValidateResponse
-	(*Check)(nil),            // 34: postroad.linkstate.v1.Check
-	(*ListRequest)(nil),      // 35: postroad.linkstate.v1.ListRequest
-	(*ListResponse)(nil),     // 36: postroad.linkstate.v1.ListResponse
-	(*TableEntry)(nil),       // 37: postroad.linkstate.v1.TableEntry
-	(*ConnectorEntry)(nil),   // 38: postroad.linkstate.v1.ConnectorEntry
-	(*NodeDigest)(nil),       // 39: postroad.linkstate.v1.NodeDigest
-	(*Neighbour)(nil),        // 40: postroad.linkstate.v1.Neighbour
+	(*ClientCount)(nil),      // 20: postroad.linkstate.v1.ClientCount
+	(*AccountUsage)(nil),     // 21: postroad.linkstate.v1.AccountUsage
+	(*AccountUse)(nil),       // 22: postroad.linkstate.v1.AccountUse
+	(*ExchangeRequest)(nil),  // 23: postroad.linkstate.v1.ExchangeRequest
+	(*ExchangeResponse)(nil), // 24: postroad.linkstate.v1.ExchangeResponse
+	(*WatchRequest)(nil),     // 25: postroad.linkstate.v1.WatchRequest
+	(*WatchResponse)(nil),    // 26: postroad.linkstate.v1.WatchResponse
+	(*LinkChange)(nil),       // 27: postroad.linkstate.v1.LinkChange
+	(*GetRequest)(nil),       // 28: postroad.linkstate.v1.GetRequest
+	(*GetResponse)(nil),      // 29: postroad.linkstate.v1.GetResponse
+	(*DiffRequest)(nil),      // 30: postroad.linkstate.v1.DiffRequest
+	(*DiffResponse)(nil),     // 31: postroad.linkstate.v1.DiffResponse
+	(*Difference)(nil),       // 32: postroad.linkstate.v1.Difference
+	(*ValidateRequest)(nil),  // 33: postroad.linkstate.v1.ValidateRequest
+	(*ValidateResponse)(nil), // 34: postroad.linkstate.v1.ValidateResponse
+	(*Check)(nil),            // 35: postroad.linkstate.v1.Check
+	(*ListRequest)(nil),      // 36: postroad.linkstate.v1.ListRequest
+	(*ListResponse)(nil),     // 37: postroad.linkstate.v1.ListResponse
+	(*TableEntry)(nil),       // 38: postroad.linkstate.v1.TableEntry
+	(*ConnectorEntry)(nil),   // 39: postroad.linkstate.v1.ConnectorEntry
+	(*NodeDigest)(nil),       // 40: postroad.linkstate.v1.NodeDigest
+	(*Neighbour)(nil),        // 41: postroad.linkstate.v1.Neighbour
 }
 var file_postroad_linkstate_v1_linkstate_proto_depIdxs = []int32{
 	0,  // 0: postroad.linkstate.v1.Record.status:type_name -> postroad.linkstate.v1.Status
@@ -3572,46 +3641,48 @@ var file_postroad_linkstate_v1_linkstate_proto_depIdxs = []int32{
 	15, // 17: postroad.linkstate.v1.Patch.connectors:type_name -> postroad.linkstate.v1.PatchedConnector
 	2,  // 18: postroad.linkstate.v1.PatchedConnector.degraded:type_name -> postroad.linkstate.v1.Degradation
 	12, // 19: postroad.linkstate.v1.Keepalive.remembered:type_name -> postroad.linkstate.v1.WaitingMail
-	20, // 20: postroad.linkstate.v1.Keepalive.accounts:type_name -> postroad.linkstate.v1.AccountUsage
+	21, // 20: postroad.linkstate.v1.Keepalive.accounts:type_name -> postroad.linkstate.v1.AccountUsage
 	19, // 21: postroad.linkstate.v1.Keepalive.counts:type_name -> postroad.linkstate.v1.AccountCount
 	17, // 22: postroad.linkstate.v1.Keepalive.clone:type_name -> postroad.linkstate.v1.Clone
 	13, // 23: postroad.linkstate.v1.Keepalive.checkpoint:type_name -> postroad.linkstate.v1.Checkpoint
 	13, // 24: postroad.linkstate.v1.Keepalive.remembered_checkpoints:type_name -> postroad.linkstate.v1.Checkpoint
 	18, // 25: postroad.linkstate.v1.Clone.older:type_name -> postroad.linkstate.v1.Process
 	18, // 26: postroad.linkstate.v1.Clone.newer:type_name -> postroad.linkstate.v1.Process
-	21, // 27: postroad.linkstate.v1.AccountCount.day:type_name -> postroad.linkstate.v1.AccountUse
-	21, // 28: postroad.linkstate.v1.AccountUsage.minute:type_name -> postroad.linkstate.v1.AccountUse
-	21, // 29: postroad.linkstate.v1.AccountUsage.day:type_name -> postroad.linkstate.v1.AccountUse
-	6,  // 30: postroad.linkstate.v1.ExchangeRequest.frame:type_name -> postroad.linkstate.v1.Frame
-	6,  // 31: postroad.linkstate.v1.ExchangeResponse.frame:type_name -> postroad.linkstate.v1.Frame
-	26, // 32: postroad.linkstate.v1.WatchResponse.changes:type_name -> postroad.linkstate.v1.LinkChange
-	37, // 33: postroad.linkstate.v1.GetResponse.entry:type_name -> postroad.linkstate.v1.TableEntry
-	31, // 34: postroad.linkstate.v1.DiffResponse.differences:type_name -> postroad.linkstate.v1.Difference
-	34, // 35: postroad.linkstate.v1.ValidateResponse.checks:type_name -> postroad.linkstate.v1.Check
-	3,  // 36: postroad.linkstate.v1.Check.result:type_name -> postroad.linkstate.v1.CheckResult
-	37, // 37: postroad.linkstate.v1.ListResponse.entries:type_name -> postroad.linkstate.v1.TableEntry
-	39, // 38: postroad.linkstate.v1.ListResponse.nodes:type_name -> postroad.linkstate.v1.NodeDigest
-	40, // 39: postroad.linkstate.v1.ListResponse.neighbours:type_name -> postroad.linkstate.v1.Neighbour
-	4,  // 40: postroad.linkstate.v1.TableEntry.record:type_name -> postroad.linkstate.v1.Record
-	38, // 41: postroad.linkstate.v1.TableEntry.connectors:type_name -> postroad.linkstate.v1.ConnectorEntry
-	2,  // 42: postroad.linkstate.v1.ConnectorEntry.degraded:type_name -> postroad.linkstate.v1.Degradation
-	22, // 43: postroad.linkstate.v1.GossipService.Exchange:input_type -> postroad.linkstate.v1.ExchangeRequest
-	35, // 44: postroad.linkstate.v1.LinkStateService.List:input_type -> postroad.linkstate.v1.ListRequest
-	27, // 45: postroad.linkstate.v1.LinkStateService.Get:input_type -> postroad.linkstate.v1.GetRequest
-	29, // 46: postroad.linkstate.v1.LinkStateService.Diff:input_type -> postroad.linkstate.v1.DiffRequest
-	32, // 47: postroad.linkstate.v1.LinkStateService.Validate:input_type -> postroad.linkstate.v1.ValidateRequest
-	24, // 48: postroad.linkstate.v1.LinkStateService.Watch:input_type -> postroad.linkstate.v1.WatchRequest
-	23, // 49: postroad.linkstate.v1.GossipService.Exchange:output_type -> postroad.linkstate.v1.ExchangeResponse
-	36, // 50: postroad.linkstate.v1.LinkStateService.List:output_type -> postroad.linkstate.v1.ListResponse
-	28, // 51: postroad.linkstate.v1.LinkStateService.Get:output_type -> postroad.linkstate.v1.GetResponse
-	30, // 52: postroad.linkstate.v1.LinkStateService.Diff:output_type -> postroad.linkstate.v1.DiffResponse
-	33, // 53: postroad.linkstate.v1.LinkStateService.Validate:output_type -> postroad.linkstate.v1.ValidateResponse
-	25, // 54: postroad.linkstate.v1.LinkStateService.Watch:output_type -> postroad.linkstate.v1.WatchResponse
-	49, // [49:55] is the sub-list for method output_type
-	43, // [43:49] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	22, // 27: postroad.linkstate.v1.AccountCount.day:type_name -> postroad.linkstate.v1.AccountUse
+	20, // 28: postroad.linkstate.v1.AccountCount.clients:type_name -> postroad.linkstate.v1.ClientCount
+	22, // 29: postroad.linkstate.v1.ClientCount.day:type_name -> postroad.linkstate.v1.AccountUse
+	22, // 30: postroad.linkstate.v1.AccountUsage.minute:type_name -> postroad.linkstate.v1.AccountUse
+	22, // 31: postroad.linkstate.v1.AccountUsage.day:type_name -> postroad.linkstate.v1.AccountUse
+	6,  // 32: postroad.linkstate.v1.ExchangeRequest.frame:type_name -> postroad.linkstate.v1.Frame
+	6,  // 33: postroad.linkstate.v1.ExchangeResponse.frame:type_name -> postroad.linkstate.v1.Frame
+	27, // 34: postroad.linkstate.v1.WatchResponse.changes:type_name -> postroad.linkstate.v1.LinkChange
+	38, // 35: postroad.linkstate.v1.GetResponse.entry:type_name -> postroad.linkstate.v1.TableEntry
+	32, // 36: postroad.linkstate.v1.DiffResponse.differences:type_name -> postroad.linkstate.v1.Difference
+	35, // 37: postroad.linkstate.v1.ValidateResponse.checks:type_name -> postroad.linkstate.v1.Check
+	3,  // 38: postroad.linkstate.v1.Check.result:type_name -> postroad.linkstate.v1.CheckResult
+	38, // 39: postroad.linkstate.v1.ListResponse.entries:type_name -> postroad.linkstate.v1.TableEntry
+	40, // 40: postroad.linkstate.v1.ListResponse.nodes:type_name -> postroad.linkstate.v1.NodeDigest
+	41, // 41: postroad.linkstate.v1.ListResponse.neighbours:type_name -> postroad.linkstate.v1.Neighbour
+	4,  // 42: postroad.linkstate.v1.TableEntry.record:type_name -> postroad.linkstate.v1.Record
+	39, // 43: postroad.linkstate.v1.TableEntry.connectors:type_name -> postroad.linkstate.v1.ConnectorEntry
+	2,  // 44: postroad.linkstate.v1.ConnectorEntry.degraded:type_name -> postroad.linkstate.v1.Degradation
+	23, // 45: postroad.linkstate.v1.GossipService.Exchange:input_type -> postroad.linkstate.v1.ExchangeRequest
+	36, // 46: postroad.linkstate.v1.LinkStateService.List:input_type -> postroad.linkstate.v1.ListRequest
+	28, // 47: postroad.linkstate.v1.LinkStateService.Get:input_type -> postroad.linkstate.v1.GetRequest
+	30, // 48: postroad.linkstate.v1.LinkStateService.Diff:input_type -> postroad.linkstate.v1.DiffRequest
+	33, // 49: postroad.linkstate.v1.LinkStateService.Validate:input_type -> postroad.linkstate.v1.ValidateRequest
+	25, // 50: postroad.linkstate.v1.LinkStateService.Watch:input_type -> postroad.linkstate.v1.WatchRequest
+	24, // 51: postroad.linkstate.v1.GossipService.Exchange:output_type -> postroad.linkstate.v1.ExchangeResponse
+	37, // 52: postroad.linkstate.v1.LinkStateService.List:output_type -> postroad.linkstate.v1.ListResponse
+	29, // 53: postroad.linkstate.v1.LinkStateService.Get:output_type -> postroad.linkstate.v1.GetResponse
+	31, // 54: postroad.linkstate.v1.LinkStateService.Diff:output_type -> postroad.linkstate.v1.DiffResponse
+	34, // 55: postroad.linkstate.v1.LinkStateService.Validate:output_type -> postroad.linkstate.v1.ValidateResponse
+	26, // 56: postroad.linkstate.v1.LinkStateService.Watch:output_type -> postroad.linkstate.v1.WatchResponse
+	51, // [51:57] is the sub-list for method output_type
+	45, // [45:51] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_postroad_linkstate_v1_linkstate_proto_init() }
@@ -3626,14 +3697,14 @@ func file_postroad_linkstate_v1_linkstate_proto_init() {
 		(*Frame_Keepalive)(nil),
 		(*Frame_Want)(nil),
 	}
-	file_postroad_linkstate_v1_linkstate_proto_msgTypes[34].OneofWrappers = []any{}
+	file_postroad_linkstate_v1_linkstate_proto_msgTypes[35].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_linkstate_v1_linkstate_proto_rawDesc), len(file_postroad_linkstate_v1_linkstate_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

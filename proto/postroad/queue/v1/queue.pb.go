@@ -1537,9 +1537,16 @@ type ProviderAccount struct {
 	RecipientsPerDay *Allowance `protobuf:"bytes,6,opt,name=recipients_per_day,json=recipientsPerDay,proto3" json:"recipients_per_day,omitempty"`
 	// The routing group of the node, if several routing groups send with the account. The limits are
 	// then this routing group's part.
-	Group         string `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Group string `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`
+	// The clients that have used the account through this node in the last 24 hours, or whose mail waits
+	// for it there. The busiest come first, and there are at most 100. Add up the nodes for the whole use.
+	Clients []*ClientUse `protobuf:"bytes,8,rep,name=clients,proto3" json:"clients,omitempty"`
+	// True if the last tenth of each daily limit is kept from the busiest client.
+	ReserveQuota bool `protobuf:"varint,9,opt,name=reserve_quota,json=reserveQuota,proto3" json:"reserve_quota,omitempty"`
+	// True if the waiting mail has not been counted yet, so that clients lacks it.
+	WaitingUnknown bool `protobuf:"varint,10,opt,name=waiting_unknown,json=waitingUnknown,proto3" json:"waiting_unknown,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ProviderAccount) Reset() {
@@ -1621,6 +1628,127 @@ func (x *ProviderAccount) GetGroup() string {
 	return ""
 }
 
+func (x *ProviderAccount) GetClients() []*ClientUse {
+	if x != nil {
+		return x.Clients
+	}
+	return nil
+}
+
+func (x *ProviderAccount) GetReserveQuota() bool {
+	if x != nil {
+		return x.ReserveQuota
+	}
+	return false
+}
+
+func (x *ProviderAccount) GetWaitingUnknown() bool {
+	if x != nil {
+		return x.WaitingUnknown
+	}
+	return false
+}
+
+// ClientUse is what one client has sent with an account at a provider through one node.
+type ClientUse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The client in words, such as "192.0.2.7" or "Account scanner".
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The filter that selects the messages of this client, in the language of the option --filter.
+	Filter string `protobuf:"bytes,2,opt,name=filter,proto3" json:"filter,omitempty"`
+	// The messages that the provider has accepted in the last 24 hours.
+	Messages int64 `protobuf:"varint,3,opt,name=messages,proto3" json:"messages,omitempty"`
+	// The recipients of those messages.
+	Recipients int64 `protobuf:"varint,4,opt,name=recipients,proto3" json:"recipients,omitempty"`
+	// The messages that wait for the account. In a long queue, the number may be two minutes old.
+	Waiting int64 `protobuf:"varint,5,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	// True if the client has reached its share of a daily limit, with the mail of all nodes.
+	ShareReached bool `protobuf:"varint,6,opt,name=share_reached,json=shareReached,proto3" json:"share_reached,omitempty"`
+	// The time until which reserveQuota holds the client's mail back. It is 0 if the mail is not held.
+	HeldUntilUnixMs int64 `protobuf:"varint,7,opt,name=held_until_unix_ms,json=heldUntilUnixMs,proto3" json:"held_until_unix_ms,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *ClientUse) Reset() {
+	*x = ClientUse{}
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientUse) ProtoMessage() {}
+
+func (x *ClientUse) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientUse.ProtoReflect.Descriptor instead.
+func (*ClientUse) Descriptor() ([]byte, []int) {
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ClientUse) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ClientUse) GetFilter() string {
+	if x != nil {
+		return x.Filter
+	}
+	return ""
+}
+
+func (x *ClientUse) GetMessages() int64 {
+	if x != nil {
+		return x.Messages
+	}
+	return 0
+}
+
+func (x *ClientUse) GetRecipients() int64 {
+	if x != nil {
+		return x.Recipients
+	}
+	return 0
+}
+
+func (x *ClientUse) GetWaiting() int64 {
+	if x != nil {
+		return x.Waiting
+	}
+	return 0
+}
+
+func (x *ClientUse) GetShareReached() bool {
+	if x != nil {
+		return x.ShareReached
+	}
+	return false
+}
+
+func (x *ClientUse) GetHeldUntilUnixMs() int64 {
+	if x != nil {
+		return x.HeldUntilUnixMs
+	}
+	return 0
+}
+
 // Allowance is a limit, and how much of it is used.
 type Allowance struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1634,7 +1762,7 @@ type Allowance struct {
 
 func (x *Allowance) Reset() {
 	*x = Allowance{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[13]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1646,7 +1774,7 @@ func (x *Allowance) String() string {
 func (*Allowance) ProtoMessage() {}
 
 func (x *Allowance) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[13]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1659,7 +1787,7 @@ func (x *Allowance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Allowance.ProtoReflect.Descriptor instead.
 func (*Allowance) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{13}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Allowance) GetLimit() int64 {
@@ -1699,7 +1827,7 @@ type MessagesRequest struct {
 
 func (x *MessagesRequest) Reset() {
 	*x = MessagesRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[14]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1711,7 +1839,7 @@ func (x *MessagesRequest) String() string {
 func (*MessagesRequest) ProtoMessage() {}
 
 func (x *MessagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[14]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1724,7 +1852,7 @@ func (x *MessagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessagesRequest.ProtoReflect.Descriptor instead.
 func (*MessagesRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{14}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MessagesRequest) GetQueue() string {
@@ -1790,7 +1918,7 @@ type MessagesResponse struct {
 
 func (x *MessagesResponse) Reset() {
 	*x = MessagesResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[15]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1802,7 +1930,7 @@ func (x *MessagesResponse) String() string {
 func (*MessagesResponse) ProtoMessage() {}
 
 func (x *MessagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[15]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1815,7 +1943,7 @@ func (x *MessagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessagesResponse.ProtoReflect.Descriptor instead.
 func (*MessagesResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{15}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MessagesResponse) GetMessages() []*Message {
@@ -1868,7 +1996,7 @@ type ShapeRequest struct {
 
 func (x *ShapeRequest) Reset() {
 	*x = ShapeRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[16]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1880,7 +2008,7 @@ func (x *ShapeRequest) String() string {
 func (*ShapeRequest) ProtoMessage() {}
 
 func (x *ShapeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[16]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1893,7 +2021,7 @@ func (x *ShapeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShapeRequest.ProtoReflect.Descriptor instead.
 func (*ShapeRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{16}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ShapeRequest) GetAllNodes() bool {
@@ -1934,7 +2062,7 @@ type ShapeResponse struct {
 
 func (x *ShapeResponse) Reset() {
 	*x = ShapeResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[17]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1946,7 +2074,7 @@ func (x *ShapeResponse) String() string {
 func (*ShapeResponse) ProtoMessage() {}
 
 func (x *ShapeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[17]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1959,7 +2087,7 @@ func (x *ShapeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShapeResponse.ProtoReflect.Descriptor instead.
 func (*ShapeResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{17}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ShapeResponse) GetMinutes() []int32 {
@@ -2006,7 +2134,7 @@ type ShapeRow struct {
 
 func (x *ShapeRow) Reset() {
 	*x = ShapeRow{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[18]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2018,7 +2146,7 @@ func (x *ShapeRow) String() string {
 func (*ShapeRow) ProtoMessage() {}
 
 func (x *ShapeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[18]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2031,7 +2159,7 @@ func (x *ShapeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShapeRow.ProtoReflect.Descriptor instead.
 func (*ShapeRow) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{18}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ShapeRow) GetName() string {
@@ -2070,7 +2198,7 @@ type RetryRequest struct {
 
 func (x *RetryRequest) Reset() {
 	*x = RetryRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[19]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2082,7 +2210,7 @@ func (x *RetryRequest) String() string {
 func (*RetryRequest) ProtoMessage() {}
 
 func (x *RetryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[19]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2095,7 +2223,7 @@ func (x *RetryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRequest.ProtoReflect.Descriptor instead.
 func (*RetryRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{19}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RetryRequest) GetQueue() string {
@@ -2134,7 +2262,7 @@ type RetryResponse struct {
 
 func (x *RetryResponse) Reset() {
 	*x = RetryResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[20]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2146,7 +2274,7 @@ func (x *RetryResponse) String() string {
 func (*RetryResponse) ProtoMessage() {}
 
 func (x *RetryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[20]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2159,7 +2287,7 @@ func (x *RetryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryResponse.ProtoReflect.Descriptor instead.
 func (*RetryResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{20}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RetryResponse) GetLinks() int32 {
@@ -2200,7 +2328,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[21]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +2340,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[21]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +2353,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{21}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ShowRequest) GetMessage() string {
@@ -2273,7 +2401,7 @@ type ShowResponse struct {
 
 func (x *ShowResponse) Reset() {
 	*x = ShowResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[22]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2285,7 +2413,7 @@ func (x *ShowResponse) String() string {
 func (*ShowResponse) ProtoMessage() {}
 
 func (x *ShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[22]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2298,7 +2426,7 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
 func (*ShowResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{22}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ShowResponse) GetOutlooks() []*Outlook {
@@ -2357,7 +2485,7 @@ type KeptCopy struct {
 
 func (x *KeptCopy) Reset() {
 	*x = KeptCopy{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[23]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2369,7 +2497,7 @@ func (x *KeptCopy) String() string {
 func (*KeptCopy) ProtoMessage() {}
 
 func (x *KeptCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[23]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2382,7 +2510,7 @@ func (x *KeptCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptCopy.ProtoReflect.Descriptor instead.
 func (*KeptCopy) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{23}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *KeptCopy) GetQueueId() string {
@@ -2463,7 +2591,7 @@ type HeaderRequest struct {
 
 func (x *HeaderRequest) Reset() {
 	*x = HeaderRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[24]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2475,7 +2603,7 @@ func (x *HeaderRequest) String() string {
 func (*HeaderRequest) ProtoMessage() {}
 
 func (x *HeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[24]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2488,7 +2616,7 @@ func (x *HeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderRequest.ProtoReflect.Descriptor instead.
 func (*HeaderRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{24}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *HeaderRequest) GetQueueId() string {
@@ -2528,7 +2656,7 @@ type HeaderResponse struct {
 
 func (x *HeaderResponse) Reset() {
 	*x = HeaderResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[25]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2540,7 +2668,7 @@ func (x *HeaderResponse) String() string {
 func (*HeaderResponse) ProtoMessage() {}
 
 func (x *HeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[25]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2553,7 +2681,7 @@ func (x *HeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderResponse.ProtoReflect.Descriptor instead.
 func (*HeaderResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{25}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *HeaderResponse) GetQueueId() string {
@@ -2592,7 +2720,7 @@ type ExportRequest struct {
 
 func (x *ExportRequest) Reset() {
 	*x = ExportRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[26]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2604,7 +2732,7 @@ func (x *ExportRequest) String() string {
 func (*ExportRequest) ProtoMessage() {}
 
 func (x *ExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[26]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2617,7 +2745,7 @@ func (x *ExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRequest.ProtoReflect.Descriptor instead.
 func (*ExportRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{26}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ExportRequest) GetQueueId() string {
@@ -2652,7 +2780,7 @@ type ExportResponse struct {
 
 func (x *ExportResponse) Reset() {
 	*x = ExportResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[27]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2664,7 +2792,7 @@ func (x *ExportResponse) String() string {
 func (*ExportResponse) ProtoMessage() {}
 
 func (x *ExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[27]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2677,7 +2805,7 @@ func (x *ExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportResponse.ProtoReflect.Descriptor instead.
 func (*ExportResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{27}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ExportResponse) GetData() []byte {
@@ -2702,7 +2830,7 @@ type PreviewRequest struct {
 
 func (x *PreviewRequest) Reset() {
 	*x = PreviewRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[28]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2714,7 +2842,7 @@ func (x *PreviewRequest) String() string {
 func (*PreviewRequest) ProtoMessage() {}
 
 func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[28]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2727,7 +2855,7 @@ func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{28}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *PreviewRequest) GetQueueId() string {
@@ -2771,7 +2899,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[29]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2783,7 +2911,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[29]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2796,7 +2924,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{29}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PreviewResponse) GetFields() []*PreviewField {
@@ -2847,7 +2975,7 @@ type PreviewField struct {
 
 func (x *PreviewField) Reset() {
 	*x = PreviewField{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[30]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2859,7 +2987,7 @@ func (x *PreviewField) String() string {
 func (*PreviewField) ProtoMessage() {}
 
 func (x *PreviewField) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[30]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2872,7 +3000,7 @@ func (x *PreviewField) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewField.ProtoReflect.Descriptor instead.
 func (*PreviewField) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{30}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PreviewField) GetName() string {
@@ -2904,7 +3032,7 @@ type Attachment struct {
 
 func (x *Attachment) Reset() {
 	*x = Attachment{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[31]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2916,7 +3044,7 @@ func (x *Attachment) String() string {
 func (*Attachment) ProtoMessage() {}
 
 func (x *Attachment) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[31]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2929,7 +3057,7 @@ func (x *Attachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attachment.ProtoReflect.Descriptor instead.
 func (*Attachment) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{31}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Attachment) GetName() string {
@@ -3005,7 +3133,7 @@ type Outlook struct {
 
 func (x *Outlook) Reset() {
 	*x = Outlook{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[32]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3017,7 +3145,7 @@ func (x *Outlook) String() string {
 func (*Outlook) ProtoMessage() {}
 
 func (x *Outlook) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[32]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3030,7 +3158,7 @@ func (x *Outlook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outlook.ProtoReflect.Descriptor instead.
 func (*Outlook) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{32}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Outlook) GetMessage() *Message {
@@ -3183,7 +3311,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[33]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3195,7 +3323,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[33]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3208,7 +3336,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{33}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Block) GetKind() string {
@@ -3253,7 +3381,7 @@ type LastAttempt struct {
 
 func (x *LastAttempt) Reset() {
 	*x = LastAttempt{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[34]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3265,7 +3393,7 @@ func (x *LastAttempt) String() string {
 func (*LastAttempt) ProtoMessage() {}
 
 func (x *LastAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[34]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3278,7 +3406,7 @@ func (x *LastAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastAttempt.ProtoReflect.Descriptor instead.
 func (*LastAttempt) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{34}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *LastAttempt) GetRecipient() string {
@@ -3362,7 +3490,7 @@ type ActRequest struct {
 
 func (x *ActRequest) Reset() {
 	*x = ActRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[35]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3374,7 +3502,7 @@ func (x *ActRequest) String() string {
 func (*ActRequest) ProtoMessage() {}
 
 func (x *ActRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[35]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3387,7 +3515,7 @@ func (x *ActRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActRequest.ProtoReflect.Descriptor instead.
 func (*ActRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{35}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ActRequest) GetAction() Action {
@@ -3494,7 +3622,7 @@ type ActResponse struct {
 
 func (x *ActResponse) Reset() {
 	*x = ActResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[36]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3506,7 +3634,7 @@ func (x *ActResponse) String() string {
 func (*ActResponse) ProtoMessage() {}
 
 func (x *ActResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[36]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3519,7 +3647,7 @@ func (x *ActResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActResponse.ProtoReflect.Descriptor instead.
 func (*ActResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{36}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ActResponse) GetResults() []*ActResult {
@@ -3577,7 +3705,7 @@ type ActResult struct {
 
 func (x *ActResult) Reset() {
 	*x = ActResult{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[37]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3589,7 +3717,7 @@ func (x *ActResult) String() string {
 func (*ActResult) ProtoMessage() {}
 
 func (x *ActResult) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[37]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3602,7 +3730,7 @@ func (x *ActResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActResult.ProtoReflect.Descriptor instead.
 func (*ActResult) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{37}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ActResult) GetNode() string {
@@ -3725,7 +3853,7 @@ type OutboundRequest struct {
 
 func (x *OutboundRequest) Reset() {
 	*x = OutboundRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[38]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3737,7 +3865,7 @@ func (x *OutboundRequest) String() string {
 func (*OutboundRequest) ProtoMessage() {}
 
 func (x *OutboundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[38]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3750,7 +3878,7 @@ func (x *OutboundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundRequest.ProtoReflect.Descriptor instead.
 func (*OutboundRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{38}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *OutboundRequest) GetDisable() bool {
@@ -3808,7 +3936,7 @@ type OutboundResponse struct {
 
 func (x *OutboundResponse) Reset() {
 	*x = OutboundResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[39]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3820,7 +3948,7 @@ func (x *OutboundResponse) String() string {
 func (*OutboundResponse) ProtoMessage() {}
 
 func (x *OutboundResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[39]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3833,7 +3961,7 @@ func (x *OutboundResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundResponse.ProtoReflect.Descriptor instead.
 func (*OutboundResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{39}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *OutboundResponse) GetResults() []*OutboundResult {
@@ -3869,7 +3997,7 @@ type OutboundResult struct {
 
 func (x *OutboundResult) Reset() {
 	*x = OutboundResult{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[40]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3881,7 +4009,7 @@ func (x *OutboundResult) String() string {
 func (*OutboundResult) ProtoMessage() {}
 
 func (x *OutboundResult) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[40]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3894,7 +4022,7 @@ func (x *OutboundResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundResult.ProtoReflect.Descriptor instead.
 func (*OutboundResult) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{40}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *OutboundResult) GetNode() string {
@@ -4074,7 +4202,7 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a:\n" +
 	"\fEntriesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf1\x02\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf7\x03\n" +
 	"\x0fProviderAccount\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12>\n" +
@@ -4082,7 +4210,21 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\x13messages_per_minute\x18\x04 \x01(\v2\x1c.postroad.queue.v1.AllowanceR\x11messagesPerMinute\x12F\n" +
 	"\x10messages_per_day\x18\x05 \x01(\v2\x1c.postroad.queue.v1.AllowanceR\x0emessagesPerDay\x12J\n" +
 	"\x12recipients_per_day\x18\x06 \x01(\v2\x1c.postroad.queue.v1.AllowanceR\x10recipientsPerDay\x12\x14\n" +
-	"\x05group\x18\a \x01(\tR\x05group\"5\n" +
+	"\x05group\x18\a \x01(\tR\x05group\x126\n" +
+	"\aclients\x18\b \x03(\v2\x1c.postroad.queue.v1.ClientUseR\aclients\x12#\n" +
+	"\rreserve_quota\x18\t \x01(\bR\freserveQuota\x12'\n" +
+	"\x0fwaiting_unknown\x18\n" +
+	" \x01(\bR\x0ewaitingUnknown\"\xdf\x01\n" +
+	"\tClientUse\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06filter\x18\x02 \x01(\tR\x06filter\x12\x1a\n" +
+	"\bmessages\x18\x03 \x01(\x03R\bmessages\x12\x1e\n" +
+	"\n" +
+	"recipients\x18\x04 \x01(\x03R\n" +
+	"recipients\x12\x18\n" +
+	"\awaiting\x18\x05 \x01(\x03R\awaiting\x12#\n" +
+	"\rshare_reached\x18\x06 \x01(\bR\fshareReached\x12+\n" +
+	"\x12held_until_unix_ms\x18\a \x01(\x03R\x0fheldUntilUnixMs\"5\n" +
 	"\tAllowance\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\x03R\x05limit\x12\x12\n" +
 	"\x04used\x18\x02 \x01(\x03R\x04used\"\xa5\x01\n" +
@@ -4335,7 +4477,7 @@ func file_postroad_queue_v1_queue_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_queue_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postroad_queue_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_postroad_queue_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_postroad_queue_v1_queue_proto_goTypes = []any{
 	(State)(0),                  // 0: postroad.queue.v1.State
 	(Action)(0),                 // 1: postroad.queue.v1.Action
@@ -4352,123 +4494,125 @@ var file_postroad_queue_v1_queue_proto_goTypes = []any{
 	(*ListRequest)(nil),         // 12: postroad.queue.v1.ListRequest
 	(*ListResponse)(nil),        // 13: postroad.queue.v1.ListResponse
 	(*ProviderAccount)(nil),     // 14: postroad.queue.v1.ProviderAccount
-	(*Allowance)(nil),           // 15: postroad.queue.v1.Allowance
-	(*MessagesRequest)(nil),     // 16: postroad.queue.v1.MessagesRequest
-	(*MessagesResponse)(nil),    // 17: postroad.queue.v1.MessagesResponse
-	(*ShapeRequest)(nil),        // 18: postroad.queue.v1.ShapeRequest
-	(*ShapeResponse)(nil),       // 19: postroad.queue.v1.ShapeResponse
-	(*ShapeRow)(nil),            // 20: postroad.queue.v1.ShapeRow
-	(*RetryRequest)(nil),        // 21: postroad.queue.v1.RetryRequest
-	(*RetryResponse)(nil),       // 22: postroad.queue.v1.RetryResponse
-	(*ShowRequest)(nil),         // 23: postroad.queue.v1.ShowRequest
-	(*ShowResponse)(nil),        // 24: postroad.queue.v1.ShowResponse
-	(*KeptCopy)(nil),            // 25: postroad.queue.v1.KeptCopy
-	(*HeaderRequest)(nil),       // 26: postroad.queue.v1.HeaderRequest
-	(*HeaderResponse)(nil),      // 27: postroad.queue.v1.HeaderResponse
-	(*ExportRequest)(nil),       // 28: postroad.queue.v1.ExportRequest
-	(*ExportResponse)(nil),      // 29: postroad.queue.v1.ExportResponse
-	(*PreviewRequest)(nil),      // 30: postroad.queue.v1.PreviewRequest
-	(*PreviewResponse)(nil),     // 31: postroad.queue.v1.PreviewResponse
-	(*PreviewField)(nil),        // 32: postroad.queue.v1.PreviewField
-	(*Attachment)(nil),          // 33: postroad.queue.v1.Attachment
-	(*Outlook)(nil),             // 34: postroad.queue.v1.Outlook
-	(*Block)(nil),               // 35: postroad.queue.v1.Block
-	(*LastAttempt)(nil),         // 36: postroad.queue.v1.LastAttempt
-	(*ActRequest)(nil),          // 37: postroad.queue.v1.ActRequest
-	(*ActResponse)(nil),         // 38: postroad.queue.v1.ActResponse
-	(*ActResult)(nil),           // 39: postroad.queue.v1.ActResult
-	(*OutboundRequest)(nil),     // 40: postroad.queue.v1.OutboundRequest
-	(*OutboundResponse)(nil),    // 41: postroad.queue.v1.OutboundResponse
-	(*OutboundResult)(nil),      // 42: postroad.queue.v1.OutboundResult
-	nil,                         // 43: postroad.queue.v1.QuarantineResponse.FailedEntry
-	nil,                         // 44: postroad.queue.v1.ListResponse.MissingEntry
-	nil,                         // 45: postroad.queue.v1.ListResponse.SecondCopiesEntry
-	nil,                         // 46: postroad.queue.v1.ListResponse.WebhookEventsEntry
-	nil,                         // 47: postroad.queue.v1.ListResponse.StoredEntry
-	nil,                         // 48: postroad.queue.v1.ListResponse.EntriesEntry
-	nil,                         // 49: postroad.queue.v1.MessagesResponse.MissingEntry
-	nil,                         // 50: postroad.queue.v1.ShapeResponse.MissingEntry
-	nil,                         // 51: postroad.queue.v1.RetryResponse.MissingEntry
-	nil,                         // 52: postroad.queue.v1.RetryResponse.LinksOfEntry
-	nil,                         // 53: postroad.queue.v1.ShowResponse.MissingEntry
-	nil,                         // 54: postroad.queue.v1.ActResponse.MissingEntry
-	nil,                         // 55: postroad.queue.v1.ActResult.RefusedEntry
-	nil,                         // 56: postroad.queue.v1.ActResult.StaysEntry
-	nil,                         // 57: postroad.queue.v1.OutboundResponse.MissingEntry
-	(*v1.SecondCopyStatus)(nil), // 58: postroad.node.v1.SecondCopyStatus
+	(*ClientUse)(nil),           // 15: postroad.queue.v1.ClientUse
+	(*Allowance)(nil),           // 16: postroad.queue.v1.Allowance
+	(*MessagesRequest)(nil),     // 17: postroad.queue.v1.MessagesRequest
+	(*MessagesResponse)(nil),    // 18: postroad.queue.v1.MessagesResponse
+	(*ShapeRequest)(nil),        // 19: postroad.queue.v1.ShapeRequest
+	(*ShapeResponse)(nil),       // 20: postroad.queue.v1.ShapeResponse
+	(*ShapeRow)(nil),            // 21: postroad.queue.v1.ShapeRow
+	(*RetryRequest)(nil),        // 22: postroad.queue.v1.RetryRequest
+	(*RetryResponse)(nil),       // 23: postroad.queue.v1.RetryResponse
+	(*ShowRequest)(nil),         // 24: postroad.queue.v1.ShowRequest
+	(*ShowResponse)(nil),        // 25: postroad.queue.v1.ShowResponse
+	(*KeptCopy)(nil),            // 26: postroad.queue.v1.KeptCopy
+	(*HeaderRequest)(nil),       // 27: postroad.queue.v1.HeaderRequest
+	(*HeaderResponse)(nil),      // 28: postroad.queue.v1.HeaderResponse
+	(*ExportRequest)(nil),       // 29: postroad.queue.v1.ExportRequest
+	(*ExportResponse)(nil),      // 30: postroad.queue.v1.ExportResponse
+	(*PreviewRequest)(nil),      // 31: postroad.queue.v1.PreviewRequest
+	(*PreviewResponse)(nil),     // 32: postroad.queue.v1.PreviewResponse
+	(*PreviewField)(nil),        // 33: postroad.queue.v1.PreviewField
+	(*Attachment)(nil),          // 34: postroad.queue.v1.Attachment
+	(*Outlook)(nil),             // 35: postroad.queue.v1.Outlook
+	(*Block)(nil),               // 36: postroad.queue.v1.Block
+	(*LastAttempt)(nil),         // 37: postroad.queue.v1.LastAttempt
+	(*ActRequest)(nil),          // 38: postroad.queue.v1.ActRequest
+	(*ActResponse)(nil),         // 39: postroad.queue.v1.ActResponse
+	(*ActResult)(nil),           // 40: postroad.queue.v1.ActResult
+	(*OutboundRequest)(nil),     // 41: postroad.queue.v1.OutboundRequest
+	(*OutboundResponse)(nil),    // 42: postroad.queue.v1.OutboundResponse
+	(*OutboundResult)(nil),      // 43: postroad.queue.v1.OutboundResult
+	nil,                         // 44: postroad.queue.v1.QuarantineResponse.FailedEntry
+	nil,                         // 45: postroad.queue.v1.ListResponse.MissingEntry
+	nil,                         // 46: postroad.queue.v1.ListResponse.SecondCopiesEntry
+	nil,                         // 47: postroad.queue.v1.ListResponse.WebhookEventsEntry
+	nil,                         // 48: postroad.queue.v1.ListResponse.StoredEntry
+	nil,                         // 49: postroad.queue.v1.ListResponse.EntriesEntry
+	nil,                         // 50: postroad.queue.v1.MessagesResponse.MissingEntry
+	nil,                         // 51: postroad.queue.v1.ShapeResponse.MissingEntry
+	nil,                         // 52: postroad.queue.v1.RetryResponse.MissingEntry
+	nil,                         // 53: postroad.queue.v1.RetryResponse.LinksOfEntry
+	nil,                         // 54: postroad.queue.v1.ShowResponse.MissingEntry
+	nil,                         // 55: postroad.queue.v1.ActResponse.MissingEntry
+	nil,                         // 56: postroad.queue.v1.ActResult.RefusedEntry
+	nil,                         // 57: postroad.queue.v1.ActResult.StaysEntry
+	nil,                         // 58: postroad.queue.v1.OutboundResponse.MissingEntry
+	(*v1.SecondCopyStatus)(nil), // 59: postroad.node.v1.SecondCopyStatus
 }
 var file_postroad_queue_v1_queue_proto_depIdxs = []int32{
 	0,  // 0: postroad.queue.v1.Queue.state:type_name -> postroad.queue.v1.State
 	3,  // 1: postroad.queue.v1.Queue.site:type_name -> postroad.queue.v1.Site
 	4,  // 2: postroad.queue.v1.StandingFreeze.like:type_name -> postroad.queue.v1.Likeness
 	9,  // 3: postroad.queue.v1.DequeueResponse.answers:type_name -> postroad.queue.v1.DequeueAnswer
-	43, // 4: postroad.queue.v1.QuarantineResponse.failed:type_name -> postroad.queue.v1.QuarantineResponse.FailedEntry
+	44, // 4: postroad.queue.v1.QuarantineResponse.failed:type_name -> postroad.queue.v1.QuarantineResponse.FailedEntry
 	2,  // 5: postroad.queue.v1.ListResponse.queues:type_name -> postroad.queue.v1.Queue
-	44, // 6: postroad.queue.v1.ListResponse.missing:type_name -> postroad.queue.v1.ListResponse.MissingEntry
+	45, // 6: postroad.queue.v1.ListResponse.missing:type_name -> postroad.queue.v1.ListResponse.MissingEntry
 	5,  // 7: postroad.queue.v1.ListResponse.freezes:type_name -> postroad.queue.v1.StandingFreeze
-	45, // 8: postroad.queue.v1.ListResponse.second_copies:type_name -> postroad.queue.v1.ListResponse.SecondCopiesEntry
-	46, // 9: postroad.queue.v1.ListResponse.webhook_events:type_name -> postroad.queue.v1.ListResponse.WebhookEventsEntry
-	47, // 10: postroad.queue.v1.ListResponse.stored:type_name -> postroad.queue.v1.ListResponse.StoredEntry
+	46, // 8: postroad.queue.v1.ListResponse.second_copies:type_name -> postroad.queue.v1.ListResponse.SecondCopiesEntry
+	47, // 9: postroad.queue.v1.ListResponse.webhook_events:type_name -> postroad.queue.v1.ListResponse.WebhookEventsEntry
+	48, // 10: postroad.queue.v1.ListResponse.stored:type_name -> postroad.queue.v1.ListResponse.StoredEntry
 	14, // 11: postroad.queue.v1.ListResponse.accounts:type_name -> postroad.queue.v1.ProviderAccount
-	48, // 12: postroad.queue.v1.ListResponse.entries:type_name -> postroad.queue.v1.ListResponse.EntriesEntry
-	15, // 13: postroad.queue.v1.ProviderAccount.connections:type_name -> postroad.queue.v1.Allowance
-	15, // 14: postroad.queue.v1.ProviderAccount.messages_per_minute:type_name -> postroad.queue.v1.Allowance
-	15, // 15: postroad.queue.v1.ProviderAccount.messages_per_day:type_name -> postroad.queue.v1.Allowance
-	15, // 16: postroad.queue.v1.ProviderAccount.recipients_per_day:type_name -> postroad.queue.v1.Allowance
-	6,  // 17: postroad.queue.v1.MessagesResponse.messages:type_name -> postroad.queue.v1.Message
-	49, // 18: postroad.queue.v1.MessagesResponse.missing:type_name -> postroad.queue.v1.MessagesResponse.MissingEntry
-	20, // 19: postroad.queue.v1.ShapeResponse.rows:type_name -> postroad.queue.v1.ShapeRow
-	20, // 20: postroad.queue.v1.ShapeResponse.total:type_name -> postroad.queue.v1.ShapeRow
-	50, // 21: postroad.queue.v1.ShapeResponse.missing:type_name -> postroad.queue.v1.ShapeResponse.MissingEntry
-	51, // 22: postroad.queue.v1.RetryResponse.missing:type_name -> postroad.queue.v1.RetryResponse.MissingEntry
-	52, // 23: postroad.queue.v1.RetryResponse.links_of:type_name -> postroad.queue.v1.RetryResponse.LinksOfEntry
-	34, // 24: postroad.queue.v1.ShowResponse.outlooks:type_name -> postroad.queue.v1.Outlook
-	53, // 25: postroad.queue.v1.ShowResponse.missing:type_name -> postroad.queue.v1.ShowResponse.MissingEntry
-	25, // 26: postroad.queue.v1.ShowResponse.copies:type_name -> postroad.queue.v1.KeptCopy
-	6,  // 27: postroad.queue.v1.ShowResponse.failed:type_name -> postroad.queue.v1.Message
-	32, // 28: postroad.queue.v1.PreviewResponse.fields:type_name -> postroad.queue.v1.PreviewField
-	33, // 29: postroad.queue.v1.PreviewResponse.attachments:type_name -> postroad.queue.v1.Attachment
-	6,  // 30: postroad.queue.v1.Outlook.message:type_name -> postroad.queue.v1.Message
-	35, // 31: postroad.queue.v1.Outlook.blocks:type_name -> postroad.queue.v1.Block
-	36, // 32: postroad.queue.v1.Outlook.attempts:type_name -> postroad.queue.v1.LastAttempt
-	1,  // 33: postroad.queue.v1.ActRequest.action:type_name -> postroad.queue.v1.Action
-	4,  // 34: postroad.queue.v1.ActRequest.like:type_name -> postroad.queue.v1.Likeness
-	39, // 35: postroad.queue.v1.ActResponse.results:type_name -> postroad.queue.v1.ActResult
-	54, // 36: postroad.queue.v1.ActResponse.missing:type_name -> postroad.queue.v1.ActResponse.MissingEntry
-	55, // 37: postroad.queue.v1.ActResult.refused:type_name -> postroad.queue.v1.ActResult.RefusedEntry
-	56, // 38: postroad.queue.v1.ActResult.stays:type_name -> postroad.queue.v1.ActResult.StaysEntry
-	42, // 39: postroad.queue.v1.OutboundResponse.results:type_name -> postroad.queue.v1.OutboundResult
-	57, // 40: postroad.queue.v1.OutboundResponse.missing:type_name -> postroad.queue.v1.OutboundResponse.MissingEntry
-	58, // 41: postroad.queue.v1.ListResponse.SecondCopiesEntry.value:type_name -> postroad.node.v1.SecondCopyStatus
-	12, // 42: postroad.queue.v1.QueueService.List:input_type -> postroad.queue.v1.ListRequest
-	16, // 43: postroad.queue.v1.QueueService.Messages:input_type -> postroad.queue.v1.MessagesRequest
-	18, // 44: postroad.queue.v1.QueueService.Shape:input_type -> postroad.queue.v1.ShapeRequest
-	21, // 45: postroad.queue.v1.QueueService.Retry:input_type -> postroad.queue.v1.RetryRequest
-	23, // 46: postroad.queue.v1.QueueService.Show:input_type -> postroad.queue.v1.ShowRequest
-	26, // 47: postroad.queue.v1.QueueService.Header:input_type -> postroad.queue.v1.HeaderRequest
-	28, // 48: postroad.queue.v1.QueueService.Export:input_type -> postroad.queue.v1.ExportRequest
-	30, // 49: postroad.queue.v1.QueueService.Preview:input_type -> postroad.queue.v1.PreviewRequest
-	10, // 50: postroad.queue.v1.QueueService.Quarantine:input_type -> postroad.queue.v1.QuarantineRequest
-	7,  // 51: postroad.queue.v1.QueueService.Dequeue:input_type -> postroad.queue.v1.DequeueRequest
-	37, // 52: postroad.queue.v1.QueueService.Act:input_type -> postroad.queue.v1.ActRequest
-	40, // 53: postroad.queue.v1.QueueService.Outbound:input_type -> postroad.queue.v1.OutboundRequest
-	13, // 54: postroad.queue.v1.QueueService.List:output_type -> postroad.queue.v1.ListResponse
-	17, // 55: postroad.queue.v1.QueueService.Messages:output_type -> postroad.queue.v1.MessagesResponse
-	19, // 56: postroad.queue.v1.QueueService.Shape:output_type -> postroad.queue.v1.ShapeResponse
-	22, // 57: postroad.queue.v1.QueueService.Retry:output_type -> postroad.queue.v1.RetryResponse
-	24, // 58: postroad.queue.v1.QueueService.Show:output_type -> postroad.queue.v1.ShowResponse
-	27, // 59: postroad.queue.v1.QueueService.Header:output_type -> postroad.queue.v1.HeaderResponse
-	29, // 60: postroad.queue.v1.QueueService.Export:output_type -> postroad.queue.v1.ExportResponse
-	31, // 61: postroad.queue.v1.QueueService.Preview:output_type -> postroad.queue.v1.PreviewResponse
-	11, // 62: postroad.queue.v1.QueueService.Quarantine:output_type -> postroad.queue.v1.QuarantineResponse
-	8,  // 63: postroad.queue.v1.QueueService.Dequeue:output_type -> postroad.queue.v1.DequeueResponse
-	38, // 64: postroad.queue.v1.QueueService.Act:output_type -> postroad.queue.v1.ActResponse
-	41, // 65: postroad.queue.v1.QueueService.Outbound:output_type -> postroad.queue.v1.OutboundResponse
-	54, // [54:66] is the sub-list for method output_type
-	42, // [42:54] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	49, // 12: postroad.queue.v1.ListResponse.entries:type_name -> postroad.queue.v1.ListResponse.EntriesEntry
+	16, // 13: postroad.queue.v1.ProviderAccount.connections:type_name -> postroad.queue.v1.Allowance
+	16, // 14: postroad.queue.v1.ProviderAccount.messages_per_minute:type_name -> postroad.queue.v1.Allowance
+	16, // 15: postroad.queue.v1.ProviderAccount.messages_per_day:type_name -> postroad.queue.v1.Allowance
+	16, // 16: postroad.queue.v1.ProviderAccount.recipients_per_day:type_name -> postroad.queue.v1.Allowance
+	15, // 17: postroad.queue.v1.ProviderAccount.clients:type_name -> postroad.queue.v1.ClientUse
+	6,  // 18: postroad.queue.v1.MessagesResponse.messages:type_name -> postroad.queue.v1.Message
+	50, // 19: postroad.queue.v1.MessagesResponse.missing:type_name -> postroad.queue.v1.MessagesResponse.MissingEntry
+	21, // 20: postroad.queue.v1.ShapeResponse.rows:type_name -> postroad.queue.v1.ShapeRow
+	21, // 21: postroad.queue.v1.ShapeResponse.total:type_name -> postroad.queue.v1.ShapeRow
+	51, // 22: postroad.queue.v1.ShapeResponse.missing:type_name -> postroad.queue.v1.ShapeResponse.MissingEntry
+	52, // 23: postroad.queue.v1.RetryResponse.missing:type_name -> postroad.queue.v1.RetryResponse.MissingEntry
+	53, // 24: postroad.queue.v1.RetryResponse.links_of:type_name -> postroad.queue.v1.RetryResponse.LinksOfEntry
+	35, // 25: postroad.queue.v1.ShowResponse.outlooks:type_name -> postroad.queue.v1.Outlook
+	54, // 26: postroad.queue.v1.ShowResponse.missing:type_name -> postroad.queue.v1.ShowResponse.MissingEntry
+	26, // 27: postroad.queue.v1.ShowResponse.copies:type_name -> postroad.queue.v1.KeptCopy
+	6,  // 28: postroad.queue.v1.ShowResponse.failed:type_name -> postroad.queue.v1.Message
+	33, // 29: postroad.queue.v1.PreviewResponse.fields:type_name -> postroad.queue.v1.PreviewField
+	34, // 30: postroad.queue.v1.PreviewResponse.attachments:type_name -> postroad.queue.v1.Attachment
+	6,  // 31: postroad.queue.v1.Outlook.message:type_name -> postroad.queue.v1.Message
+	36, // 32: postroad.queue.v1.Outlook.blocks:type_name -> postroad.queue.v1.Block
+	37, // 33: postroad.queue.v1.Outlook.attempts:type_name -> postroad.queue.v1.LastAttempt
+	1,  // 34: postroad.queue.v1.ActRequest.action:type_name -> postroad.queue.v1.Action
+	4,  // 35: postroad.queue.v1.ActRequest.like:type_name -> postroad.queue.v1.Likeness
+	40, // 36: postroad.queue.v1.ActResponse.results:type_name -> postroad.queue.v1.ActResult
+	55, // 37: postroad.queue.v1.ActResponse.missing:type_name -> postroad.queue.v1.ActResponse.MissingEntry
+	56, // 38: postroad.queue.v1.ActResult.refused:type_name -> postroad.queue.v1.ActResult.RefusedEntry
+	57, // 39: postroad.queue.v1.ActResult.stays:type_name -> postroad.queue.v1.ActResult.StaysEntry
+	43, // 40: postroad.queue.v1.OutboundResponse.results:type_name -> postroad.queue.v1.OutboundResult
+	58, // 41: postroad.queue.v1.OutboundResponse.missing:type_name -> postroad.queue.v1.OutboundResponse.MissingEntry
+	59, // 42: postroad.queue.v1.ListResponse.SecondCopiesEntry.value:type_name -> postroad.node.v1.SecondCopyStatus
+	12, // 43: postroad.queue.v1.QueueService.List:input_type -> postroad.queue.v1.ListRequest
+	17, // 44: postroad.queue.v1.QueueService.Messages:input_type -> postroad.queue.v1.MessagesRequest
+	19, // 45: postroad.queue.v1.QueueService.Shape:input_type -> postroad.queue.v1.ShapeRequest
+	22, // 46: postroad.queue.v1.QueueService.Retry:input_type -> postroad.queue.v1.RetryRequest
+	24, // 47: postroad.queue.v1.QueueService.Show:input_type -> postroad.queue.v1.ShowRequest
+	27, // 48: postroad.queue.v1.QueueService.Header:input_type -> postroad.queue.v1.HeaderRequest
+	29, // 49: postroad.queue.v1.QueueService.Export:input_type -> postroad.queue.v1.ExportRequest
+	31, // 50: postroad.queue.v1.QueueService.Preview:input_type -> postroad.queue.v1.PreviewRequest
+	10, // 51: postroad.queue.v1.QueueService.Quarantine:input_type -> postroad.queue.v1.QuarantineRequest
+	7,  // 52: postroad.queue.v1.QueueService.Dequeue:input_type -> postroad.queue.v1.DequeueRequest
+	38, // 53: postroad.queue.v1.QueueService.Act:input_type -> postroad.queue.v1.ActRequest
+	41, // 54: postroad.queue.v1.QueueService.Outbound:input_type -> postroad.queue.v1.OutboundRequest
+	13, // 55: postroad.queue.v1.QueueService.List:output_type -> postroad.queue.v1.ListResponse
+	18, // 56: postroad.queue.v1.QueueService.Messages:output_type -> postroad.queue.v1.MessagesResponse
+	20, // 57: postroad.queue.v1.QueueService.Shape:output_type -> postroad.queue.v1.ShapeResponse
+	23, // 58: postroad.queue.v1.QueueService.Retry:output_type -> postroad.queue.v1.RetryResponse
+	25, // 59: postroad.queue.v1.QueueService.Show:output_type -> postroad.queue.v1.ShowResponse
+	28, // 60: postroad.queue.v1.QueueService.Header:output_type -> postroad.queue.v1.HeaderResponse
+	30, // 61: postroad.queue.v1.QueueService.Export:output_type -> postroad.queue.v1.ExportResponse
+	32, // 62: postroad.queue.v1.QueueService.Preview:output_type -> postroad.queue.v1.PreviewResponse
+	11, // 63: postroad.queue.v1.QueueService.Quarantine:output_type -> postroad.queue.v1.QuarantineResponse
+	8,  // 64: postroad.queue.v1.QueueService.Dequeue:output_type -> postroad.queue.v1.DequeueResponse
+	39, // 65: postroad.queue.v1.QueueService.Act:output_type -> postroad.queue.v1.ActResponse
+	42, // 66: postroad.queue.v1.QueueService.Outbound:output_type -> postroad.queue.v1.OutboundResponse
+	55, // [55:67] is the sub-list for method output_type
+	43, // [43:55] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_postroad_queue_v1_queue_proto_init() }
@@ -4482,7 +4626,7 @@ func file_postroad_queue_v1_queue_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_queue_v1_queue_proto_rawDesc), len(file_postroad_queue_v1_queue_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   56,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,100 @@
+package doctor
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// BusyClient is the code of the check for a program in a loop.
+const BusyClient = "client-floods"
+
+// longBacklog is how long the limits of an account may need for one client's waiting mail.
+const longBacklog = time.Hour
+
+var busyClientCheck = Check{Code: BusyClient, Area: Cluster, Limit: localLimit, Cheap: true, Urgent: true,
+	Passed: "No client is using up the limits of an account at a provider.",
+	Impact: Endangers, Title: "one client sends too much mail",
+	Explanation: "One client has [reached its share](../sending-limits.md#keep-one-program-from-using-up-the-daily-quota) of a daily limit " +
+		"at a provider, or the limits need more than an hour for its waiting mail. The usual cause is a program in a loop. The finding " +
+		"names the client by its address or Account, and has the command that deletes its waiting mail. The check itself holds no mail. " +
+		"A notice of this warning comes as soon as that of a failure."}
+
+// ClientLoad is one client's use of an account at a provider.
+type ClientLoad struct {
+	// Client is the client in words, and Filter selects its messages.
+	Client, Filter string
+	Account        string
+	// Connectors send with the account, and Reserving are those of them that have reserveQuota.
+	Connectors, Reserving []string
+	// Messages and Recipients were sent in the last 24 hours. A limit of 0 means none.
+	Messages, MessagesPerDay, Recipients, RecipientsPerDay int
+	// Reached says that the client has reached its share. HeldUntil is zero unless the reserve holds its mail.
+	Reached   bool
+	HeldUntil time.Time
+	// Waiting counts its messages on the node, and Needs is the least time that the limits need for them.
+	Waiting int
+	Needs   time.Duration
+}
+
+// ClientObject is the object of a finding about a client.
+func ClientObject(client string) string { return "client " + client }
+
+// BusyClients names the clients that use up the limits of an account.
+func BusyClients(node string, loads []ClientLoad) (found []Finding) {
+	for _, c := range loads {
+		if !c.Reached && c.Needs <= longBacklog {
+			continue
+		}
+		f := Finding{Code: BusyClient, Result: Warn, Object: ClientObject(c.Client), Text: c.text(node), Cure: "If a program is in a loop, stop it."}
+		if c.Waiting > 0 {
+			f.Cure += " The command below then deletes all waiting mail of this client, without bounces. Otherwise the mail leaves by itself."
+			f.Paste = "postroadctl message delete --all-nodes --no-ndr --filter " + shellWord(c.Filter)
+			f.Remedy = &Remedy{Kind: ShowMessages, Filter: c.Filter}
+		}
+		switch {
+		case !c.Reached:
+		case len(c.Reserving) > 0:
+			f.Cure += " If this client may use the whole quota, switch the reserve off with " + setReserve(c.Reserving, false) + "."
+		case len(c.Connectors) > 0:
+			f.Cure += " To keep a tenth of the quota for other clients, run " + setReserve(c.Connectors[:1], true) + "."
+		}
+		found = append(found, f)
+	}
+	return found
+}
+
+func (c ClientLoad) text(node string) string {
+	var sentences []string
+	if c.Reached {
+		used, limit, unit := c.Messages, c.MessagesPerDay, "messages"
+		if limit == 0 || int64(c.Recipients)*int64(limit) > int64(used)*int64(c.RecipientsPerDay) && c.RecipientsPerDay > 0 {
+			used, limit, unit = c.Recipients, c.RecipientsPerDay, "recipients"
+		}
+		sentences = append(sentences, fmt.Sprintf("Mail from %s has used %d of the %d %s that %s allows in 24 hours.", c.Client, used, limit, unit, c.Account))
+	}
+	waits := syntax.CountOf(int64(c.Waiting), "message", "messages")
+	if c.Needs > longBacklog {
+		sentences = append(sentences, fmt.Sprintf("The queues of %s hold %s from %s, for which the limits of %s need at least %s.",
+			node, waits, c.Client, c.Account, syntax.RoundAge(c.Needs.Milliseconds())))
+	} else if c.Waiting > 0 {
+		sentences = append(sentences, fmt.Sprintf("The queues of %s hold %s of this client.", node, waits))
+	}
+	if !c.HeldUntil.IsZero() {
+		sentences = append(sentences, "The rest of the quota is kept for other clients, so this client's mail waits until "+date(c.HeldUntil)+".")
+	} else if c.Reached && len(c.Reserving) == 0 {
+		sentences = append(sentences, "When the quota is used up, the mail of all clients waits.")
+	}
+	return strings.Join(sentences, " ")
+}
+
+func setReserve(connectors []string, on bool) string {
+	var commands []string
+	for _, name := range connectors {
+		commands = append(commands, "`"+directory.PatchCommand(directory.Key{Kind: directory.KindSMTPConnector, Name: name}, fmt.Sprint("reserveQuota=", on))+"`")
+	}
+	return strings.Join(commands, " and ")
+}

@@ -1,0 +1,100 @@
+package schedule
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+const (
+	// maxClients bounds the clients in a count. A further client replaces the one that has sent least.
+	maxClients = 200
+	// ToldClients is how many clients of a count other servers hear of. Only a client that sends much can reach its share.
+	ToldClients = 4
+)
+
+// ClientUses has the part of a count that each client has sent.
+type ClientUses map[Identity]Uses
+
+// with adds mail that a provider may have accepted.
+func (cu ClientUses) with(who Identity, u Use) ClientUses {
+	if u.Messages == 0 {
+		return cu
+	}
+	if cu == nil {
+		cu = ClientUses{}
+	}
+	if _, known := cu[who]; !known && len(cu) >= maxClients {
+		delete(cu, cu.ranked(u.At)[len(cu)-1])
+	}
+	cu[who] = cu[who].with(u, day, dayGrain)
+	return cu
+}
+
+// ranked lists the clients by their part of the messages or of the recipients, whichever is larger. The busiest is first.
+func (cu ClientUses) ranked(now int64) []Identity {
+	var all Use
+	of := make(map[Identity]Use, len(cu))
+	for who, uses := range cu {
+		of[who] = uses.since(now - day)
+		all = all.plus(of[who])
+	}
+	part := func(who Identity) int64 {
+		return max(int64(of[who].Messages)*int64(all.Recipients), int64(of[who].Recipients)*int64(all.Messages))
+	}
+	return slices.SortedFunc(maps.Keys(cu), func(a, b Identity) int { return cmp.Or(cmp.Compare(part(b), part(a)), cmp.Compare(a, b)) })
+}
+
+// busiest returns a copy with at most so many clients.
+func (cu ClientUses) busiest(most int, now int64) ClientUses {
+	if len(cu) == 0 {
+		return nil
+	}
+	kept := ClientUses{}
+	for _, who := range cu.ranked(now)[:min(most, len(cu))] {
+		kept[who] = slices.Clone(cu[who])
+	}
+	return kept
+}
+
+// shift moves the times of a count by so many ms, but none beyond now.
+func (c *Count) shift(by, now int64) {
+	c.Day.shift(by, now)
+	for _, uses := range c.Clients {
+		uses.shift(by, now)
+	}
+}
+
+// ofGroup yields the counts that have used this routing group's part of an account's limits.
+func (cs *counts) ofGroup(a *Account) func(yield func(*count) bool) {
+	return func(yield func(*count) bool) {
+		for _, c := range cs.all {
+			if c.Account == a.Key && !slices.Contains(a.OtherGroups, c.Group) && !yield(c) {
+				return
+			}
+		}
+	}
+}
+
+// usedBy returns a client's mail since a time: that of the routing group, and this server's part of it.
+func (cs *counts) usedBy(a *Account, who Identity, from int64) (all, here Use) {
+	for c := range cs.ofGroup(a) {
+		u := c.Clients[who].since(from)
+		all = all.plus(u)
+		if c.Server == a.Self {
+			here = here.plus(u)
+		}
+	}
+	return all, here
+}
+
+// clients returns the clients that are known to have used an account.
+func (cs *counts) clients(a *Account) map[Identity]bool {
+	all := map[Identity]bool{}
+	for c := range cs.ofGroup(a) {
+		for who := range c.Clients {
+			all[who] = true
+		}
+	}
+	return all
+}

@@ -1,0 +1,94 @@
+package schedule
+
+import (
+	"net/netip"
+	"strings"
+
+	"github.com/postroad/postroad/node/mail"
+)
+
+// Identity names a client: one letter for its kind, and then its account or address. It is stored, and told to other servers.
+type Identity string
+
+// Kinds of Identity.
+const (
+	byAccount = "a"
+	byHost    = "h"
+	bySystem  = "s"
+)
+
+// Client is the hash of an [Identity], which is small enough for every entry. Zero means that it is not known yet.
+// Two clients with the same hash share their turns.
+type Client uint32
+
+// NoClient stands for the client of a message whose envelope cannot be read.
+const NoClient Client = 1
+
+// origin returns the client of a message: its account, or else the address from which it entered the organisation. All
+// reports count as one client, and so does all other mail that did not come over the network.
+func origin(env *mail.Envelope) (kind, name string) {
+	switch {
+	case env.System:
+		return bySystem, ""
+	case env.Account != "":
+		return byAccount, env.Account
+	}
+	return byHost, env.Source().Client
+}
+
+// IdentityOf returns the client of a message.
+func IdentityOf(env *mail.Envelope) Identity {
+	kind, name := origin(env)
+	return Identity(kind + name)
+}
+
+// ClientOf returns the hash of a message's client, and allocates nothing.
+func ClientOf(env *mail.Envelope) Client { return hashClient(origin(env)) }
+
+// Client returns the hash of the identity.
+func (who Identity) Client() Client { return hashClient(who.parts()) }
+
+func hashClient(kind, name string) Client {
+	const offset, prime = 2166136261, 16777619 // FNV-1a, written out because hash/fnv would allocate
+	h := Client(offset)
+	for _, part := range [...]string{kind, name} {
+		for i := range len(part) {
+			h = (h ^ Client(part[i])) * prime
+		}
+	}
+	return max(h, NoClient+1)
+}
+
+func (who Identity) parts() (kind, name string) {
+	n := min(len(who), 1)
+	return string(who[:n]), string(who[n:])
+}
+
+// String names the client for people.
+func (who Identity) String() string {
+	switch kind, name := who.parts(); {
+	case kind == bySystem:
+		return "Postroad's reports"
+	case kind == byAccount:
+		return "Account " + name
+	case name == "":
+		return "local programs"
+	default:
+		return name
+	}
+}
+
+// Filter selects the messages of the client and of no other, in the language of package filter.
+func (who Identity) Filter() string {
+	kind, name := who.parts()
+	_, notAddress := netip.ParseAddr(name)
+	switch {
+	case kind == bySystem:
+		return "submitter = system"
+	case kind == byAccount:
+		return `account = "` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(name) + `" and submitter != system`
+	case notAddress != nil:
+		return "submitter = local and not (client = 0.0.0.0/0 or client = ::/0)"
+	}
+	return "client = " + name + ` and account = "" and submitter != system`
+}

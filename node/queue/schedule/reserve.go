@@ -1,0 +1,207 @@
+package schedule
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sort"
+)
+
+// One program in a loop must not use up the daily quota of all other clients. The last tenth of a daily limit is therefore a
+// reserve, which is closed to a client that has sent more than half of that limit. Such a client is the busiest, and never
+// gets more than nine tenths. Its share ends where the reserve begins, so a whole tenth is left even if others have sent mail
+// before it. The rule needs an exact count only of the sum, which all bridgeheads share whatever their version.
+//
+// Admit enforces the rule. A restraint then moves all waiting entries of the client to the time at which the share has room,
+// so that no connection asks for them. Its lanes keep the rest on disk, and leave room in the window for other clients.
+// Nothing is written to the spool, and the restraints are worked out from the counts again after a restart.
+
+// restraint holds back the mail of one client. It is kept for a day after its end, because the backlog is still leaving then.
+type restraint struct {
+	who   Identity
+	until int64 // Unix ms
+	next  int   // recipients of the transaction that did not fit
+}
+
+// flight is a transaction that Admit has allowed and that has no reply yet.
+type flight struct {
+	who Identity
+	Use
+}
+
+// unreserved is the part of a daily limit that is open to every client. A limit below ten has no reserve.
+func unreserved(limit int) int { return limit - limit/10 }
+
+// entersReserve reports whether an amount of all mail reaches into the reserve of a limit.
+func entersReserve(limit, all int) bool { return unreserved(limit) < limit && all > unreserved(limit) }
+
+// beyondShare returns the daily limit whose reserve a client would use with these amounts of its own and of all mail.
+func (a *account) beyondShare(own, all Use) hindrance {
+	switch {
+	case entersReserve(a.MessagesPerDay, all.Messages) && 2*own.Messages > a.MessagesPerDay:
+		return messagesUsedUp
+	case entersReserve(a.RecipientsPerDay, all.Recipients) && 2*own.Recipients > a.RecipientsPerDay:
+		return recipientsUsedUp
+	}
+	return unhindered
+}
+
+// atWorst returns the use after one more transaction, if every other bridgehead has just sent as much as this one.
+func (a *account) atWorst(used, recent Use, recipients int) Use {
+	next := Use{Messages: 1, Recipients: a.piece(recipients)}
+	unheard := recent.plus(next)
+	return used.plus(next).plus(Use{Messages: (a.sharers - 1) * unheard.Messages, Recipients: (a.sharers - 1) * unheard.Recipients})
+}
+
+func (a *account) allAtWorst(recipients int, at int64) Use {
+	return a.atWorst(a.counts.used(&a.Account, at-day), a.minute.since(at-minute).plus(a.flying), recipients)
+}
+
+// shareHindrance returns the limit whose reserve would stop a transaction of a client at that time, if no other starts before.
+func (a *account) shareHindrance(who Identity, recipients int, at int64) hindrance {
+	if !a.Reserve {
+		return unhindered
+	}
+	flying := a.flyingOf[who]
+	used, _ := a.counts.usedBy(&a.Account, who, at-day)
+	_, recent := a.counts.usedBy(&a.Account, who, at-minute)
+	if used.plus(flying).Messages == 0 {
+		return unhindered // a client that has sent nothing is not the busiest, however many recipients it has
+	}
+	return a.beyondShare(a.atWorst(used.plus(flying), recent.plus(flying), recipients), a.allAtWorst(recipients, at))
+}
+
+// fly adds a transaction to those without a reply, or takes it out if its amounts are negative.
+func (a *account) fly(who Identity, u Use) {
+	a.flying = a.flying.plus(u)
+	a.flyingOf[who] = a.flyingOf[who].plus(u)
+	if a.flyingOf[who].Messages == 0 {
+		delete(a.flyingOf, who)
+	}
+}
+
+// restrain records that a client's next transaction does not fit its share. reviewRestraints must follow.
+func (a *account) restrain(who Identity, recipients int) {
+	if a.restraints[who.Client()] == nil {
+		a.restraints[who.Client()] = &restraint{}
+	}
+	r := a.restraints[who.Client()]
+	r.who, r.next = who, recipients
+}
+
+// findRestraints restrains each client that has no room left in its share.
+func (a *account) findRestraints(now int64) {
+	if all := a.allAtWorst(1, now); a.beyondShare(all, all) == unhindered {
+		return
+	}
+	for _, who := range slices.Sorted(maps.Keys(a.counts.clients(&a.Account))) {
+		if a.restraints[who.Client()] == nil && a.shareHindrance(who, 1, now) != unhindered {
+			a.restrain(who, 1)
+		}
+	}
+}
+
+// reviewRestraints must follow each change of an account's limits or use. It moves the mail of restrained clients to the
+// time at which their share has room.
+func (s *Scheduler) reviewRestraints(st *site, now int64) {
+	a := st.account
+	if a.Reserve {
+		a.findRestraints(now)
+	}
+	changed := false
+	for client, r := range a.restraints {
+		was := r.until
+		fits := func(ms int) bool { return a.shareHindrance(r.who, r.next, now+int64(ms)) == unhindered }
+		switch {
+		case !fits(0):
+			r.until = now + int64(sort.Search(int(day+1), fits))
+		case !a.Reserve || r.until+day < now:
+			delete(a.restraints, client)
+			changed = true
+		default:
+			r.until = min(r.until, now)
+		}
+		changed = changed || r.until != was
+	}
+	if !changed {
+		return
+	}
+	for _, q := range s.queues.sorted() {
+		if q.account == st {
+			q.followRestraints()
+			s.refresh(q, now)
+		}
+	}
+}
+
+// restraintOn returns the restraint of a client in a queue, even if it has ended. The result is nil if there is none.
+func (q *queue) restraintOn(client Client) *restraint {
+	if q.account == nil {
+		return nil
+	}
+	return q.account.account.restraints[client]
+}
+
+// setTime sets when an entry that is not in the window is due. A restraint may let it leave only later.
+func (e *entry) setTime(at int64) { e.ownAt, e.at = at, e.restrained(at) }
+
+func (e *entry) restrained(at int64) int64 {
+	if r := e.queue.restraintOn(e.Client); r != nil {
+		return max(at, r.until)
+	}
+	return at
+}
+
+// followRestraints must follow a change of the restraints that apply to a queue.
+func (q *queue) followRestraints() {
+	for _, e := range slices.Clone(q.window.all()) {
+		if e.at != e.restrained(e.ownAt) {
+			e.reset(e.ownAt)
+		}
+	}
+}
+
+// surplus reports whether an entry was never tried, and belongs to the backlog of a restrained client.
+func (e *entry) surplus() bool { return e.Failed == 0 && e.queue.restraintOn(e.Client) != nil }
+
+// waitsForShare reports whether a waiting entry is due, and only its restraint holds it back.
+func (e *entry) waitsForShare(now int64) bool { return e.ownAt <= now && now < e.at }
+
+// holding returns the restraints that hold mail back now, in a fixed order.
+func (a *account) holding(now int64) (all []*restraint) {
+	for _, client := range slices.Sorted(maps.Keys(a.restraints)) {
+		if r := a.restraints[client]; r.until > now {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// shareWaitText says what the mail of a restrained client waits for, and until when.
+func (a *account) shareWaitText(r *restraint, now int64) string {
+	unit, limit := "messages", a.MessagesPerDay
+	if limit == 0 || a.shareHindrance(r.who, r.next, now) == recipientsUsedUp {
+		unit, limit = "recipients", a.RecipientsPerDay
+	}
+	return fmt.Sprintf("the share of %s in the limit of %s (%s in 24 hours: %d, of which %d are kept for other clients), which has room again at %s",
+		r.who, a.Name, unit, limit, limit-unreserved(limit), TimeText(r.until))
+}
+
+// explainShares adds the restraints on a queue's mail to the reasons why it waits.
+func (q *queue) explainShares(i *Info, now int64) {
+	if q.account == nil || q.lanes == nil || i.State == Active {
+		return
+	}
+	a := q.account.account
+	for _, r := range a.holding(now) {
+		if q.lanes.of[r.who.Client()] == nil {
+			continue
+		}
+		if i.WaitingFor == "" {
+			i.Restrained = r.who.String()
+		} else {
+			i.WaitingFor += "; "
+		}
+		i.WaitingFor += a.shareWaitText(r, now)
+	}
+}
