@@ -187,7 +187,8 @@ func TestSurplusLeavesWhenTheReserveEnds(t *testing.T) {
 		before := c.waiting()
 		change(c)
 		c.s.SetSenders(c.terms, c.now)
-		if c.run(minute, nil); before != 10 || c.waiting() > 0 {
+		c.run(minute, nil)
+		if before != 10 || c.waiting() > 0 {
 			t.Errorf("%s: %d messages wait before, and %d afterwards", name, before, c.waiting())
 		}
 	}

@@ -51,8 +51,11 @@ func TestProgramInALoop(t *testing.T) {
 	s.network.Start()
 	s.write(t, "/provider.secret", google.secret+"\n")
 	s.start(t, readGuide(t, "printers.md")[google.heading].commands[0])
+	oneLine := func(command string) func() string {
+		return func() string { return harness.OneLine(s.prints(t, command)()) }
+	}
 	s.run(t, "postroadctl patch SMTPConnector internet reserveQuota=true").OK(t) // set by init
-	harness.Shows(t, time.Minute, s.prints(t, "postroadctl queue limits -o json"), `"reserve_quota": true`)
+	harness.Shows(t, time.Minute, oneLine("postroadctl queue limits -o json"), `"reserve_quota": true`)
 
 	var loop sync.WaitGroup
 	for range 10 {
@@ -63,9 +66,6 @@ func TestProgramInALoop(t *testing.T) {
 		})
 	}
 	loop.Wait()
-	oneLine := func(command string) func() string {
-		return func() string { return harness.OneLine(s.prints(t, command)()) }
-	}
 	name := script.Addr.String()
 	harness.Shows(t, 3*time.Minute, oneLine("postroadctl queue limits"), "1,800 of 2,000", name+" account", "1,800 1,800 700 reached")
 
@@ -78,13 +78,14 @@ func TestProgramInALoop(t *testing.T) {
 	harness.Shows(t, time.Minute, oneLine("postroadctl queue list"), why)
 	harness.Has(t, oneLine(explain(name))(), why)
 	harness.Has(t, oneLine(explain(ups.Addr.String()))(), "!"+why)
-	harness.Shows(t, time.Minute, oneLine("postroadctl status"), "client-floods", "Mail from "+name+" has used 1800 of the 2000 messages", "reserveQuota=false")
+	harness.Shows(t, time.Minute, oneLine("postroadctl status"), "client-floods client "+name, "has used 1800 of the 2000 messages")
 
 	t.Log("the printed command deletes the mail of the script, and leaves that of another device")
-	status := s.prints(t, "postroadctl status")()
-	command := regexp.MustCompile(`postroadctl message delete .*`).FindString(status)
+	finding := s.prints(t, "postroadctl doctor --check client-floods")()
+	harness.Has(t, finding, "reserveQuota=false")
+	command := regexp.MustCompile(`postroadctl message delete .*`).FindString(finding)
 	if command == "" {
-		t.Fatalf("status prints no command:\n%s", status)
+		t.Fatalf("doctor prints no command:\n%s", finding)
 	}
 	s.run(t, "postroadctl queue freeze --connector internet --reason test --yes").OK(t)
 	harness.Must(t, s.submit(t, ups, signed, 1))
