@@ -52,7 +52,7 @@ func BusyClients(node string, loads []ClientLoad) (found []Finding) {
 		f := Finding{Code: BusyClient, Result: Warn, Object: ClientObject(c.Client), Text: c.text(node), Cure: "If a program is in a loop, stop it."}
 		if c.Waiting > 0 {
 			f.Cure += " The command below then deletes all waiting mail of this client, without bounces. Otherwise the mail leaves by itself."
-			f.Paste = "postroadctl message delete --all-nodes --no-ndr --filter " + shellWord(c.Filter)
+			f.Paste = "postroadctl message delete --all-nodes --no-ndr --reason flood --filter " + shellWord(c.Filter)
 			f.Remedy = &Remedy{Kind: ShowMessages, Filter: c.Filter}
 		}
 		switch {
