@@ -54,7 +54,6 @@ func TestProgramInALoop(t *testing.T) {
 	oneLine := func(command string) func() string {
 		return func() string { return harness.OneLine(s.prints(t, command)()) }
 	}
-	s.run(t, "postroadctl patch SMTPConnector internet reserveQuota=true").OK(t) // set by init
 	harness.Shows(t, time.Minute, oneLine("postroadctl queue limits -o json"), `"reserve_quota": true`)
 
 	var loop sync.WaitGroup
