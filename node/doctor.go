@@ -65,8 +65,7 @@ func Diagnose(ctx context.Context, path string) (resp *doctorv1.ExamineResponse,
 		err = errors.New("etcd.endpoints: must name at least one member of etcd")
 	}
 	if err != nil {
-		resp.Findings = doctor.Complete([]string{doctor.ConfigInvalid}, []doctor.Finding{doctor.BadConfig(path, examine.UserName(), err.Error())})
-		resp.Findings = examine.ForThisHost(resp.Findings)
+		resp.Findings = examine.Complete([]string{doctor.ConfigInvalid}, []doctor.Finding{doctor.BadConfig(path, examine.UserName(), err.Error())})
 	} else {
 		h := c.host()
 		conf, ofEtcd := c.readDirectory(ctx)
@@ -76,7 +75,7 @@ func Diagnose(ctx context.Context, path string) (resp *doctorv1.ExamineResponse,
 			return doctor.Killed(c.Name, runs.Read(c.Data).Recent(time.Now(), noticeSpeed()))
 		}})
 		resp.Findings = doctor.Fold(slices.Concat(examine.Run(ctx, c.Name, exams, examine.Only(nil)),
-			doctor.Complete([]string{doctor.ConfigInvalid, doctor.EtcdUnreachable, doctor.ServerUnknown}, ofEtcd, c.Name)))
+			examine.Complete([]string{doctor.ConfigInvalid, doctor.EtcdUnreachable, doctor.ServerUnknown}, ofEtcd, c.Name)))
 		resp.Node = c.Name
 		resp.Examined = []string{c.Name}
 		running = h.Runs()

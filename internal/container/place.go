@@ -18,6 +18,8 @@ const (
 // Place is where a node runs, and so where a cure for it must work. The zero value is a host with the package.
 type Place struct {
 	Kind Kind
+	// OwnEtc says that a container keeps its own files in /etc/postroad. Otherwise that is a folder which an administrator has mounted.
+	OwnEtc bool
 	// Namespace is that of a pod. It is empty if it is unknown.
 	Namespace string
 }
@@ -28,7 +30,7 @@ func Here() Place {
 	case !Inside():
 		return Place{}
 	case !Stewarded():
-		return Place{Kind: Image}
+		return Place{Kind: Image, OwnEtc: Current() == Packaged()}
 	}
 	conf, _ := os.ReadFile("/etc/resolv.conf") // the container of the node has no token, which would name the namespace
 	return Place{Kind: Pod, Namespace: namespaceOf(string(conf))}

@@ -81,7 +81,7 @@ func (d *doctorService) heedMountedFiles(ctx context.Context, findings []*doctor
 		}
 		// Without an answer the command stays, and its refusal names the file.
 		if file, _ := d.s.cfg.Directory.File(ctx, key); file.GetMounted() {
-			doctor.InMountedFile(f, file.GetName())
+			doctor.InMountedFile(container.Here(), f, file.GetName())
 		}
 	}
 }
@@ -139,7 +139,7 @@ func selects(checks []string, code string) bool {
 // gather asks etcd and the other nodes. A node that gives no status is not asked for its checks,
 // which would cost their whole time limit. Facts that cost many octets are gathered only for the checks that need them.
 func (d *doctorService) gather(ctx context.Context, self string, checks []string) (doctor.ClusterFacts, map[string]examined) {
-	c := doctor.ClusterFacts{Asked: self, InImage: container.Inside(), InPod: container.Stewarded(),
+	c := doctor.ClusterFacts{Asked: self, At: container.Here(),
 		Clocks: map[string]doctor.Offset{self: {}}, VirtualServers: make(map[string][]string)}
 	if objs, _, _, err := d.s.cfg.Catalog.Objects(directory.KindOrganization, ""); err == nil && len(objs) > 0 {
 		c.Organization = objs[0]

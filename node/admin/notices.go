@@ -90,7 +90,9 @@ func (n *noticeService) callingNode(ctx context.Context) (string, error) {
 func (s *Server) Survey(ctx context.Context, checks []string) ([]*doctorv1.Finding, map[string]string) {
 	ctx, cancel := context.WithTimeout(briefly(ctx), surveyWithin)
 	defer cancel()
-	resp := (&doctorService{s: s}).unfolded(ctx, &doctorv1.ExamineRequest{AllNodes: true, Checks: checks})
+	d := &doctorService{s: s}
+	resp := d.unfolded(ctx, &doctorv1.ExamineRequest{AllNodes: true, Checks: checks})
+	d.heedMountedFiles(ctx, resp.GetFindings())
 	for _, f := range resp.GetFindings() {
 		redactFinding(f)
 	}

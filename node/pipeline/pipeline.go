@@ -175,6 +175,7 @@ func New(c Config) (*Pipeline, error) {
 	p.catchUp = newCatchUp(c.Catalog.CaughtUp())
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.tokens = signin.NewTokens(nil, c.Logger.Named("deliver"))
+	p.tokens.Place = container.Here()
 	p.Rollbacks = rollback.Open(c.Spool, c.Logger.Named("spool"))
 	p.wireCopies()
 	p.API = p.newAPI()
@@ -325,6 +326,7 @@ func (p *Pipeline) wireOut() {
 	p.Sizes = sizes.Open(filepath.Join(c.Data, "sizes"), c.Logger.Named("queue"))
 	p.Table.Subscribe(func() { pace.Wake(p.Sizes.Changed) })
 	p.Agent = deliver.New(deliver.Options{
+		Place:       p.tokens.Place,
 		Memory:      c.Memory,
 		Hostname:    c.Self.Spec.GetFqdn(),
 		NodeTLS:     p.member.mailTLSTo,

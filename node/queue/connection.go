@@ -147,6 +147,10 @@ func (f *connection) ending(err error) schedule.Ending {
 	if errors.As(err, &refused) {
 		end.Refusal = refused.Refusal()
 	}
+	var curable interface{ Cure() string }
+	if errors.As(err, &curable) {
+		end.Cure = curable.Cure()
+	}
 	return end
 }
 

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/postroad/postroad/node/mail"
@@ -110,7 +111,7 @@ func (f *connection) noteRefusal(end *schedule.Ending, now int64) {
 			Cure: "correct its name, or add it to DNS or /etc/hosts, as `postroadctl doctor` says under smart-host-name"}
 	case (provider || f.smartHost()) && o.Status == statusCredentials: // a refused token or an unreadable password has no reply
 		r = schedule.Refusal{Cause: "sign-in", Text: "this server cannot sign in", All: true,
-			Cure: "correct the connector's credentials as `postroadctl doctor` says under smart-host-login"}
+			Cure: cmp.Or(end.Cure, "follow what `postroadctl doctor` says under smart-host-login")}
 	case permanent:
 		r = schedule.Refusal{Cause: "connection", Text: "the smart host refuses the connection", All: true,
 			Cure: "look up the last error in the documentation of the smart host, and remove its cause"}

@@ -29,6 +29,7 @@ const (
 	Tenant         = "example.onmicrosoft.com"
 	ClientID       = "11111111-2222-3333-4444-555555555555"
 	Secret         = "stand~in.secret_value+1"
+	ExpiredSecret  = "stand~in.secret_value+0"
 	ServiceAccount = "relay@example.iam.gserviceaccount.com"
 )
 
@@ -190,6 +191,8 @@ func (s *Tokens) microsoft(r *http.Request) *TokenError {
 		return &TokenError{400, "invalid_scope", "AADSTS1002012: The provided value for scope is not valid."}
 	case form.Get("client_assertion_type") == "urn:ietf:params:oauth:client-assertion-type:jwt-bearer":
 		return s.assertion(form.Get("client_assertion"), "https://"+r.Host+r.URL.Path)
+	case form.Get("client_secret") == ExpiredSecret:
+		return SecretExpired
 	case form.Get("client_secret") != Secret:
 		return &TokenError{401, "invalid_client",
 			"AADSTS7000215: Invalid client secret provided. Ensure the secret being sent in the request is the client secret value, not the client secret ID."}

@@ -58,7 +58,9 @@ func Orders(orders []Order, now time.Time) (found []Finding) {
 		case o.Cause == "rateLimited":
 			f.Cure += fmt.Sprintf(" The next order is on %s.", date(o.Next))
 		default:
-			f.Cure += fmt.Sprintf(" The next order is on %s. To order at once, run this on the node's host:", date(o.Next))
+			f.Cure += fmt.Sprintf(" The next order is on %s. To order at once, ", date(o.Next))
+			f.InImage = &Variant{Cure: f.Cure + "delete this file in the volume, from outside the container:", Paste: shellWord(o.WaitFile)}
+			f.Cure += "run this on the node's host:"
 			f.Paste = "rm " + shellWord(o.WaitFile)
 		}
 		found = append(found, f)

@@ -89,30 +89,39 @@ func (c ClusterFacts) backups(now time.Time) (found []Finding) {
 	case len(making)+silent == 1 && copying == 0:
 		found = append(found, Finding{Code: BackupsOnOneDisk, Result: Warn, Object: memberObject(making[0]),
 			Text: "All backups are on the same host as the configuration, and would be lost together with it.",
-			Cure: "Add --backup-folder or --backup-command to /etc/postroad/etcd.env on that host, as /usr/share/doc/postroad/backup.md describes, " +
-				"or keep the configuration on more hosts, as members of etcd. A folder counts only if it is on another file system."})
+			Cure: copyBackups(manualOnHost), InImage: advise(copyBackups(manualInImage)),
+			InPod: advise("The steward copies each backup into a Secret.", inStewardLog+" it has not.")})
 	}
 	return found
 }
 
+func copyBackups(manual string) string {
+	return "Add --backup-folder or --backup-command to /etc/postroad/etcd.env on that host, as " + manual + "backup.md describes, " +
+		"or keep the configuration on more hosts, as members of etcd. A folder counts only if it is on another file system."
+}
+
 func backupsOf(m *directoryv1.Member, now time.Time) (found []Finding) {
 	b := m.GetBackups()
-	warn := func(code, text, cure, paste string) {
+	warn := func(code, text, cure, paste string) *Finding {
 		found = append(found, Finding{Code: code, Result: Warn, Object: memberObject(m), DependsOn: []string{Etcd}, Text: text, Cure: cure, Paste: paste})
+		return &found[len(found)-1]
 	}
 	const readLog = "journalctl -u postroad-etcd --grep backup_"
 	switch age := now.Sub(time.UnixMilli(b.GetNewestUnixMs())); {
 	case b.GetFault() != "":
 		warn(BackupOverdue, "The last backup failed: "+sentence(b.GetFault()), "Remove the cause. The member tries again by itself.", "")
 	case age > backupWithin:
-		warn(BackupOverdue, fmt.Sprintf("The newest backup is %s old.", syntax.RoundAge(age.Milliseconds())),
+		f := warn(BackupOverdue, fmt.Sprintf("The newest backup is %s old.", syntax.RoundAge(age.Milliseconds())),
 			"A member makes backups only while etcd has a majority. Check the clock and the log on its host:", readLog)
+		f.InImage = advise("A member makes backups only while etcd has a majority. Check the host's clock, and look for backup_ in the container's log.")
 	case b.GetRootOutdated():
 		warn(BackupOverdue, "The backups hold the key of an earlier root, and not that of the newest.", whereKeyIs, "postroadctl recovery update")
 	}
 	if why := b.GetCopyFault(); why != "" {
-		warn(BackupCopyFails, "The newest backup was not taken off the host: "+sentence(why),
+		f := warn(BackupCopyFails, "The newest backup was not taken off the host: "+sentence(why),
 			"Check --backup-folder and --backup-command in /etc/postroad/etcd.env on its host. The log has the output of the command:", readLog)
+		f.InImage = advise("Check --backup-folder in the file etcd.env of the container's mounted folder, and that user 6910 may write there.", inItsLog)
+		f.InPod = advise(inStewardLog + ".")
 	}
 	return found
 }

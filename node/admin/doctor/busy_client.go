@@ -58,9 +58,13 @@ func BusyClients(node string, loads []ClientLoad) (found []Finding) {
 		switch {
 		case !c.Reached:
 		case len(c.Reserving) > 0:
-			f.Cure += " If this client may use the whole quota, switch the reserve off with " + setReserve(c.Reserving, false) + "."
+			f.Cure += " If this client may use the whole quota, "
+			f.InPod = &Variant{Cure: f.Cure + setReserveInValues(c.Reserving, false) + ".", Paste: f.Paste}
+			f.Cure += "switch the reserve off with " + setReserve(c.Reserving, false) + "."
 		case len(c.Connectors) > 0:
-			f.Cure += " To keep a tenth of the quota for other clients, run " + setReserve(c.Connectors[:1], true) + "."
+			f.Cure += " To keep a tenth of the quota for other clients, "
+			f.InPod = &Variant{Cure: f.Cure + setReserveInValues(c.Connectors[:1], true) + ".", Paste: f.Paste}
+			f.Cure += "run " + setReserve(c.Connectors[:1], true) + "."
 		}
 		found = append(found, f)
 	}
@@ -89,6 +93,10 @@ func (c ClientLoad) text(node string) string {
 		sentences = append(sentences, "When the quota is used up, the mail of all clients waits.")
 	}
 	return strings.Join(sentences, " ")
+}
+
+func setReserveInValues(connectors []string, on bool) string {
+	return setInValues("the SMTPConnector "+strings.Join(connectors, " and "), "reserveQuota", fmt.Sprint(on))
 }
 
 func setReserve(connectors []string, on bool) string {

@@ -92,6 +92,7 @@ func Certificates(certs []Certificate, user string, now time.Time) (found []Find
 			f.Paste = ""
 			if before, denied := strings.CutSuffix(c.Err, ": "+string(phrase.PermissionDenied)); denied {
 				f.Paste = letRead(user, strings.TrimPrefix(lastClause(before), "open "))
+				f.InImage, f.InPod = advise(f.Cure, mountReadable), advise(f.Cure, podReadable)
 			}
 		case c.Ends.IsZero():
 			continue

@@ -36,11 +36,18 @@ func HasChannel(conf *directory.Configuration, demo bool) []Finding {
 	case demo:
 		return []Finding{Skipped(NoChannel, NoChannelInDemo)}
 	}
+	const (
+		write   = "Write the URL of Slack, Teams or ntfy into a file that the user postroad can read on each host, and apply a Channel like this one."
+		steps   = "notices.md has the steps, also for mail and heartbeats."
+		channel = "{kind: Channel, name: chat, spec: {type: slack, urlFile: /etc/postroad/chat.url}}"
+	)
 	return []Finding{{Code: NoChannel, Result: Warn, Object: "Organization/" + conf.Organization().Name,
 		Text: "Nobody is told when something goes wrong, because there is no Channel.",
-		Cure: "Write the URL of Slack, Teams or ntfy into a file that the user postroad can read on each host, " +
-			"and apply a Channel like this one. /usr/share/doc/postroad/notices.md has the steps, also for mail and heartbeats.",
-		Paste: applyCommand("{kind: Channel, name: chat, spec: {type: slack, urlFile: /etc/postroad/chat.url}}"), Remedy: remedy(AddChannel)}}
+		Cure: write + " " + manualOnHost + steps, Paste: applyCommand(channel), Remedy: remedy(AddChannel),
+		InImage: &Variant{Cure: write + " " + instruction(manualInImage+steps) + " " + addToMountedFile, Paste: channel},
+		InPod: &Variant{Cure: "Put the URL of Slack, Teams or ntfy into the key chat.url of a Secret, and list that Secret in secrets. " +
+			instruction(manualInImage+steps) + " " + addToValues,
+			Paste: "{kind: Channel, name: chat, spec: {type: slack, urlFile: /run/secrets/postroad/SECRET/chat.url}}"}}}
 }
 
 // Channels only warns, because mail does not depend on a channel and another node may reach it.

@@ -12,5 +12,9 @@ func Cloned(name, older, newer string) Finding {
 			"and they take each other's connections away.", name, older, newer),
 		Cure: "Stop the copy with this command; it is usually the host that started later. The finding ends two minutes afterwards. " +
 			"To use the copy as a host of its own, move its files away and add it with `postroadctl node add`.",
-		Paste: "systemctl disable --now postroad postroad-etcd"}
+		Paste: "systemctl disable --now postroad postroad-etcd",
+		InImage: advise("Stop and remove the container of the copy; it is usually the one that started later. The finding ends two minutes afterwards. " +
+			"To use the copy as a host of its own, give it a new volume and add it with `postroadctl node add`."),
+		InPod: advise("Run `helm uninstall` for the release of the copy, which keeps its volumes; it is usually the one that started later. " +
+			"The finding ends two minutes afterwards.")}
 }

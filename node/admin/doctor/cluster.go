@@ -19,10 +19,8 @@ import (
 type ClusterFacts struct {
 	// Asked is the node that gathered the facts.
 	Asked string
-	// InImage says that the asked node runs in Postroad's image.
-	InImage bool
-	// InPod says that the asked node runs in a pod of the Helm chart, whose stewards renew the certificates.
-	InPod bool
+	// At is where the asked node runs.
+	At    Place
 	Nodes []*nodev1.StatusResponse
 	// Silent has the reason for each node that gave no status, and Unchecked for each other node
 	// that did not run its checks.
@@ -66,17 +64,11 @@ func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 		found = append(found, Status(s, c.VirtualServers[s.GetName()])...)
 	}
 	codes := ClusterCodes()
-	all := Complete(codes, WithGaps(codes, found, c.gaps()...))
+	all := Complete(codes, WithGaps(codes, c.placed(found), c.gaps()...))
 	for _, f := range all {
 		if f.GetResult() == Pass {
 			f.Nodes = names
 		}
-	}
-	if c.InImage {
-		c.forImage(all)
-	}
-	if c.InPod {
-		ForPod(all)
 	}
 	return all
 }
@@ -175,7 +167,7 @@ func offerWayBack(found []Finding, k *topologyv1.Connector) {
 		return
 	}
 	from, to := k.GetTargetGroup(), k.GetSourceGroup()
-	found[i].Paste = applyCommand(fmt.Sprintf("{kind: RoutingGroupConnector, name: %s-%s, spec: {sourceGroup: %[1]q, targetGroup: %[2]q, cost: %d}}",
+	found[i] = found[i].adding(fmt.Sprintf("{kind: RoutingGroupConnector, name: %s-%s, spec: {sourceGroup: %[1]q, targetGroup: %[2]q, cost: %d}}",
 		from, to, k.GetCost()))
 	for j, f := range found {
 		if f.Code == GroupCutOff && f.Object == "RoutingGroup/"+from && slices.Contains(f.DependsOn, "RoutingGroup/"+to) {
@@ -220,6 +212,10 @@ func (c ClusterFacts) finding(v validation, d verify.Detail, names dependencies)
 		f.Object = Etcd + " " + d.Object
 	}
 	switch {
+	case f.Code == ServerDown:
+		f.InPod = advise(checkPod, inPodLogs)
+	case f.Code == EtcdStorage || f.Code == EtcdSettings:
+		f.InPod = advise("The steward sets the flags of the pod's member. The log of the pod's container steward has the details.")
 	case f.Code == GroupUnjoined: // The text has the command too, because `status` shows no cures.
 		f.Paste = fmt.Sprintf("postroadctl group connect %s %s", d.Group, d.Object)
 		f.Text = fmt.Sprintf("No connector joins the routing groups %s and %s. `%s` adds one.", d.Group, d.Object, f.Paste)

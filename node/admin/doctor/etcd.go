@@ -48,8 +48,9 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 			continue
 		}
 		f := Finding{Code: EtcdMemberDown, Result: Fail, Object: object, DependsOn: causes[:2:2],
-			Text: fmt.Sprintf("The member at %s does not work: %s", m.GetAddress(), sentence(m.GetError())),
-			Cure: "The cause is unknown, and the member may be running. Check its host, its disk and the way to it. " + ifGone}
+			Text:  fmt.Sprintf("The member at %s does not work: %s", m.GetAddress(), sentence(m.GetError())),
+			Cure:  "The cause is unknown, and the member may be running. Check its host, its disk and the way to it. " + ifGone,
+			InPod: advise(checkPod, inPodLogs, "If its volume is damaged,", joinsAgain)}
 		// A host that is dead or cut off silences both. One that refuses the connection has a fault of etcd's own.
 		explained := m.GetRole() != ""
 		for node, members := range c.Beside {
@@ -73,8 +74,7 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 			f.Cure = instruction(verify.CertificateAdvice(fault))
 			f.Paste = ""
 		case fault == phrase.FaultRefused || m.GetName() == "" && m.GetId() != "": // etcd has no name for a member that never ran
-			f.Cure = "Start it on its host, or open its ports. " + ifItStops + ifGone
-			f.Paste = startMember
+			f = f.withStart()
 			stopped = true
 		}
 		down = append(down, f)
@@ -91,26 +91,47 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 		if ownFault || len(silences) > 1 {
 			hosts = nil
 		}
-		f := Finding{Code: EtcdDown, Result: Fail, Object: Etcd, DependsOn: union(causes, hosts),
-			Text: sentence(fmt.Sprintf("As seen from %s, etcd has lost its majority. The nodes that run still accept and deliver mail, "+
-				"but the configuration cannot be changed. %s",
-				c.Asked, strings.Join(reasons, "; "))),
-			Cure: "Start the members on their hosts, or open their ports. Do not move a member's data away while etcd has no majority. " +
-				"If most members are lost for good, run `postroad recover` on the host with the newest data.", Paste: startMember}
-		if !stopped {
-			f.Cure = "The cause is unknown, and the members may be running. Check their hosts, their disks, their certificates and the way to them."
-			f.Paste = ""
-		}
+		f := c.noMajority(reasons, stopped)
+		f.DependsOn = union(causes, hosts)
 		return append(found, Undecided(EtcdMemberDown, why), Undecided(EtcdNoSpareVote, why), f)
 	}
 	return slices.Concat(found, down, c.spareVote(causes[2:]))
 }
 
+// withStart gives the finding about a stopped member its cure.
+func (f Finding) withStart() Finding {
+	f.Cure = "Start it on its host, or open its ports. " + ifItStops + ifGone
+	f.Paste = startMember
+	f.InImage = advise("Start its container, or publish its ports.", inItsLog,
+		"If its data is damaged or outdated, "+memberData+"; it then fetches the data from the others.", ifGone)
+	return f
+}
+
+// noMajority is the finding for etcd as a whole. stopped says that a member is known not to run.
+func (c ClusterFacts) noMajority(reasons []string, stopped bool) Finding {
+	f := Finding{Code: EtcdDown, Result: Fail, Object: Etcd,
+		Text: sentence(fmt.Sprintf("As seen from %s, etcd has lost its majority. The nodes that run still accept and deliver mail, "+
+			"but the configuration cannot be changed. %s", c.Asked, strings.Join(reasons, "; "))),
+		Cure: "The cause is unknown, and the members may be running. Check their hosts, their disks, their certificates and the way to them.",
+		InPod: advise("Check that the first three pods run.", inPodLogs,
+			"If the volumes of most of them are lost for good, delete their claims and pods; the first pod then restores the newest backup.")}
+	if stopped {
+		const keepData = "Do not move a member's data away while etcd has no majority. If most members are lost for good, "
+		f.Cure = "Start the members on their hosts, or open their ports. " + keepData + "run `postroad recover` on the host with the newest data."
+		f.Paste = startMember
+		f.InImage = advise("Start the containers of the members, or publish their ports.",
+			keepData+"follow \"How do I recover in a container?\" in "+manualInImage+"backup.md.")
+	}
+	return f
+}
+
 func foreignMember(m *directoryv1.Member) Finding {
 	return Finding{Code: EtcdForeignMember, Result: Fail, Object: memberObject(m),
-		Text:  fmt.Sprintf("The member at %s has lost its data and begun an etcd of its own. The other members still have the configuration.", m.GetAddress()),
-		Cure:  "Upgrade its host to this version, and run these commands there. The member then joins the others again:",
-		Paste: "systemctl stop postroad-etcd\nmv /var/lib/postroad-etcd/member /var/lib/postroad-etcd/member.$(date +%s)\n" + startMember}
+		Text:    fmt.Sprintf("The member at %s has lost its data and begun an etcd of its own. The other members still have the configuration.", m.GetAddress()),
+		Cure:    "Upgrade its host to this version, and run these commands there. The member then joins the others again:",
+		Paste:   "systemctl stop postroad-etcd\nmv /var/lib/postroad-etcd/member /var/lib/postroad-etcd/member.$(date +%s)\n" + startMember,
+		InImage: advise("Upgrade its image to this version. Then " + memberData + ". The member then joins the others again."),
+		InPod:   advise("Upgrade the chart to this version. If the finding stays, wait until no mail waits in that pod. Then", joinsAgain)}
 }
 
 func (c ClusterFacts) spareVote(down []string) []Finding {
@@ -122,7 +143,8 @@ func (c ClusterFacts) spareVote(down []string) []Finding {
 		return []Finding{Skipped(EtcdNoSpareVote, "The whole installation is on one host.")}
 	}
 	f := Finding{Code: EtcdNoSpareVote, Result: Warn, Object: Etcd, DependsOn: down, Cure: "Bring the other members back before you stop any host.",
-		Text: fmt.Sprintf("etcd works with %d of %s. If one more stops, the configuration cannot be changed.", working, syntax.Count(voters, "voting member"))}
+		Text:  fmt.Sprintf("etcd works with %d of %s. If one more stops, the configuration cannot be changed.", working, syntax.Count(voters, "voting member")),
+		InPod: advise("Set replicas to 3 or more in the values of the chart, and check that the first three pods run.")}
 	if working == voters {
 		f.Cure = "Run three members on different hosts. `postroadctl node add NAME --etcd` adds a host with a member."
 	}

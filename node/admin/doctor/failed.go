@@ -68,10 +68,12 @@ func (f FailedMail) Judge() (found []Finding) {
 				Cure: "Repair the folder. Until then, mail that should bounce stays in its queue."})
 	}
 	if f.Lost > 0 {
+		const sendersKnown = "Message tracking still names the senders."
 		found = append(found, Finding{Code: MailFailed, Result: Warn, Object: server(f.Node),
 			Text: fmt.Sprintf("Since it started, the node has had no room to keep %s, which cannot be sent again.", syntax.Count(f.Lost, "failed message")),
 			Cure: "Free disk space, or raise the share with `postroadctl patch Organization failedMail.maxDiskPercent=PERCENT`. " +
-				"Message tracking still names the senders."})
+				sendersKnown,
+			InPod: advise("Enlarge the pod's volume, or", setInValues("the Organization", "failedMail.maxDiskPercent", "a larger share")+".", sendersKnown)})
 	}
 	if f.Messages == 0 {
 		return found
@@ -96,5 +98,9 @@ func BadmailFound(folder string, messages int, reason string) Finding {
 		Text: fmt.Sprintf("In the last seven days, %s could be neither delivered nor bounced. The latest failure: %s",
 			syntax.Count(messages, "message"), sentence(reason)),
 		Cure:  "Read the files on the node's host, tell the senders, and delete the files. ID.eml is a message, and ID.json says why it is there.",
-		Paste: "ls -lt " + shellWord(folder)}
+		Paste: "ls -lt " + shellWord(folder),
+		InImage: advise("Copy the folder out of the container, as with `docker cp`, and tell the senders. ID.eml is a message, and ID.json says " +
+			"why it is there. Then delete the files in the volume, from outside the container."),
+		InPod: advise("Mount the pod's claim in another pod that has a shell. The folder node of the claim is /var/lib/postroad. " +
+			"Read the files there, tell the senders, and delete the files. ID.eml is a message, and ID.json says why it is there.")}
 }

@@ -32,6 +32,9 @@ type Finding struct {
 	Nodes             []string
 	Object            string
 	Text, Cure, Paste string
+	// Cure and Paste are for a host with the package. InImage and InPod are set if those would not work in that place,
+	// and [At] chooses among them. A pod takes InImage if it has no advice of its own.
+	InImage, InPod *Variant
 	// Remedy is Paste as a value, if the console has a button for it. Code that replaces one of them replaces both.
 	Remedy    *Remedy
 	DependsOn []string

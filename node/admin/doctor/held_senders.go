@@ -31,7 +31,7 @@ func (s RefusedSender) explain(f *Finding, connector string) {
 		return
 	}
 	f.Cure += " The waiting mail stays untrusted. To send it, apply this rule, retry the mail, and delete the rule again:"
-	f.Paste = applyCommand(fmt.Sprintf("{kind: MailRule, name: untrusted-%s, spec: {match: %q, action: rewrite, addresses: [{to: %q}], keepInReplyTo: true}}",
+	*f = f.adding(fmt.Sprintf("{kind: MailRule, name: untrusted-%s, spec: {match: %q, action: rewrite, addresses: [{to: %q}], keepInReplyTo: true}}",
 		strings.Trim(strings.NewReplacer(".", "-", ":", "-").Replace(s.Client), "-"),
 		fmt.Sprintf("connector = %s and submitter = stranger and client = %s", connector, s.Client), s.Sender))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/mail/cure"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 )
 
@@ -23,12 +24,13 @@ type Password struct {
 	Doubt string
 }
 
-// Passwords judges password files. owner is the node's user.
-func Passwords(files []Password, owner string) (found []Finding) {
+// Passwords judges the password files of a node in a place. owner is the node's user.
+func Passwords(at Place, files []Password, owner string) (found []Finding) {
 	for _, p := range files {
 		f := Finding{Code: PasswordFile, Result: Fail, Object: p.Object,
-			Cure:  fmt.Sprintf("Write the password of %s into the file as its only line, and let the node's user read it. No restart is needed.", p.User),
-			Paste: fmt.Sprintf("(umask 077 && ${EDITOR:-vi} %s) && chown %s %[1]s && chmod 600 %[1]s", shellWord(p.File), shellWord(owner))}
+			Cure:    fmt.Sprintf("Write the password of %s into the file as its only line, and let the node's user read it. No restart is needed.", p.User),
+			Paste:   fmt.Sprintf("(umask 077 && ${EDITOR:-vi} %s) && chown %s %[1]s && chmod 600 %[1]s", shellWord(p.File), shellWord(owner)),
+			InImage: advise("The file must hold the password of "+p.User+" as its only line.", instruction(cure.Unreadable(at, p.File)))}
 		switch {
 		case p.Err != "":
 			f.Text = "The password file cannot be read: " + sentence(p.Err)
@@ -53,9 +55,13 @@ func CannotListen(object, setting, address, reason string) Finding {
 	switch {
 	case phrase.PermissionDenied.In(reason):
 		f.Cure = "Run the node with the capability CAP_NET_BIND_SERVICE, as the packaged service does, or change " + setting + "."
+		f.InImage = advise("Start the container with `--sysctl net.ipv4.ip_unprivileged_port_start=0`, or change " + setting +
+			" to a port above 1023 and publish that port.")
+		f.InPod = advise("Let the pod set the sysctl net.ipv4.ip_unprivileged_port_start to 0, or change " + setting + " to a port above 1023.")
 	case phrase.AddressInUse.In(reason):
 		f.Cure = "Stop the program that has the port, or change " + setting + ". This command names the program:"
 		f.Paste = "ss -ltnp " + shellWord("sport = :"+address[strings.LastIndex(address, ":")+1:])
+		f.InImage = advise("Change " + setting + " to another port or address. If the container uses the machine's network, stop the program that has the port.")
 	default:
 		f.Cure = "Change " + setting + " to a free address of this host."
 	}
@@ -111,16 +117,18 @@ func Unwritable(data, folder, path, user, reason string) Finding {
 		deep = "" // maildirs and the pickup folder may hold files of other users
 	}
 	return Finding{Code: DataFolder, Result: Fail, Object: data,
-		Text:  fmt.Sprintf("The user %s cannot write to %s: %s", user, path, sentence(lastClause(reason))),
-		Cure:  "Check that the disk is mounted for writing, and give the files to the node's user.",
-		Paste: fmt.Sprintf("chown %[1]s%[2]s %[3]s && chmod %[1]su+rwX %[3]s", deep, shellWord(user), shellWord(folder))}
+		Text:    fmt.Sprintf("The user %s cannot write to %s: %s", user, path, sentence(lastClause(reason))),
+		Cure:    "Check that the disk is mounted for writing, and give the files to the node's user.",
+		Paste:   fmt.Sprintf("chown %[1]s%[2]s %[3]s && chmod %[1]su+rwX %[3]s", deep, shellWord(user), shellWord(folder)),
+		InImage: advise(mountWritable), InPod: advise(podWritable)}
 }
 
 // MissingFolder judges a folder that the node needs and cannot make.
 func MissingFolder(folder, user string) Finding {
 	return Finding{Code: DataFolder, Result: Fail, Object: folder,
 		Text: fmt.Sprintf("The folder does not exist, and the node cannot make it as the user %s.", user),
-		Cure: "Mount its disk, or make the folder.", Paste: fmt.Sprintf("install -d -o %s -m 711 %s", shellWord(user), shellWord(folder))}
+		Cure: "Mount its disk, or make the folder.", Paste: fmt.Sprintf("install -d -o %s -m 711 %s", shellWord(user), shellWord(folder)),
+		InImage: advise(mountWritable), InPod: advise(podWritable)}
 }
 
 // NoGreeting is the finding for an SMTP port that accepts a connection and stays silent. That is no fault yet,
@@ -163,6 +171,9 @@ func Resources(data string, pressures []*nodev1.Pressure, full bool) (found []Fi
 			f.Text = "The spool holds " + syntax.Count(int64(p.GetValue()), "message")
 			f.Cure = "Find out what the mail waits for, or raise backPressure of the Server."
 			f.Paste, f.Remedy = "postroadctl queue list", remedy(ShowQueues)
+		}
+		if f.Code == DiskFull {
+			f.InImage = advise(f.Cure, "The disk is that of the container's volume.")
 		}
 		f.Text += ", so the node " + effect + "."
 		found = append(found, f)
@@ -234,7 +245,8 @@ func Clocks(asked string, offsets map[string]Offset) (found []Finding) {
 		}
 		found = append(found, Finding{Code: ClockWrong, Result: result, Nodes: []string{name}, Object: server(name),
 			Text: fmt.Sprintf("The clock is %v %s %s.", off.Abs().Round(time.Second), way, others),
-			Cure: "Turn on time synchronisation on that host.", Paste: "timedatectl set-ntp true"})
+			Cure: "Turn on time synchronisation on that host.", Paste: "timedatectl set-ntp true",
+			InImage: advise("A container has the clock of the machine that runs it. Turn on time synchronisation on that machine.")})
 	}
 	return found
 }
@@ -246,6 +258,8 @@ func BadConfig(path, user, reason string) Finding {
 	if phrase.PermissionDenied.In(reason) {
 		f.Cure = "Let the node's user read the file and enter its folder."
 		f.Paste = letRead(user, path)
+		f.InImage = advise(f.Cure, mountReadable)
+		f.InPod = advise("Delete the pod. The steward of its successor writes the file again.")
 	}
 	return f
 }

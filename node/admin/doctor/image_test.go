@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
@@ -42,7 +43,7 @@ func declarations(t *testing.T) map[string]*declaration {
 		})
 	}
 	for _, path := range slices.Concat(own, exams) {
-		if strings.HasSuffix(path, "_test.go") || path == "image.go" {
+		if strings.HasSuffix(path, "_test.go") {
 			continue
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
@@ -65,92 +66,48 @@ func declarations(t *testing.T) map[string]*declaration {
 	return all
 }
 
-// Each declaration that names a tool of a host is listed with its checks, and each of these has a cure for the image.
+// A declaration that names a tool of a host gives advice for the image too, or is listed with the place that does.
 func TestEveryCureWorksInTheImage(t *testing.T) {
-	checksOf := map[string][]string{
+	elsewhere := []string{
 		// The image skips these two checks.
-		"../examine/other_mta.go:otherMTAs": nil, "../examine/other_mta.go:judgeMTAs": nil, "../examine/other_mta.go:cannotAskSystemd": nil,
-		"../examine/member_key.go:memberKey":  nil,
-		"applyBegins":                         nil, // see TestCuresInTheImage
-		"rescueFolder":                        {CertWithdrawn},
-		"acme.go:Orders":                      {ACMEFailing},
-		"backups.go:backupsOf":                {BackupOverdue, BackupCopyFails},
-		"clones.go:Cloned":                    {NodeCloned},
-		"startMember":                         {EtcdDown, EtcdMemberDown, EtcdForeignMember},
-		"ifItStops":                           {EtcdMemberDown},
-		"etcd.go:foreignMember":               {EtcdForeignMember},
-		"host.go:Passwords":                   {PasswordFile},
-		"host.go:CannotListen":                {PortTaken},
-		"host.go:Unwritable":                  {DataFolder},
-		"host.go:MissingFolder":               {DataFolder},
-		"host.go:Resources":                   {DiskFull},
-		"host.go:Clocks":                      {ClockWrong},
-		"host.go:letRead":                     {ConfigInvalid, CertUnreadable},
-		"killed.go:Killed":                    {NodeKilled},
-		"network.go:silenceCure":              {NodeSilent},
-		"failed.go:BadmailFound":              {Badmail},
-		"network.go:network":                  {PathMTU},
-		"single_points.go:CAKey":              {CAKeyOnHost},
-		"slow_disk.go:SlowDisk":               {DiskSlow},
-		"store_users.go:JudgeStoreUsers":      {LMTPUser},
-		"stores.go:JudgeMilters":              {Milter},
-		"stores.go:JudgeAuthSockets":          {DovecotAuth},
-		"stores.go:JudgeMailFolders":          {MailFolder},
-		"windows.go:JudgeWindowsSignIns":      {WindowsAuth},
-		"world_outbound.go:finding":           {LMTP},
-		"../examine/world_peers.go:answersOf": {LMTP},
-		"strict.go:strict":                    {StrictIgnored},
+		"../examine/other_mta.go:otherMTAs", "../examine/other_mta.go:judgeMTAs", "../examine/other_mta.go:cannotAskSystemd",
+		"../examine/member_key.go:memberKey",
+		// The judges that use these words have the advice.
+		"manualOnHost", "startMember", "ifItStops", "words.go:applyCommand", "host.go:letRead", "network.go:silenceCure",
+		"../examine/world_peers.go:answersOf",
 	}
 	for name, d := range declarations(t) {
-		texts := slices.DeleteFunc(d.texts, func(text string) bool { return !needsHost(text) })
-		codes, listed := checksOf[name]
-		if listed != (len(texts) > 0) {
-			t.Errorf("%s names %q; list it here if and only if it names a tool, and give its check an entry in imageCures", name, texts)
-		}
-		for _, code := range codes {
-			for _, text := range texts {
-				f := &doctorv1.Finding{Code: code, Cure: "Do it.", Paste: text}
-				ForImage([]*doctorv1.Finding{f})
-				if needsHost(f.GetCure() + "\n" + f.GetPaste()) {
-					t.Errorf("%s: in the image, the cure of %s is %q and %q", name, code, f.GetCure(), f.GetPaste())
-				}
-			}
+		texts := slices.DeleteFunc(d.texts, func(text string) bool { return !hostTool.MatchString(text) })
+		lacksAdvice := len(texts) > 0 && !slices.Contains(d.names, "InImage")
+		if lacksAdvice != slices.Contains(elsewhere, name) {
+			t.Errorf("%s names %q; set InImage of its finding, and add the finding to samples", name, texts)
 		}
 	}
 }
 
-func TestCuresInTheImage(t *testing.T) {
-	const object = "{kind: MailRule, name: it's}"
-	channel := &doctorv1.Finding{Cure: "Apply it. /usr/share/doc/postroad/notices.md has more:", Paste: applyCommand(object)}
-	ForImage([]*doctorv1.Finding{channel})
-	if channel.GetPaste() != object || !strings.HasPrefix(channel.GetCure(), "Apply it. The manual's page notices.md has more. Add the object") {
-		t.Errorf("got %v", channel)
+func TestAnotherHostOfAContainerMayHaveThePackage(t *testing.T) {
+	clocks := func(at Place, wrong string) Finding {
+		offsets := map[string]Offset{"a": {}, "b": {}, "c": {}}
+		offsets[wrong] = Offset{time.Hour, time.Hour}
+		return ClusterFacts{Asked: "a", At: at, Nodes: []*nodev1.StatusResponse{{}, {}, {}}}.placed(Clocks("a", offsets))[0]
 	}
-
-	own := &doctorv1.Finding{Code: ClockWrong, Nodes: []string{"a"}, Paste: "timedatectl set-ntp true"}
-	other := &doctorv1.Finding{Code: ClockWrong, Nodes: []string{"b"}, Paste: own.GetPaste()}
-	ClusterFacts{Asked: "a", Nodes: []*nodev1.StatusResponse{{}, {}}}.forImage([]*doctorv1.Finding{own, other})
-	if needsHost(own.GetCure()+own.GetPaste()) || !strings.Contains(other.GetCure(), "has the package instead, run `timedatectl") {
-		t.Errorf("got %v and %v", own, other)
+	for _, f := range []Finding{clocks(inImage, "a"), clocks(inPod, "b")} {
+		if hostTool.MatchString(f.Cure + f.Paste) {
+			t.Errorf("got %+v", f)
+		}
 	}
+	if f := clocks(inImage, "b"); !strings.Contains(f.Cure, "has the package instead, run `timedatectl") {
+		t.Errorf("got %+v", f)
+	}
+}
 
+func TestAMountedObjectIsChangedInItsFile(t *testing.T) {
 	f := &doctorv1.Finding{Object: "VirtualServer/mx", Cure: "Close it.", Paste: patchCommand("VirtualServer/mx", "relay.only=true")}
 	if _, ok := PatchedObject(f); !ok {
 		t.Fatalf("%v patches its object", f)
 	}
-	InMountedFile(f, "/org.yaml")
+	InMountedFile(inImage, f, "/org.yaml")
 	if f.GetPaste() != "" || !strings.HasSuffix(f.GetCure(), "mounted file /org.yaml, so make this change in its spec there: relay.only=true") {
 		t.Errorf("got %v", f)
-	}
-}
-
-func TestTheImageAdvisesNoChangeOfTheSecretsCopy(t *testing.T) {
-	hop := NextHop{Objects: []string{"SMTPConnector/internet"}, Account: "ada", PasswordFile: "/var/lib/postroad/etc/gmail.secret",
-		Hosts: []HostAnswer{{Host: "smtp.gmail.com", Code: SmartHostLogin, Reason: "535 no"}}}
-	found := Complete([]string{SmartHostLogin}, JudgeNextHops([]NextHop{hop}))
-	ForImage(found)
-	const want = "Write the right password into the mounted secret file, or correct credentials.user. Then restart the container."
-	if got := found[0].GetCure(); got != want {
-		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -22,10 +22,13 @@ func Killed(node string, ends []int64) []Finding {
 	if len(ends) < fewestKills {
 		return nil
 	}
+	const causes = "The node cannot see what has ended it. The likely causes are the container's memory limit, a liveness probe and a crash."
 	return []Finding{{Code: NodeKilled, Result: Fail, Nodes: []string{node}, Object: server(node),
 		Text: fmt.Sprintf("The node %s was killed or has crashed %d times within an hour. It last started again on %s. "+
 			"Accepted mail is safe, but transfers break off, so mail is late and can arrive twice.", node, len(ends), date(time.UnixMilli(ends[len(ends)-1]))),
 		Cure: "The node cannot see what has ended it. The likely causes are the kernel's OOM killer, systemd's watchdog, a liveness probe and a crash. " +
 			"In Kubernetes, read `kubectl describe pod` and `kubectl logs --previous`. Otherwise run these commands on its host:",
-		Paste: "journalctl -u postroad --since -1h --grep 'exited|Failed with|Watchdog|panic|fatal'\njournalctl -k --since -1h --grep 'out of memory'"}}
+		Paste:   "journalctl -u postroad --since -1h --grep 'exited|Failed with|Watchdog|panic|fatal'\njournalctl -k --since -1h --grep 'out of memory'",
+		InImage: advise(causes, "Outside the container, read `docker inspect` and `docker logs`, or `kubectl describe pod` and `kubectl logs --previous`."),
+		InPod:   advise(causes, "Read `kubectl describe pod` and `kubectl logs --previous`.")}}
 }

@@ -28,12 +28,13 @@ func (c ClusterFacts) network() (found []Finding) {
 		s, _ := serverOf(c.Map, stalled[0])
 		address := s.GetSmtpAddress()
 		host := strings.Trim(address[:max(strings.LastIndexByte(address, ':'), 0)], "[]")
+		const letICMP = "Let ICMP \"fragmentation needed\" through the firewalls on that path, or clamp the MSS on its router."
 		found = append(found, Finding{Code: PathMTU, Result: Fail, Nodes: stalled,
 			Text: fmt.Sprintf("The network drops large packets: connections from %s to the other side open, and then stall. %s "+
 				"The nodes there are running.", c.Asked, c.sides(stalled)),
-			Cure: "Let ICMP \"fragmentation needed\" through the firewalls on that path, or clamp the MSS on its router. To find the MTU, " +
-				"lower the size in this command on " + c.Asked + " until the host answers, and add 28:",
-			Paste: "ping -c 3 -M do -s 1472 " + shellWord(host)})
+			Cure:    letICMP + " To find the MTU, lower the size in this command on " + c.Asked + " until the host answers, and add 28:",
+			Paste:   "ping -c 3 -M do -s 1472 " + shellWord(host),
+			InImage: advise(letICMP, "Check too that the container's network has no larger MTU than the machine's.")})
 	}
 	return found
 }
@@ -85,7 +86,8 @@ func (c ClusterFacts) silent() (found []Finding) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(silent)) {
 		why := silent[name]
-		f := Finding{Code: NodeSilent, Result: Fail, Nodes: []string{name}, Object: server(name), Text: "The node does not answer at " + sentence(why)}
+		f := Finding{Code: NodeSilent, Result: Fail, Nodes: []string{name}, Object: server(name), Text: "The node does not answer at " + sentence(why),
+			InPod: advise("Check that the pod of this name runs, and that no NetworkPolicy keeps the pods apart.", inPodLogs)}
 		switch fault := phrase.FaultOf(why); {
 		case fault == phrase.FaultPeerExpired:
 			found = append(found, Finding{Code: CertExpired, Result: Fail, Nodes: f.Nodes, Object: f.Object,
@@ -100,6 +102,10 @@ func (c ClusterFacts) silent() (found []Finding) {
 			f.Cure, f.Paste = silenceCure(fault)
 		default:
 			f.Cure, f.Paste = silenceCure(c.Paths[name])
+		}
+		if f.Paste != "" { // The commands start or examine a service of the package.
+			f.InImage = advise("Check that its container runs, and start it if it does not.", inItsLog,
+				"If the node runs, publish its admin port, or correct adminAddress of its Server.")
 		}
 		found = append(found, f)
 	}

@@ -31,24 +31,24 @@ var (
 )
 
 // hostTool matches the programs and paths that the image lacks.
-var hostToolX = regexp.MustCompile("(?m)\\b(systemctl|systemd unit|journalctl|timedatectl|chown|chgrp|chmod|scp|doveadm|openssl|sudo)\\b|" +
+var hostTool = regexp.MustCompile("(?m)\\b(systemctl|systemd unit|journalctl|timedatectl|chown|chgrp|chmod|scp|doveadm|openssl|sudo)\\b|" +
 	"(^|`)(apt|apt-get|du|install|ls|mkdir|mv|ping|printf|rm|ss) |/var/tmp/|/var/lib/postroad-etcd|/usr/share/doc|packaged service")
 
 // notInPod matches what only Docker has, and the changes that the chart would refuse or undo.
 var notInPod = regexp.MustCompile(`(?i)docker|/etc/postroad|postroadctl patch|mounted file|restart the container|POSTROAD_`)
 
 // samples returns findings whose cures depend on the place.
-func samples(t *testing.T, at Place) []Finding {
+func samples(at Place) []Finding {
 	now := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
 	secret := map[container.Kind]string{container.Package: "/etc/postroad/gmail.secret", container.Image: "/var/lib/postroad/etc/gmail.secret",
 		container.Pod: "/run/secrets/postroad/mail/provider"}[at.Kind]
 	const connector, denied = "SMTPConnector/internet", "open /keys/a.pem: permission denied"
 	refused := func(code string) NextHop {
-		return NextHop{Objects: []string{connector}, Account: "ada", PasswordFile: secret, Hosts: []HostAnswer{{Host: "h", Code: code, Reason: "no"}}}
+		return NextHop{At: at, Objects: []string{connector}, Account: "ada", PasswordFile: secret, Hosts: []HostAnswer{{Host: "h", Code: code, Reason: "no"}}}
 	}
 	return slices.Concat(
-		Secrets([]Secret{{Object: connector, User: "ada", LastDay: now}}, now),
-		Passwords([]Password{{Object: connector, User: "ada", File: secret, Err: denied}}, "postroad"),
+		Secrets(at, []Secret{{Object: connector, User: "ada", File: secret, Mounted: at == inPod, LastDay: now}}, now),
+		Passwords(at, []Password{{Object: connector, User: "ada", File: secret, Err: denied}}, "postroad"),
 		JudgeNextHops([]NextHop{refused(SmartHostLogin), refused(SmartHostTLS), refused(LMTP)}),
 		Orders([]Order{{Name: "a.example", Problem: "no", Cause: "storage", Next: now.Add(day), WaitFile: "/data/wait"}}, now),
 		Certificates([]Certificate{{Object: connector, Err: denied}}, "postroad", now),
@@ -82,7 +82,8 @@ func clusterSamples(now time.Time) []Finding {
 	silent := func(path phrase.Fault) ClusterFacts {
 		return ClusterFacts{Asked: "a", Map: two, Silent: map[string]string{"b": refused}, Paths: map[string]phrase.Fault{"b": path}}
 	}
-	organization := &directoryv1.Object{Metadata: &directoryv1.Metadata{Kind: directory.KindOrganization, Name: "o"}}
+	organization := &directoryv1.Object{Metadata: &directoryv1.Metadata{Kind: directory.KindOrganization, Name: "o"},
+		Spec: &directoryv1.Object_Organization{Organization: &directoryv1.Organization{}}}
 	var validated []Finding
 	for _, name := range []verify.CheckName{verify.ServersUp, verify.EtcdFlagsApply} {
 		validated = append(validated, ClusterFacts{}.finding(validations[name], verify.Detail{Object: "b", Text: "no"}, nil))
@@ -98,26 +99,51 @@ func clusterSamples(now time.Time) []Finding {
 	)
 }
 
-func curesAt(t *testing.T, at Place) (all []*doctorv1.Finding) {
-	for _, f := range samples(t, at) {
-		if f.Cure != "" {
-			one := Complete([]string{f.Code}, []Finding{f})
-			if at.Kind != container.Package {
-				ForImage(one)
-			}
-			if at.Kind == container.Pod {
-				ForPod(one)
-			}
-			all = append(all, one...)
+// curesAt returns the samples as the asked node prints them. In a pod, the chart manages each object.
+func curesAt(at Place) (all []*doctorv1.Finding) {
+	for _, f := range At(at, samples(at)) {
+		if f.Cure == "" {
+			continue
 		}
+		done := Complete([]string{f.Code}, []Finding{f})[0]
+		if _, patches := PatchedObject(done); patches && at == inPod {
+			InMountedFile(at, done, "ConfigMap/postroad")
+		}
+		all = append(all, done)
 	}
 	return all
+}
+
+func TestCuresNameOnlyWhatTheirPlaceHas(t *testing.T) {
+	for _, at := range []Place{inImage, inPod} {
+		for _, f := range curesAt(at) {
+			all := f.GetText() + "\n" + f.GetCure() + "\n" + f.GetPaste()
+			if hostTool.MatchString(all) || at == inPod && notInPod.MatchString(all) {
+				t.Errorf("%s at %+v: %s", f.GetCode(), at, all)
+			}
+		}
+	}
+}
+
+func TestRewordingACureLeavesTheOtherPlacesAlone(t *testing.T) {
+	for _, at := range []Place{inImage, inPod} {
+		for _, f := range samples(at) {
+			if f.adviceAt(at) == nil {
+				continue
+			}
+			reworded := f
+			reworded.Cure, reworded.Paste = "Ask the service manager.", "service postroad restart"
+			if both := At(at, []Finding{f, reworded}); both[0].Cure != both[1].Cure || both[0].Paste != both[1].Paste {
+				t.Errorf("%s at %+v: the cure has become %q", f.Code, at, both[1].Cure)
+			}
+		}
+	}
 }
 
 func TestCuresOfEachPlace(t *testing.T) {
 	for name, at := range map[string]Place{"package": onHost, "image": inImage, "pod": inPod} {
 		var got strings.Builder
-		for _, f := range curesAt(t, at) {
+		for _, f := range curesAt(at) {
 			fmt.Fprintf(&got, "%s: %s\n", f.GetCode(), f.GetCure())
 			if f.GetPaste() != "" {
 				fmt.Fprintf(&got, "\t%s\n", strings.ReplaceAll(f.GetPaste(), "\n", "\n\t"))

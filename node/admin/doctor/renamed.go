@@ -22,7 +22,8 @@ func Unresolved(name, host string) Finding {
 		Text: fmt.Sprintf("The name %s does not resolve. Nodes that remember its address keep working, but a new host cannot reach it.", host),
 		Cure: "Put the name into DNS or /etc/hosts. If the host has a new name, write that into fqdn and any addresses of its Server, " +
 			"and run doctor again to see what is left.",
-		Paste: patchCommand(server(name), "fqdn=NEW-NAME")}
+		Paste: patchCommand(server(name), "fqdn=NEW-NAME"),
+		InPod: advise("The name exists only while its pod does. Check that the pod runs, and that the cluster's DNS works.")}
 }
 
 // OldCertificate returns the finding for a node whose certificate lacks the fqdn of its Server.

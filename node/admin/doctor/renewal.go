@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/admin/verify"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -52,7 +53,7 @@ func (c ClusterFacts) issuer(now time.Time) (found []Finding) {
 		Code: NoIssuer, Result: Warn, Object: ClusterCA, Cure: "Make a node inside your network the issuer. " + whereKeyIs, Paste: issuerCommand(c.Asked),
 	}
 	switch ends := time.UnixMilli(known.GetIssuerExpiresUnixMs()); {
-	case known.GetIssuer() == "" && c.InPod:
+	case known.GetIssuer() == "" && c.At.Kind == container.Pod:
 		f = Skipped(NoIssuer, "The steward of each pod renews its certificates.")
 	case known.GetIssuer() == "" && known.GetSignedBy() == "" && c.demo():
 		f = Skipped(NoIssuer, "All nodes listen on loopback addresses, as in a demo.")

@@ -33,8 +33,12 @@ type RewriteRule struct {
 func JudgeRewriting(rules []RewriteRule) (found []Finding) {
 	for _, r := range rules {
 		object := directory.KindMailRule + "/" + r.Name
-		warn := func(text, cure, paste string) {
-			found = append(found, Finding{Code: Rewriting, Result: Warn, Object: object, Text: text, Cure: cure, Paste: paste})
+		warn := func(text, cure, rule string) {
+			f := Finding{Code: Rewriting, Result: Warn, Object: object, Text: text, Cure: cure}
+			if rule != "" {
+				f = f.adding(rule)
+			}
+			found = append(found, f)
 		}
 		if r.Unreadable != nil {
 			found = append(found, Finding{Code: Rewriting, Result: Fail, Object: object,
@@ -53,9 +57,9 @@ func JudgeRewriting(rules []RewriteRule) (found []Finding) {
 			warn(fmt.Sprintf("Mail leaves as %s, but Postroad's bounces leave over connector %s with the null sender, which the provider may refuse.",
 				r.Mailbox, r.Connector),
 				"Apply this rule, which also rewrites bounces and delay notices.",
-				applyCommand(fmt.Sprintf("{kind: MailRule, name: reports-%s, spec: {match: connector = %[1]s and submitter = system, "+
+				fmt.Sprintf("{kind: MailRule, name: reports-%s, spec: {match: connector = %[1]s and submitter = system, "+
 					"action: rewrite, addresses: [{to: %q}]}}",
-					r.Connector, r.Mailbox)))
+					r.Connector, r.Mailbox))
 		}
 	}
 	return Shortened(found)

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"time"
+
+	"github.com/postroad/postroad/internal/container"
 )
 
 // Secret is a password or an OAuth secret whose end an administrator has noted.
@@ -11,21 +13,24 @@ type Secret struct {
 	Object, User string
 	// Field has the date. It is credentials.expires if it is empty.
 	Field string
+	// File holds the secret.
+	File string
+	// Mounted says that only a mounted file or the chart can change the object.
+	Mounted bool
 	// LastDay is the start, in UTC, of the day that the field names.
 	LastDay time.Time
 }
 
 // Secrets judges the noted ends of secrets. The texts name the day and not the time that is left,
 // so that a finding stays the same from day to day.
-func Secrets(secrets []Secret, now time.Time) (found []Finding) {
+func Secrets(at Place, secrets []Secret, now time.Time) (found []Finding) {
 	if len(secrets) == 0 {
 		return []Finding{Skipped(SecretExpired, "No credentials have the field expires."), Skipped(SecretExpiring, "No credentials have the field expires.")}
 	}
 	for _, s := range secrets {
 		field := cmp.Or(s.Field, "credentials.expires")
 		f := Finding{Code: SecretExpiring, Result: Warn, Object: s.Object, Ends: s.LastDay,
-			Cure: "Get a new secret, write it into the same file on each server that signs in, and set " + field + " to its end with `" +
-				patchCommand(s.Object, field+"=YYYY-MM-DD") + "`. No restart is needed."}
+			Cure: "Get a new secret. " + ReplaceSecret(at, s.File) + " Then " + s.noteEnd(at, field) + "."}
 		verb := "expires"
 		switch {
 		case !now.Before(s.LastDay.Add(day)):
@@ -39,4 +44,15 @@ func Secrets(secrets []Secret, now time.Time) (found []Finding) {
 		found = append(found, f)
 	}
 	return found
+}
+
+// noteEnd returns the steps that write the end of the new secret into a field.
+func (s Secret) noteEnd(at Place, field string) string {
+	switch {
+	case !s.Mounted:
+		return "set " + field + " to its end with `" + patchCommand(s.Object, field+"=YYYY-MM-DD") + "`"
+	case at.Kind == container.Pod:
+		return setInValues(s.Object, field, "its end")
+	}
+	return "set " + field + " of " + s.Object + " to its end in the mounted file that has this object"
 }

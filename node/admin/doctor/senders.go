@@ -79,7 +79,8 @@ func JudgeAccountSenders(accounts []string, strict bool) (found []Finding) {
 		found = append(found, Finding{Code: AccountSenders, Result: Warn, Object: object,
 			Text: "The account has no Recipient and no sendAs, so a strict organisation refuses its mail.",
 			Cure: "List its sender addresses in sendAs of " + object + ", or name its Recipient in recipient, as with `" +
-				patchCommand(object, "sendAs=ADDRESS") + "`."})
+				patchCommand(object, "sendAs=ADDRESS") + "`.",
+			InPod: advise(instruction(setInValues(object, "sendAs", "its sender addresses")))})
 	}
 	return Shortened(found)
 }
@@ -130,6 +131,8 @@ func JudgePasswords(conf *directory.Configuration, guessed bool) []Finding {
 		Text: "An account has a password that is easy to guess, and whoever guesses it can send mail in your name.",
 		Cure: "For each account whose password a person has chosen, run `postroadctl patch Account NAME password=-` and give it a long random one. " +
 			"If you keep the passwords in files, `postroadctl apply --dry-run` on those files names the account.",
+		InPod: advise("Give each account whose password a person has chosen a long random one, in the Secret that its passwordFile names. " +
+			"For an account that the chart does not manage, set the password in the console."),
 		Remedy: remedy(SetPassword)}}
 }
 

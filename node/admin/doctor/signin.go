@@ -2,9 +2,9 @@ package doctor
 
 import "fmt"
 
-// UnusableOAuthFile is the finding for a secret, a key or a service account that cannot be read.
+// UnusableOAuthFile is the finding for a secret, a key or a service account that cannot be read. The cure is already that of the node's place.
 func UnusableOAuthFile(object, problem, cure string) Finding {
-	return Finding{Code: PasswordFile, Result: Fail, Object: object, Text: instruction(problem), Cure: instruction(cure) + " No restart is needed."}
+	return Finding{Code: PasswordFile, Result: Fail, Object: object, Text: instruction(problem), Cure: instruction(cure)}
 }
 
 // ClientCertificate is the certificate that a connector presents.

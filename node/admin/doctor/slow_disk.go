@@ -9,10 +9,11 @@ import (
 
 // SlowDisk is the finding about a node whose disk is slow.
 func SlowDisk(node string) Finding {
+	const check = "Check the disk of the data folder on that host, and what else loads it. The node recovers by itself when the disk does."
 	return Finding{Code: DiskSlow, Result: Fail, Nodes: []string{node}, Object: server(node),
-		Text:  fmt.Sprintf("The disk of %s is slow. Syncs take seconds, so mail passes through the node only if there is no other route.", node),
-		Cure:  "Check the disk of the data folder on that host, and what else loads it. The node recovers by itself when the disk does.",
-		Paste: "journalctl -u postroad -g spool_disk -n 20"}
+		Text: fmt.Sprintf("The disk of %s is slow. Syncs take seconds, so mail passes through the node only if there is no other route.", node),
+		Cure: check, Paste: "journalctl -u postroad -g spool_disk -n 20",
+		InImage: advise(check, "The container's log has the events spool_disk.")}
 }
 
 // slowDisks reads link state, which also knows the disk of a node that is too slow to answer.

@@ -32,7 +32,9 @@ func JudgeStoreUsers(s StoreUsers) (found []Finding) {
 		if u.Permanent {
 			f.Result = Fail
 			f.Text = fmt.Sprintf("Mail for this mailbox is accepted and then bounces, because the mailbox store %s refuses it: %.200q.", s.Host, u.Reply)
-			f.Cure = "Add the user to the mailbox store under this address, or delete the Recipient. This command shows whether Dovecot knows the user."
+			const add = "Add the user to the mailbox store under this address, or delete the Recipient."
+			f.InImage = advise(add)
+			f.Cure = add + " This command shows whether Dovecot knows the user."
 			f.Paste = "doveadm user " + shellWord(u.Address)
 		}
 		found = append(found, f)

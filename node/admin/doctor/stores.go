@@ -43,6 +43,7 @@ func JudgeMilters(all []MilterAnswer) (found []Finding) {
 			f.Cure = "Start the filter. If it runs, check its address, and that the node's user may open its socket."
 			if service := m.Spec.GetName(); slices.Contains([]string{"rspamd", "opendkim", "opendmarc", "clamav-milter"}, service) {
 				f.Paste = "systemctl restart " + service
+				f.InImage = advise(f.Cure, "A socket must be mounted into the container, and 127.0.0.1 is the container itself.")
 			}
 		case m.OnMail != "":
 			f.Text = fmt.Sprintf("The milter %s accepts connections, but failed on the last message (%s).", name, m.OnMail)
@@ -110,9 +111,11 @@ func JudgeAuthSockets(all []AuthSocket) (found []Finding) {
 	for _, s := range all {
 		if s.Fault != "" {
 			found = append(found, Finding{Code: DovecotAuth, Result: Fail,
-				Text:  fmt.Sprintf("Dovecot's users cannot sign in, because the socket %s does not work (%s).", s.Path, s.Fault),
-				Cure:  "Start Dovecot. If it runs, check that its service auth has a unix_listener at this path which the node's user may open.",
-				Paste: "systemctl restart dovecot"}.forEach(s.Objects)...)
+				Text:    fmt.Sprintf("Dovecot's users cannot sign in, because the socket %s does not work (%s).", s.Path, s.Fault),
+				Cure:    "Start Dovecot. If it runs, check that its service auth has a unix_listener at this path which the node's user may open.",
+				Paste:   "systemctl restart dovecot",
+				InImage: advise("Start Dovecot. If it runs, check that its socket is mounted into the container at this path, and that user 6910 may open it."),
+			}.forEach(s.Objects)...)
 		}
 	}
 	return found
@@ -139,8 +142,9 @@ func JudgeMailFolders(all []MailFolderState) (found []Finding) {
 		}
 		path := shellWord(s.Path)
 		f := Finding{Code: MailFolder, Result: Fail, Object: s.Object, Text: fmt.Sprintf("The node cannot write mail into %s (%s).", s.Path, s.Fault),
-			Cure:  "Make the path a folder that the node's user can reach and write to.",
-			Paste: fmt.Sprintf("mkdir -p %[1]s && chown %[2]s %[1]s && chmod u+rwx %[1]s", path, s.User)}
+			Cure:    "Make the path a folder that the node's user can reach and write to.",
+			Paste:   fmt.Sprintf("mkdir -p %[1]s && chown %[2]s %[1]s && chmod u+rwx %[1]s", path, s.User),
+			InImage: advise(mountWritable), InPod: advise(podWritable)}
 		if s.ReadOnly {
 			f.Cure = "Mount the file system for writing. Under systemd, add these lines with `systemctl edit postroad`, and restart the node."
 			f.Paste = fmt.Sprintf("[Service]\nReadWritePaths=%q", s.Path)

@@ -29,9 +29,10 @@ func (c ClusterFacts) strict() (found []Finding) {
 		}
 		for _, name := range oldMembers {
 			found = append(found, Finding{Code: StrictIgnored, Result: Warn, Object: Etcd + " " + name,
-				Text:  "The member does not enforce `security: strict`, so any node can read all secrets and change the configuration through it.",
-				Cure:  "An etcd of your own cannot enforce the setting. For `postroad etcd`, upgrade the package on its host, and run:",
-				Paste: "systemctl restart postroad-etcd"})
+				Text:    "The member does not enforce `security: strict`, so any node can read all secrets and change the configuration through it.",
+				Cure:    "An etcd of your own cannot enforce the setting. For `postroad etcd`, upgrade the package on its host, and run:",
+				Paste:   "systemctl restart postroad-etcd",
+				InImage: advise("An etcd of your own cannot enforce the setting. For `postroad etcd`, replace its container with one of this version.")})
 		}
 		return found
 	}
@@ -46,10 +47,13 @@ func (c ClusterFacts) strict() (found []Finding) {
 	if len(oldNodes) > 0 {
 		first = "First upgrade " + strings.Join(oldNodes, ", ") + ", which would ignore the setting. "
 	}
+	read := func(manual string) string {
+		return first + "Read \"How do I make an organisation strict?\" in " + manual + "security.md. Every change then needs an administrator's context."
+	}
+	patch := patchCommand(org, "security=strict")
 	return append(found, Finding{Code: NotStrict, Result: Warn, Object: org,
 		Text: "The organisation is not strict. An intruder on one host can change the configuration of all, and a user can send under a colleague's name.",
-		Cure: first + "Read \"How do I make an organisation strict?\" in /usr/share/doc/postroad/security.md. " +
-			"Every change then needs an administrator's context.", Paste: patchCommand(org, "security=strict")})
+		Cure: read(manualOnHost), Paste: patch, InImage: &Variant{Cure: read(manualInImage), Paste: patch}})
 }
 
 // demo reports whether the organisation is a trial that no other host can reach.

@@ -48,7 +48,8 @@ func JudgeWindowsSignIns(all []WindowsSignIn) (found []Finding) {
 		}
 		if s.NTLMFault != nil {
 			add(Finding{Result: Fail, Text: "Clients cannot sign in with NTLM, and get the reply 454 (" + s.NTLMFault.Error() + ").",
-				Cure: "Join the host to the domain, start winbind, and add the group winbindd_priv to SupplementaryGroups of the node's systemd unit."})
+				Cure:    "Join the host to the domain, start winbind, and add the group winbindd_priv to SupplementaryGroups of the node's systemd unit.",
+				InImage: advise("The image has no winbind, so it cannot check NTLM. Let the clients use Kerberos, or run the package on a host of the domain.")})
 		}
 		if s.NoUsers {
 			add(Finding{Result: Warn, Text: "Windows authentication is offered, but every client is refused, because no Account has principals.",

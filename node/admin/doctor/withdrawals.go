@@ -45,13 +45,16 @@ func (w Withdrawals) Judge() (found []Finding) {
 }
 
 func (c Certificate) withdrawn() Finding {
+	rescue := func(manual, folder string) Variant {
+		return Variant{
+			Cure: instruction(verify.CertificateAdvice(phrase.FaultOwnWithdrawn)) + " Unless the node returns with a new certificate, export its " +
+				"waiting mail, and give the files to `postroad spool import` on another node. Leave out mail that other nodes have taken over " +
+				"from second copies, as " + manual + "certificates.md describes.",
+			Paste: "postroad spool export --data " + shellWord(c.Data) + " --to " + folder}
+	}
+	onHost, inImage := rescue(manualOnHost, "/var/tmp/rescued"), rescue(manualInImage, "/var/lib/postroad/rescued")
 	return Finding{Code: CertWithdrawn, Result: Fail, Object: c.Object,
 		Text: "The node's certificate is withdrawn, so the node accepts and sends no mail, and keeps its spool: " + sentence(phrase.WithoutCure(c.Err)),
-		Cure: instruction(verify.CertificateAdvice(phrase.FaultOwnWithdrawn)) + " Unless the node returns with a new certificate, export its " +
-			"waiting mail, and give the files to `postroad spool import` on another node. Leave out mail that other nodes have taken over " +
-			"from second copies, as /usr/share/doc/postroad/certificates.md describes.",
-		Paste: "postroad spool export --data " + shellWord(c.Data) + " --to " + rescueFolder}
+		Cure: onHost.Cure, Paste: onHost.Paste, InImage: &inImage,
+		InPod: advise("Delete the pod. Its successor gets new keys, and keeps the waiting mail.")}
 }
-
-// rescueFolder takes the mail that is exported from a withdrawn node.
-const rescueFolder = "/var/tmp/rescued"

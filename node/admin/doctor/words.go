@@ -32,22 +32,9 @@ func patchCommand(object string, changes ...string) string {
 	return directory.PatchCommand(directory.Key{Kind: kind, Name: name}, changes...)
 }
 
-// The two ends of an [applyCommand].
-const (
-	applyBegins = "printf '%s\\n' "
-	applyEnds   = " | postroadctl apply -f -"
-)
-
 // applyCommand is the command that adds a new object. It is one line, because a here-document does not survive indentation.
 func applyCommand(object string) string {
-	return applyBegins + shellWord(object) + applyEnds
-}
-
-// appliedObject returns the object of an [applyCommand].
-func appliedObject(command string) (object string, ok bool) {
-	quoted, begins := strings.CutPrefix(command, applyBegins+"'")
-	quoted, ends := strings.CutSuffix(quoted, "'"+applyEnds)
-	return strings.ReplaceAll(quoted, `'\''`, "'"), begins && ends
+	return "printf '%s\\n' " + shellWord(object) + " | postroadctl apply -f -"
 }
 
 func date(t time.Time) string { return t.UTC().Format("2006-01-02 at 15:04 UTC") }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/postroad/postroad/node/mail/cure"
 )
 
 // FailedDial is the last connection to an MX host of a domain, which the host did not accept.
@@ -68,6 +70,8 @@ type NextHop struct {
 	Spare, Demo           bool
 	Account, PasswordFile string
 	Hosts                 []HostAnswer
+	// At is where the node runs.
+	At Place
 	// Remembered says that the answers are those of an earlier run, in which the login was refused.
 	Remembered bool
 }
@@ -95,10 +99,10 @@ func JudgeNextHops(hops []NextHop) (found []Finding) {
 		works := slices.ContainsFunc(h.Hosts, func(a HostAnswer) bool { return a.Code == "" })
 		for _, code := range []string{SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin, LMTP} {
 			var reasons []string
-			var cure string
+			var own string
 			for _, a := range h.Hosts {
 				if a.Code == code {
-					cure = cmp.Or(cure, a.Cure)
+					own = cmp.Or(own, a.Cure)
 				}
 				if a.Code == code && code == SmartHostName {
 					reasons = append(reasons, a.Reason) // It begins with the name.
@@ -111,7 +115,7 @@ func JudgeNextHops(hops []NextHop) (found []Finding) {
 			}
 			// Only one host was asked for the login, and the others would refuse it too.
 			f := h.finding(code, strings.Join(reasons, "; "), works && code != SmartHostLogin)
-			f.Cure = cmp.Or(instruction(cure), f.Cure)
+			f.Cure = cmp.Or(instruction(own), f.Cure)
 			found = append(found, f.forEach(h.Objects)...)
 		}
 		found = append(found, h.untried()...)
@@ -140,6 +144,8 @@ func (h NextHop) finding(code, reasons string, othersWork bool) Finding {
 		f.Text = "The LMTP server does not answer, so its mail waits in the queue"
 		f.Cure = "Start the server (for Dovecot: `systemctl start dovecot`). If it runs, check its address in the configuration, " +
 			"and that the node's user may open the socket."
+		f.InImage = advise("Start the LMTP server, and check its address in the configuration. A socket must be mounted into the container, " +
+			"and user 6910 must be able to open it. The image cannot deliver to the users of a host.")
 	case SmartHostName:
 		f.Text = "No address is known for the smart host"
 		f.Cure = "Correct the name of the smart host, or add it to DNS or /etc/hosts."
@@ -149,10 +155,10 @@ func (h NextHop) finding(code, reasons string, othersWork bool) Finding {
 	case SmartHostTLS:
 		f.Text = "The smart host does not meet the TLS settings"
 		f.Cure = "Use the name that is in the smart host's certificate and the port on which it offers TLS. " +
-			"If a private CA issued the certificate, add that CA to this host's trusted certificates."
+			"If the certificate is from a private authority, " + cure.Trust(h.At) + "."
 	case SmartHostLogin:
 		f.Text = "The login as " + h.Account + " fails"
-		f.Cure = fmt.Sprintf("Write the right password into %s, or correct credentials.user.", h.PasswordFile)
+		f.Cure = instruction(cure.WrongPassword(h.At, h.PasswordFile))
 		if h.PasswordFile == "" {
 			f.Cure = "Try again later. If the failure lasts, check credentials.oauth and the smart host's log."
 		}

@@ -11,15 +11,9 @@ import (
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 )
 
-// ForThisHost returns the findings of this node with cures that work where it runs.
-func ForThisHost(findings []*doctorv1.Finding) []*doctorv1.Finding {
-	if container.Inside() {
-		doctor.ForImage(findings)
-	}
-	if container.Stewarded() {
-		doctor.ForPod(findings)
-	}
-	return findings
+// Complete is [doctor.Complete] with the cures that work where this node runs.
+func Complete(codes []string, found []doctor.Finding, nodes ...string) []*doctorv1.Finding {
+	return doctor.Complete(codes, doctor.At(container.Here(), found), nodes...)
 }
 
 // unapplied looks where init leaves its report, which is beside the CA file.

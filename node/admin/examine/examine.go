@@ -43,11 +43,11 @@ func Run(ctx context.Context, node string, exams []Exam, wanted func(doctor.Chec
 			}
 		}
 		if len(codes) > 0 {
-			running.Go(func() { results[i] = doctor.Complete(codes, e.within(ctx, codes, limit), node) })
+			running.Go(func() { results[i] = Complete(codes, e.within(ctx, codes, limit), node) })
 		}
 	}
 	running.Wait()
-	return ForThisHost(slices.Concat(results...))
+	return slices.Concat(results...)
 }
 
 // lacking returns the exams as they are to be run without a source.

@@ -20,7 +20,7 @@ import (
 func (h Host) secrets(conf *directory.Configuration) (all []doctor.Secret) {
 	h.eachCredentials(conf, func(object string, c *directoryv1.OutboundCredentials) {
 		if day, err := time.Parse(time.DateOnly, c.GetExpires()); err == nil { // apply has refused any other text
-			all = append(all, doctor.Secret{Object: object, User: c.GetUser(), LastDay: day})
+			all = append(all, doctor.Secret{Object: object, User: c.GetUser(), File: secretFile(c), LastDay: day})
 		}
 	})
 	for _, s := range h.signInSecrets(conf) {
@@ -28,7 +28,20 @@ func (h Host) secrets(conf *directory.Configuration) (all []doctor.Secret) {
 			all = append(all, s)
 		}
 	}
+	for i, s := range all {
+		all[i].Mounted = slices.ContainsFunc(conf.Objects(), func(o *directoryv1.Object) bool {
+			return o.GetMetadata().GetLabel() == directory.MountedLabel && directory.KeyOf(o).String() == s.Object
+		})
+	}
 	return all
+}
+
+// secretFile returns the file with the password, the client secret or the key of credentials.
+func secretFile(c *directoryv1.OutboundCredentials) string {
+	if o := directory.OAuth(c); o != nil {
+		return o.Files()[0]
+	}
+	return c.GetPasswordFile()
 }
 
 func (h Host) consoleCertificates() []doctor.Certificate {

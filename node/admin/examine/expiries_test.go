@@ -65,7 +65,7 @@ func TestWhatWillEndIsToldAhead(t *testing.T) {
 			h := Host{Name: "a", Console: trust.Files{Cert: file(c.console), Key: file(string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: pkcs8})))}}
 			conf := withSource(t, file(c.caFile), c.expires)
 			var got []string
-			for _, f := range slices.Concat(doctor.Secrets(h.secrets(conf), now),
+			for _, f := range slices.Concat(doctor.Secrets(doctor.Place{}, h.secrets(conf), now),
 				doctor.Certificates(append(h.consoleCertificates(), h.trustedAuthorities(conf)...), "postroad", now)) {
 				if f.Result >= doctor.Warn {
 					got = append(got, strings.ToUpper(word(f.Result))+" "+f.Code+" "+f.Object)

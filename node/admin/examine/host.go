@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/authority/issuer"
@@ -59,10 +60,10 @@ func (h Host) Exams(conf *directory.Configuration) []Exam {
 					h.consoleCertificates(), h.trustedAuthorities(conf)), UserName(), time.Now())
 			}},
 		{[]string{doctor.SecretExpired, doctor.SecretExpiring}, func(context.Context) []doctor.Finding {
-			return doctor.Secrets(h.secrets(conf), time.Now())
+			return doctor.Secrets(container.Here(), h.secrets(conf), time.Now())
 		}},
 		{[]string{doctor.PasswordFile}, func(context.Context) []doctor.Finding {
-			return append(doctor.Passwords(h.passwords(conf), UserName()), h.oauthFiles(conf)...)
+			return append(doctor.Passwords(container.Here(), h.passwords(conf), UserName()), h.oauthFiles(conf)...)
 		}},
 	}
 	return With(conf, exams...)

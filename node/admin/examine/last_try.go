@@ -36,5 +36,5 @@ func (n *Node) standingFailures() []*doctorv1.Finding {
 		}
 	}
 	slices.Sort(codes)
-	return ForThisHost(doctor.Complete(slices.Compact(codes), standing, n.Stages.Self.Name))
+	return Complete(slices.Compact(codes), standing, n.Stages.Self.Name)
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"slices"
 
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/outbound/signin"
@@ -44,7 +45,7 @@ func (h Host) eachAccount(conf *directory.Configuration, visit func(object strin
 func (h Host) oauthFiles(conf *directory.Configuration) (found []doctor.Finding) {
 	h.eachAccount(conf, func(object string, c *directoryv1.OutboundCredentials) {
 		if o := directory.OAuth(c); o != nil {
-			if p := signin.CheckFiles(*o); p != nil {
+			if p := signin.CheckFiles(container.Here(), *o); p != nil {
 				found = append(found, doctor.UnusableOAuthFile(object, p.Text, p.Cure))
 			}
 		}

@@ -49,10 +49,12 @@ func (h Host) signInSecrets(conf *directory.Configuration) (all []doctor.Secret)
 		return nil
 	}
 	for _, s := range conf.SignIns() {
-		secret := doctor.Secret{Object: directory.KindSignIn + "/" + s.Name, User: "the web console", Field: "oidc.expires"}
+		secret := doctor.Secret{Object: directory.KindSignIn + "/" + s.Name, User: "the web console", Field: "oidc.expires",
+			File: s.Spec.GetOidc().GetSecretFile()}
 		expires := s.Spec.GetOidc().GetExpires()
 		if source := conf.SignInSource(s.Spec); source.Spec != nil {
-			secret = doctor.Secret{Object: directory.KindDirectorySource + "/" + source.Name, User: source.Spec.GetCredentials().GetUser()}
+			secret = doctor.Secret{Object: directory.KindDirectorySource + "/" + source.Name, User: source.Spec.GetCredentials().GetUser(),
+				File: secretFile(source.Spec.GetCredentials())}
 			expires = source.Spec.GetCredentials().GetExpires()
 		}
 		var err error

@@ -54,7 +54,7 @@ func TestConsoleSignIn(t *testing.T) {
 	}
 
 	conf := newWorldRig(t, serving+ldap+oidc(", expires: '2030-07-01'"), "", "").node.Stages.Catalog.Config()
-	found := doctor.Secrets(Host{Name: "paris-1"}.secrets(conf), time.Date(2030, time.June, 2, 0, 0, 0, 0, time.UTC))
+	found := doctor.Secrets(doctor.Place{}, Host{Name: "paris-1"}.secrets(conf), time.Date(2030, time.June, 2, 0, 0, 0, 0, time.UTC))
 	if len(found) != 2 || found[0].Code != doctor.SecretExpired || found[1].Code != doctor.SecretExpiring || !strings.Contains(found[1].Cure, "oidc.expires") {
 		t.Errorf("got %+v, want the source's secret expired and the provider's expiring", found)
 	}

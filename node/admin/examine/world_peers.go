@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/border/milter"
 	"github.com/postroad/postroad/node/inbound/vserver"
@@ -82,7 +83,7 @@ func (w *world) nextHops(ctx context.Context, kind mail.HopKind) (all []doctor.N
 			i = len(all)
 			index[h.Key()] = len(all)
 			hops = append(hops, h)
-			all = append(all, doctor.NextHop{Spare: true, Demo: demo, Account: h.Options.Account, PasswordFile: h.Options.PasswordFile})
+			all = append(all, doctor.NextHop{Spare: true, Demo: demo, Account: h.Options.Account, PasswordFile: h.Options.PasswordFile, At: container.Here()})
 		}
 		all[i].Objects = append(all[i].Objects, e.Object.String())
 		all[i].Spare = all[i].Spare && spare

@@ -84,12 +84,13 @@ func withStatus(status, text string) string {
 	return strings.TrimSpace(status + " " + text)
 }
 
-// Wrap breaks text into indented lines that fit a terminal. A longer word gets a line of its own.
+// Wrap breaks text into indented lines that fit a terminal. A longer word gets a line of its own, and so
+// does a pipeline between backticks, which could not be pasted from several lines.
 func Wrap(indent, text string) string {
 	const width = 78
 	var lines strings.Builder
 	line := indent
-	for word := range strings.FieldsSeq(text) {
+	for _, word := range unbreakable(text) {
 		if len(line) > len(indent) && len(line)+1+len(word) > width {
 			lines.WriteString(line + "\n")
 			line = indent
@@ -100,6 +101,23 @@ func Wrap(indent, text string) string {
 		line += word
 	}
 	return lines.String() + line + "\n"
+}
+
+// unbreakable splits a text into its words, and keeps each pipeline between backticks in one piece.
+func unbreakable(text string) (pieces []string) {
+	words := strings.Fields(text)
+	for len(words) > 0 {
+		n := 1
+		if strings.HasPrefix(words[0], "`") && strings.Count(words[0], "`") == 1 {
+			end := 1 + slices.IndexFunc(words[1:], func(w string) bool { return strings.Contains(w, "`") })
+			if slices.Contains(words[:end], "|") {
+				n = end + 1
+			}
+		}
+		pieces = append(pieces, strings.Join(words[:n], " "))
+		words = words[n:]
+	}
+	return pieces
 }
 
 // Thousands writes a count with commas.

@@ -22,11 +22,11 @@ func ReplaceSecret(at container.Place, file string) string {
 	case at.Kind == container.Pod:
 		return "put the new value into a Kubernetes Secret, list that Secret in secrets in the values of the chart, and name " +
 			podSecrets + "NAME/KEY in place of " + file
-	case at.Kind == container.Image && isCopy(file):
+	case at.Kind == container.Image && isCopy(at, file):
 		return "write the new value into the file that is mounted as POSTROAD_PROVIDER_SECRET_FILE, and restart the container"
 	case at.Kind == container.Image:
 		return "write the new value into the file that is mounted as " + file + ", and restart the container"
-	case isCopy(file):
+	case isCopy(at, file):
 		return "save the new value in a file FILE, and run `sudo postroad reconfigure --provider-secret-file FILE`"
 	}
 	return "write the new value into " + file + " on each server that signs in; no restart is needed"
@@ -49,14 +49,26 @@ func secretKey(file string) (name, key string, ok bool) {
 
 // isCopy reports whether a file is the copy that `postroad init` keeps of the provider's secret.
 // init names that copy after a preset or after the smart host.
-func isCopy(file string) bool {
+func isCopy(at container.Place, file string) bool {
 	stem, isSecret := strings.CutSuffix(path.Base(file), ".secret")
-	switch path.Dir(file) {
-	case container.OneVolume().Etc:
-		return isSecret
-	case container.Packaged().Etc:
-		stem = strings.TrimSuffix(strings.TrimSuffix(stem, "-oauth"), "-certificate")
-		return isSecret && (provider.Named(stem).Name != "" || strings.Contains(stem, "."))
+	if at.Kind == container.Image && !at.OwnEtc {
+		return isSecret && path.Dir(file) == container.OneVolume().Etc
 	}
-	return false
+	stem = strings.TrimSuffix(strings.TrimSuffix(stem, "-oauth"), "-certificate")
+	named := provider.Named(stem).Name != "" || strings.Contains(stem, ".")
+	return isSecret && named && path.Dir(file) == container.Packaged().Etc
+}
+
+// Unreadable returns the steps for a secret whose file is missing, empty or closed to the node.
+func Unreadable(at container.Place, file string) string {
+	name, _, mounted := secretKey(file)
+	switch {
+	case at.Kind == container.Pod && mounted:
+		return "check that the Secret " + name + " is listed in secrets in the values of the chart, " + ReplaceSecret(at, file)
+	case at.Kind == container.Image:
+		return "let the group 6910 read the mounted file, " + ReplaceSecret(at, file)
+	case at.Kind == container.Package && !isCopy(at, file):
+		return "let the node's user read the file, and " + ReplaceSecret(at, file)
+	}
+	return ReplaceSecret(at, file)
 }

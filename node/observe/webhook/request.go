@@ -31,7 +31,7 @@ func readKeys(files []string) (keys [][]byte, err error) {
 			err = failed
 		case !marked || invalid != nil || len(key) < minSecret:
 			err = &post.Error{Text: fmt.Sprintf("%s does not hold whsec_ and at least %d bytes in base64", file, minSecret),
-				Cure: `make a secret with echo "whsec_$(openssl rand -base64 32)", and give it to the receiver too`}
+				Cure: `make a secret on any computer with echo "whsec_$(openssl rand -base64 32)", write it into the file, and give it to the receiver too`}
 		default:
 			keys = append(keys, key)
 		}

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/internal/budget"
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/cluster/cutoff"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/dialog"
@@ -63,6 +64,8 @@ type Timeouts struct {
 type Options struct {
 	// Hostname is the FQDN for EHLO.
 	Hostname string
+	// Place is where the cures of failed sign-ins must work.
+	Place container.Place
 	// NodeTLS returns mutual TLS settings that accept only this server. It returns nil if this node has no
 	// certificate for that.
 	NodeTLS func(server mail.GUID) *tls.Config

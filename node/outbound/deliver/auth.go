@@ -14,6 +14,7 @@ import (
 
 	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/cure"
 	"github.com/postroad/postroad/node/mail/dialog"
 	"github.com/postroad/postroad/store/safefile"
 	"github.com/postroad/postroad/store/textfile"
@@ -48,14 +49,16 @@ func (a *Agent) authenticate(ctx context.Context, p *peer, limit time.Duration) 
 	}
 	content, err := safefile.ReadFile(o.PasswordFile)
 	if err != nil {
-		return refuse(mail.Defer(statusCredentials, "the connector's password cannot be read: "+err.Error()))
+		e := refuse(mail.Defer(statusCredentials, "the connector's password cannot be read: "+err.Error()))
+		e.cure = cure.Unreadable(a.opts.Place, o.PasswordFile)
+		return e
 	}
 	password, doubt := textfile.Password(content)
 	err = p.logIn(password, limit)
 	if e := (*ConnectError)(nil); doubt != "" && errors.As(err, &e) {
 		e.Outcome.Text += "; the password file has " + doubt + ": write it again"
 	}
-	return p.withLoginCure(err)
+	return a.withLoginCure(p, err)
 }
 
 // loginLife is how long one login is used, as in Postfix's smtp_connection_reuse_time_limit. A provider

@@ -16,7 +16,7 @@ type ConnectError struct {
 	Temporary bool
 	Err       error  // the cause; may be nil
 	phase     Phase  // the phase that failed; empty if no connection was made
-	cure      string // what to do; Outcome.Text ends with it, or with a shorter form
+	cure      string // what to do; Outcome.Text may end with it
 }
 
 // withCure adds what an administrator can do. It may be empty.
@@ -40,6 +40,9 @@ func (e *ConnectError) Error() string {
 // Refusal returns the Outcome. It lets the queue read it through an interface, without importing this
 // package.
 func (e *ConnectError) Refusal() *mail.Outcome { return &e.Outcome }
+
+// Cure returns what an administrator can do, or "". The queue reads it like [ConnectError.Refusal].
+func (e *ConnectError) Cure() string { return e.cure }
 
 // Unwrap gives the cause.
 func (e *ConnectError) Unwrap() error { return e.Err }

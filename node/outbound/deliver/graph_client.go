@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/cure"
 	"github.com/postroad/postroad/node/mail/dialog"
 	"github.com/postroad/postroad/node/outbound/graph"
 	"github.com/postroad/postroad/node/outbound/signin"
@@ -161,18 +162,18 @@ func (c *graphClient) dial(ctx context.Context, _, address string) (net.Conn, er
 // unreached explains why a request got no answer.
 func (c *graphClient) unreached(err error) *ConnectError {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return c.refused(PhaseTLS, mail.Defer(statusSecurity, "the TLS handshake failed: "+err.Error())).withCure(signin.InspectedCure)
+		return c.refused(PhaseTLS, mail.Defer(statusSecurity, "the TLS handshake failed: "+err.Error())).withCure(cure.Inspected(c.agent.opts.Place))
 	}
 	if c.proxy != nil {
 		text := "no connection came through the proxy " + c.proxy.Host + ": " + printable([]byte(dialed(err)))
 		return c.refused(PhaseConnect, mail.Defer(mail.StatusNoAnswer, text)).
-			withCure("check the host, the user and the password in HTTPS_PROXY, and let the proxy allow " + c.at.address)
+			withCure(cure.CorrectProxy(c.agent.opts.Place, c.at.address))
 	}
 	if notFound, ok := errors.AsType[*ConnectError](err); ok {
 		return notFound
 	}
 	return c.refused(PhaseConnect, mail.Defer(mail.StatusNoAnswer, printable([]byte(dialed(err))))).
-		withCure("let the node reach " + c.at.address + ", or set HTTPS_PROXY in the node's environment")
+		withCure("let the node reach " + c.at.address + ", or " + cure.SetProxy(c.agent.opts.Place))
 }
 
 func (c *graphClient) refused(phase Phase, o mail.Outcome) *ConnectError {

@@ -10,6 +10,7 @@ import (
 	"github.com/emersion/go-sasl"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/cure"
 	"github.com/postroad/postroad/node/outbound/signin"
 )
 
@@ -42,9 +43,9 @@ func (a *Agent) logInByToken(ctx context.Context, p *peer, limit time.Duration) 
 	rejected := ok && e.Outcome.Reply != nil && e.Outcome.Reply.Code >= 500
 	mayRetry := !a.checking && !p.at.newToken
 	if rejected && mayRetry && a.opts.Tokens.Refused(*o.OAuth, o.Account, token) {
-		return errors.Join(errNewTokenNext, p.withLoginCure(err))
+		return errors.Join(errNewTokenNext, a.withLoginCure(p, err))
 	}
-	return p.withLoginCure(err)
+	return a.withLoginCure(p, err)
 }
 
 // token returns the access token. A check fetches a new one, because a cached token would hide that the
@@ -59,12 +60,17 @@ func (a *Agent) token(ctx context.Context, o *mail.HopOptions) (signin.Token, *s
 }
 
 // withLoginCure adds to a host's refusal of AUTH what an administrator can do about it.
-func (p *peer) withLoginCure(err error) error {
+func (a *Agent) withLoginCure(p *peer, err error) error {
 	e, ok := err.(*ConnectError)
 	if !ok || e.Outcome.Reply == nil {
 		return err
 	}
-	return e.withCure(signin.LoginCure(p.provider(), p.hop.Options.OAuth, p.hop.Options.Account, *e.Outcome.Reply))
+	o := &p.hop.Options
+	_ = e.withCure(signin.LoginCure(a.opts.Place, p.provider(), o, *e.Outcome.Reply))
+	if e.cure == "" && o.OAuth == nil && e.Outcome.Reply.Code/100 == 5 {
+		e.cure = cure.WrongPassword(a.opts.Place, o.PasswordFile) // The reply speaks for itself, so the outcome gets no more words.
+	}
+	return e
 }
 
 func (p *peer) showToken(token string, limit time.Duration) error {

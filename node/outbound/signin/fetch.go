@@ -33,7 +33,7 @@ type Token struct {
 
 // Fetch requests a token that is not kept or shared. It shows whether the secret still works.
 func (t *Tokens) Fetch(ctx context.Context, o mail.OAuth, user string) (Token, *Problem) {
-	g, p := readGrant(o)
+	g, p := readGrant(t.Place, o)
 	if p != nil {
 		return Token{}, p
 	}

@@ -20,7 +20,9 @@ import (
 	bearer "golang.org/x/oauth2/jwt"
 
 	"github.com/postroad/postroad/internal/clientauth"
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/cure"
 	"github.com/postroad/postroad/store/textfile"
 )
 
@@ -34,6 +36,7 @@ const (
 // pair and service.
 type grant struct {
 	mail.OAuth
+	at            container.Place
 	secret, doubt string
 	pair          *tls.Certificate
 	service       *serviceAccount
@@ -50,28 +53,28 @@ type serviceAccount struct {
 }
 
 // CheckFiles returns why the files of an account cannot be used, or nil.
-func CheckFiles(o mail.OAuth) *Problem {
-	_, p := readGrant(o)
+func CheckFiles(at container.Place, o mail.OAuth) *Problem {
+	_, p := readGrant(at, o)
 	return p
 }
 
-func readGrant(o mail.OAuth) (*grant, *Problem) {
-	g := &grant{OAuth: o}
+func readGrant(at container.Place, o mail.OAuth) (*grant, *Problem) {
+	g := &grant{OAuth: o, at: at}
 	var err error
-	var cure string
+	var needed string
 	switch {
 	case o.ServiceAccountFile != "":
 		err = g.readServiceAccount()
-		cure = "download a JSON key of the service account from the Google Cloud console into " + o.ServiceAccountFile
+		needed = "download a JSON key of the service account from the Google Cloud console"
 	case o.SecretFile != "":
 		err = g.readSecret()
-		cure = "write the value of the client secret into " + o.SecretFile
+		needed = "have the value of the client secret at hand"
 	default:
 		err = g.readPair()
-		cure = "put the application's certificate and its RSA key in place in PEM format"
+		needed = "have the application's certificate and its RSA key at hand in PEM format"
 	}
 	if err != nil {
-		return nil, &Problem{Text: "no token can be requested: " + err.Error(), Cure: cure + ", and let the node's user read it"}
+		return nil, &Problem{Text: "no token can be requested: " + err.Error(), Cure: needed + "; then " + cure.Unreadable(at, o.Files()[0])}
 	}
 	if g.Tenant != "" { // Other providers have no default.
 		g.TokenURL = cmp.Or(g.TokenURL, "https://login.microsoftonline.com/"+url.PathEscape(g.Tenant)+"/oauth2/v2.0/token")

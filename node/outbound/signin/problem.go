@@ -13,9 +13,11 @@ import (
 
 	"golang.org/x/oauth2"
 
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codes"
+	"github.com/postroad/postroad/node/mail/cure"
 	"github.com/postroad/postroad/node/mail/provider"
 )
 
@@ -28,9 +30,6 @@ type Problem struct {
 
 // maxQuote bounds the words of a token service in a Problem.
 const maxQuote = 200
-
-// InspectedCure is the advice for an HTTPS host whose certificate is not trusted.
-const InspectedCure = "if a proxy inspects HTTPS, add its CA to this host's trusted certificates and restart the node"
 
 // errProxy tells the refusal of a proxy from that of the token service.
 var errProxy = errors.New("the proxy refuses the connection")
@@ -50,12 +49,12 @@ func (g *grant) problem(err error) *Problem {
 	}
 	answer, ok := errors.AsType[*oauth2.RetrieveError](err)
 	if !ok {
-		p := &Problem{Cure: "let the node reach the token service by HTTPS, or set HTTPS_PROXY in the node's environment"}
+		p := &Problem{Cure: "let the node reach the token service by HTTPS, or " + cure.SetProxy(g.at)}
 		if strings.Contains(err.Error(), "x509: ") {
-			p.Cure = InspectedCure
+			p.Cure = cure.Inspected(g.at)
 		}
 		if strings.Contains(err.Error(), errProxy.Error()) { // the library wraps the error for some grants only
-			p.Cure = "check the user and the password in HTTPS_PROXY, and let the proxy allow " + host
+			p.Cure = cure.CorrectProxy(g.at, host)
 		}
 		text := err.Error()
 		if _, after, found := strings.Cut(text, g.TokenURL+`": `); found {
@@ -80,9 +79,9 @@ func (g *grant) problem(err error) *Problem {
 		return p
 	}
 	number, _, _ := strings.Cut(said.Description, ":")
-	if text, cure := g.microsoftCause(number); text != "" {
+	if text, steps := g.microsoftCause(number); text != "" {
 		p.Text = fmt.Sprintf("%s (%s)", text, number)
-		p.Cure = cure
+		p.Cure = steps
 	} else {
 		p.Cure = "check the settings in credentials.oauth against those of the application at the provider"
 	}
@@ -101,22 +100,24 @@ func (g *grant) quote(text string) string {
 }
 
 // microsoftCause explains the error numbers of Microsoft Entra that a set-up or an expiry causes.
-func (g *grant) microsoftCause(number string) (text, cure string) {
+func (g *grant) microsoftCause(number string) (text, steps string) {
+	file := g.Files()[0]
 	switch number {
 	case "AADSTS7000222":
 		return "the client secret has expired",
-			"create a new secret under Certificates & secrets of the application in Microsoft Entra, and write its value into " + g.SecretFile
+			"create a new secret under Certificates & secrets of the application in Microsoft Entra; then " + cure.ReplaceSecret(g.at, file)
 	case "AADSTS7000215":
-		return "the client secret is wrong", "write the secret's value, not its ID, into " + g.SecretFile
+		return "the client secret is wrong", "take the secret's value, not its ID; then " + cure.ReplaceSecret(g.at, file)
 	case "AADSTS700027":
 		return "the application's certificate is unknown or has expired",
 			"upload " + g.CertificateFile + " under Certificates & secrets of the application in Microsoft Entra, after renewing it if necessary"
 	case "AADSTS700024":
 		return "Microsoft's clock and ours differ", "correct this host's clock"
 	case "AADSTS700016":
-		return "the tenant has no application with this clientId", "write the application (client) ID into oauth.clientId, and check oauth.tenant"
+		return "the tenant has no application with this clientId",
+			"check that the tenant is the right one; then " + cure.Write(g.at, file, "the application (client) ID", cure.ClientID)
 	case "AADSTS90002", "AADSTS900023":
-		return "Microsoft does not know the tenant", "write the directory (tenant) ID into oauth.tenant"
+		return "Microsoft does not know the tenant", cure.Write(g.at, file, "the directory (tenant) ID", cure.Tenant)
 	case "AADSTS7000112":
 		return "the application is disabled", "enable it under Enterprise applications in Microsoft Entra"
 	}
@@ -130,18 +131,19 @@ func (g *grant) googleCure(code, description string) string {
 	case strings.Contains(description, "short-lived"):
 		return "correct this host's clock"
 	case strings.Contains(description, "email"):
-		return "write a user of your Google Workspace into credentials.user"
+		return cure.Write(g.at, g.ServiceAccountFile, "a user of your Google Workspace", cure.User)
 	}
-	return "check that the service account and its key are enabled, or download a new key into " + g.ServiceAccountFile
+	return "check that the service account and its key are enabled, or download a new key; then " + cure.ReplaceSecret(g.at, g.ServiceAccountFile)
 }
 
 // passwordsOffCure is true before and after the date that it names.
 const passwordsOffCure = "Microsoft 365 has passwords for SMTP off by default from the end of December 2026, so sign in with credentials.oauth; " +
 	"to gain time, have the tenant's administrator switch them on again, if Microsoft still allows it"
 
-// LoginCure says what to do when a smart host refuses AUTH with a reply. o is nil for a password.
+// LoginCure says what to do when a smart host refuses AUTH with a reply.
 // It returns "" if the reply says no more than that the login has failed.
-func LoginCure(p provider.Provider, o *mail.OAuth, user string, reply mail.Reply) string {
+func LoginCure(at container.Place, p provider.Provider, hop *mail.HopOptions, reply mail.Reply) string {
+	o, user := hop.OAuth, hop.Account
 	own := p.TokenCure
 	if o == nil {
 		own = p.PasswordCure
@@ -162,7 +164,7 @@ func LoginCure(p provider.Provider, o *mail.OAuth, user string, reply mail.Reply
 	case o == nil && r.Is(codes.PasswordsOff, codes.SignInForbidden):
 		return "check the password if the reply blames it; otherwise note that " + passwordsOffCure
 	case o == nil && r.Is(codes.AppPasswordNeeded):
-		return "write an app password into the password file, or sign in with credentials.oauth"
+		return "sign in with credentials.oauth, or create an app password; then " + cure.ReplaceSecret(at, hop.PasswordFile)
 	case o == nil || reply.Code/100 == 4:
 		return ""
 	case o.Tenant != "":

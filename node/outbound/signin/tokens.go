@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -25,6 +26,9 @@ const (
 
 // Tokens keeps the tokens of all accounts of a node. Its methods may be called from many goroutines.
 type Tokens struct {
+	// Place is where the cures of problems must work. It may be set until the first token is requested.
+	Place container.Place
+
 	transport http.RoundTripper
 	log       *zap.Logger
 	ctx       context.Context

@@ -47,6 +47,9 @@ type cluster struct {
 	// recalled counts the pods that stewards have created.
 	recalled int
 
+	// extraEnv has further variables of the containers that start from now on.
+	extraEnv []string
+
 	smartHost     *harness.Outside
 	smartHostDown atomic.Bool
 	accepted      []string
@@ -199,6 +202,9 @@ func (c *cluster) container(n int, container, program string, args ...string) *e
 	cmd := exec.Command("/bin/sh", append([]string{c.path("enter"), container, c.dir, c.pods[n].dir, c.volume(n), programs, podName(n),
 		"/usr/bin/" + program}, args...)...)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "POSTROAD_CONTAINER=true", "KUBERNETES_SERVICE_HOST=example.com"}
+	if container == "node" {
+		cmd.Env = append(cmd.Env, c.extraEnv...)
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS}
 	return cmd
 }
