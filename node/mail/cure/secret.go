@@ -27,7 +27,8 @@ func ReplaceSecret(at container.Place, file string) string {
 	case at.Kind == container.Image:
 		return "write the new value into the file that is mounted as " + file + ", and restart the container"
 	case isCopy(at, file):
-		return "save the new value in a file FILE, and run `sudo postroad reconfigure --provider-secret-file FILE`"
+		return "save the new value in a file FILE, and run `sudo postroad reconfigure --provider-secret-file FILE` on each server that signs in; " +
+			"if you have made " + file + " yourself, write the new value into it instead"
 	}
 	return "write the new value into " + file + " on each server that signs in; no restart is needed"
 }
@@ -48,7 +49,8 @@ func secretKey(file string) (name, key string, ok bool) {
 }
 
 // isCopy reports whether a file is the copy that `postroad init` keeps of the provider's secret.
-// init names that copy after a preset or after the smart host.
+// init names that copy after a preset or after the smart host. An administrator may have chosen such a name too,
+// so the steps for the package also cover that case.
 func isCopy(at container.Place, file string) bool {
 	stem, isSecret := strings.CutSuffix(path.Base(file), ".secret")
 	if at.Kind == container.Image && !at.OwnEtc {
