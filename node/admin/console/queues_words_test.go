@@ -1,6 +1,7 @@
 package console
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/postroad/postroad/node/authority/trust"
@@ -8,34 +9,88 @@ import (
 )
 
 func TestReasonsToWaitNeedNoShell(t *testing.T) {
-	for text, want := range map[string]string{
-		"the end of rule hold-a@b.test; messages do not expire":   "the rule hold-a@b.test holds the mail; messages do not expire",
-		"the end of rule audit at 12:00":                          "the rule audit holds the mail until 12:00",
-		"held by rule audit: case 7; `message thaw` lets it go":   "the rule audit holds the mail: case 7",
-		"`message thaw`; messages do not expire":                  "the mail is frozen; messages do not expire",
-		"`message thaw`: all or some were frozen one by one":      "some or all of the messages are frozen",
-		"`queue thaw`: frozen by ada":                             "the queue is frozen by ada",
-		"`queue thaw --connector out`: frozen by ada":             "all such queues are frozen by ada",
-		"`node outbound enable`: frozen by ada":                   "outbound mail of the server is frozen by ada",
-		"frozen by ada; `queue thaw local` lets it go":            "frozen by ada; an operator can thaw the whole queue on the page Queues",
-		"frozen by ada; `queue thaw --connector out` lets it go":  "frozen by ada; only the command line can end this freeze",
-		"disabled until `node outbound enable oslo-1` (2 queues)": "disabled until somebody enables it on the command line (2 queues)",
-		"set aside: bad; `queue quarantine release` or `delete`":  "set aside: bad; only the command line can release it",
-		"the other side has to ask for it, or `queue retry`":      "the other side has to ask for it, or “Retry” on the page Queues",
-		"retry at 12:00: 451 held by rule 7":                      "retry at 12:00: 451 held by rule 7",
+	const (
+		frozen   = "frozen by ada: a doubt"
+		byShell  = "; only the command line can end this freeze"
+		byPage   = "; an operator can thaw the whole queue on the page Queues"
+		neverDue = "schedule never of connector shut, which is never open; “Retry” on the page Queues sends it all the same"
+	)
+	freezeMessage := func(n realNode, m *queuev1.Message) {
+		n.freeze(&queuev1.ActRequest{OnMessages: true, Messages: []string{m.GetQueueId()}})
+	}
+	freezeIntake := func(n realNode) { n.freeze(&queuev1.ActRequest{Queues: []string{"pre-submission"}}) }
+	for name, c := range map[string]struct {
+		to     string
+		before func(realNode)
+		after  func(realNode, *queuev1.Message)
+		// The first three are the words on the page Queues, in the story, and in the finding of doctor.
+		queue, story, finding, note string
+	}{
+		"rule": {to: "audit@shut.test", queue: "the rule audit holds the mail; messages do not expire meanwhile",
+			story: "the rule audit holds the mail: case 7; it does not expire meanwhile", finding: "the rule audit holds the mail; messages do not expire meanwhile."},
+		"rule with an end": {to: "pause@shut.test", queue: "the rule pause holds the mail until 2099-01-02 03:04:05Z; messages do not expire meanwhile",
+			story: "the rule pause holds the mail; it does not expire meanwhile (until 2099-01-0", finding: "the rule pause holds the mail until 2099"},
+		"never open": {to: "bob@shut.test", queue: neverDue, story: neverDue},
+		"fetched": {to: "bob@asked.test", queue: "the other side to ask for its mail (ETRN, ATRN or TURN), or “Retry” on the page Queues",
+			story: "the other side has to ask for it (ETRN, ATRN or TURN), or “Retry” on the page Queues"},
+		"message": {to: "bob@shut.test", after: freezeMessage, queue: "the mail is frozen; messages do not expire meanwhile",
+			story: frozen + "; it does not expire meanwhile", finding: "the mail is frozen; messages do not expire meanwhile."},
+		"queue": {to: "bob@shut.test", after: func(n realNode, m *queuev1.Message) { n.freeze(&queuev1.ActRequest{Queues: []string{m.GetQueue()}}) },
+			queue: "the queue is " + frozen + "; messages still expire", story: frozen + byPage, finding: "the queue is " + frozen},
+		"pattern": {to: "bob@shut.test", before: func(n realNode) { n.freeze(&queuev1.ActRequest{Like: &queuev1.Likeness{Connector: "shut"}}) },
+			queue: "all such queues are " + frozen + "; messages still expire", story: frozen + byShell, finding: "all such queues are " + frozen},
+		"outbound": {to: "bob@shut.test",
+			before: func(n realNode) {
+				_, err := n.Outbound(&queuev1.OutboundRequest{Disable: true, Reason: "a doubt"}, "ada")
+				n.must(err)
+			},
+			queue: "outbound mail of the server is " + frozen + "; messages still expire", story: "outbound mail of the server is " + frozen + byShell,
+			note: "paris-1: outbound mail is disabled until somebody enables it on the command line (1 queue, 1 message now), by ada: a doubt"},
+		"stage": {to: "bob@shut.test", before: freezeIntake, queue: "the queue is " + frozen + "; messages do not expire meanwhile",
+			story: frozen + byPage, finding: "the queue is " + frozen},
+		"message before routing": {to: "bob@shut.test", before: freezeIntake,
+			after: func(n realNode, m *queuev1.Message) {
+				freezeMessage(n, m)
+				_, err := n.Act(n.t.Context(), &queuev1.ActRequest{Action: queuev1.Action_ACTION_THAW, Queues: []string{"pre-submission"}}, "ada")
+				n.must(err)
+				n.awaitRest()
+			},
+			queue: "some or all of the messages are frozen", story: frozen + "; it does not expire meanwhile"},
 	} {
-		if got := whyItWaits(text); got != want {
-			t.Errorf("%q becomes %q, want %q", text, got, want)
-		}
+		t.Run(name, func(t *testing.T) {
+			n := startRealNode(t, withEntrance)
+			if c.before != nil {
+				c.before(n)
+			}
+			m := n.send(c.to)
+			if c.after != nil {
+				c.after(n, m)
+			}
+			r := n.answers(m).rig(t)
+			r.await(trust.RoleAdmin, "/queues", ">"+c.queue+"<", c.note).lacks("`")
+			r.get(trust.RoleAdmin, "/find/B").has("<dd>" + c.story).lacks("`")
+			r.await(trust.RoleAdmin, "/", c.queue)
+			if c.finding != "" {
+				r.await(trust.RoleAdmin, "/", "1 message waits because "+c.finding).lacks("`")
+			}
+		})
 	}
 }
 
-func TestTheStoryOfHeldMailLeadsToItsRelease(t *testing.T) {
-	r := newRig(t, fakeStory().set(queuev1.QueueService_Show_FullMethodName, &queuev1.ShowResponse{Outlooks: []*queuev1.Outlook{{
-		Message: &queuev1.Message{Node: "london-1", Queue: "q", QueueId: "B", Hold: "rule"},
-		Blocks:  []*queuev1.Block{{Kind: "rule", Text: "held by rule audit; `message thaw` lets it go; it does not expire meanwhile"}}}}}))
-	const end, thaw = `href="/tasks/end-rule?rule=audit"`, "verb=thaw"
-	r.get(trust.RoleAdmin, "/find/B").has("the rule audit holds the mail", end, thaw).lacks("`", "nothing says when")
+// This test names none of the node's words, so it holds however the node words the hold.
+func TestHeldMailLeadsToItsRelease(t *testing.T) {
+	n := startRealNode(t, withEntrance)
+	n.send("pause@shut.test")
+	r := n.answers(n.send("audit@shut.test")).rig(t)
+	const end, endOther, thaw = `href="/tasks/end-rule?rule=audit"`, `href="/tasks/end-rule?rule=pause"`, "verb=thaw"
+	r.get(trust.RoleAdmin, "/find/B").has("the rule audit holds the mail", end, thaw).lacks(endOther, "nothing says when")
 	r.get(trust.RoleOperator, "/find/B").has(thaw).lacks(end)
 	r.get(trust.RoleViewer, "/find/B").has("Ask an operator").lacks(end, thaw)
+
+	page := r.await(trust.RoleAdmin, "/", "1 message waits because the rule audit holds the mail", "Read the messages", "Show the messages", end, endOther)
+	if strings.Count(page.lacks("postroadctl").body, end) != 1 {
+		t.Error("the finding of another rule leads to the end of the rule audit")
+	}
+	r.await(trust.RoleOperator, "/", "only an administrator can read them").lacks("Look at", end)
+	r.await(trust.RoleViewer, "/", "Ask an operator").lacks("Look at", end)
 }
