@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"strings"
 
-	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/movein/maillog"
 	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/border/scanticket"
@@ -163,8 +161,7 @@ func (t *trial) refusal(c *maillog.Client, r *vserver.Refusal) outcome {
 	case r.Reason == reasonOther:
 		o = failure(maillog.Refused, r.Reply.Status, o.Text)
 	case r.Reason == reasonRule:
-		_, name, _ := strings.Cut(r.Reply.Text(), string(phrase.RefusedByRule))
-		o.rule, _, _ = strings.Cut(name, ":")
+		o.rule = r.Rule
 	case r.Reason == "relay" || r.Reason == "sender_routing" || r.Reason == "connection_control":
 		if !c.NameKnown && t.server.cluster.dns == nil && t.entrance.usesNames() {
 			o.reason = reasonName

@@ -5,14 +5,13 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/filter"
-	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/store/directory"
 )
 
 // Reply is the SMTP reply of a refuse rule. A rule that would hold the mail refuses it temporarily.
 func (r *Rule) Reply() mail.Reply {
-	text := string(phrase.RefusedByRule) + r.Name
+	text := "Refused by rule " + r.Name
 	if why := strings.Join(strings.Fields(r.Reason), " "); why != "" {
 		text += ": " + why
 	}

@@ -93,7 +93,9 @@ func ruleDenial(rule *mailrule.Rule) error {
 		return nil
 	}
 	r := rule.Reply()
-	return bySetting(RuleSetting(rule.Name), deny(reasonRule, r.Code, r.Status, "%s", r.Lines[0]))
+	d := deny(reasonRule, r.Code, r.Status, "%s", r.Lines[0])
+	d.rule = rule.Name
+	return bySetting(RuleSetting(rule.Name), d)
 }
 
 // RuleSetting returns the name by which logs and message tracking call a mail rule that has refused.

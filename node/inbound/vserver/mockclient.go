@@ -360,7 +360,7 @@ func droppedRefusal(setting, reason string) *Refusal {
 func refusalBy(setting string, err error) *Refusal {
 	d, _ := errors.AsType[*denial](err)
 	status := mail.Status{Class: uint16(d.EnhancedCode[0]), Subject: uint16(d.EnhancedCode[1]), Detail: uint16(d.EnhancedCode[2])}
-	return &Refusal{Reply: mail.Reply{Code: d.Code, Status: status, Lines: []string{d.Message}}, Reason: d.reason, Setting: cmp.Or(setting, d.setting)}
+	return &Refusal{Reply: mail.Reply{Code: d.Code, Status: status, Lines: []string{d.Message}}, Reason: d.reason, Setting: cmp.Or(setting, d.setting), Rule: d.rule}
 }
 
 // supposedPrecheck stands in for the precheck while fact, which the real one needs, is open.

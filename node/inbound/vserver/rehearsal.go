@@ -87,6 +87,8 @@ type Refusal struct {
 	// Setting names the setting that has refused, as users write it: "relay", "checks[2]" or
 	// "MailRule NAME". It is empty if no setting has, as for bad syntax.
 	Setting string
+	// Rule names the mail rule that has refused, if one has.
+	Rule string
 }
 
 // Answer is how an attempt ends.
@@ -224,6 +226,7 @@ func (rehearsal *Rehearsal) refusalOf(r *smtpd.Refusal) *Refusal {
 	out := &Refusal{Reply: r.Reply, Setting: rehearsal.v.settingOf(rehearsal.dialogue.Conn(), r.Err, r.Limit)}
 	if d, ok := errors.AsType[*denial](r.Err); ok {
 		out.Reason = d.reason
+		out.Rule = d.rule
 	}
 	return out
 }

@@ -77,6 +77,8 @@ type denial struct {
 	milter string
 	// check names the entry of checks that has refused, such as "checks[2]", if one has.
 	check string
+	// rule names the mail rule that has refused, if one has.
+	rule string
 }
 
 // Unwrap lets errors.As find both the reply and the cause.
