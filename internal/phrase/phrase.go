@@ -41,16 +41,12 @@ const (
 	TooOld          Phrase = "its version is too old"       // in the reason why a node did not answer a call
 	Unsigned        Phrase = "no administrator has signed"  // in the refusal of a call or a write
 	LocalUser       Phrase = "uid "                         // begins the peer of a tracking event for mail from a local program
-	RefusedByRule   Phrase = "Refused by rule "             // precedes the rule's name in the SMTP reply
 	RefusedByCheck  Phrase = "; refused by "                // precedes a check's name at the end of a refusal in message tracking
 	UnableToRelay   Phrase = "Unable to relay for "         // precedes the recipient in the SMTP reply to a client that may not relay
 	// NoAnswerWithin begins the error of a member of etcd that neither answered nor refused in time.
 	NoAnswerWithin Phrase = "no answer within "
 	// RetryOfMessages begins what a queue waits for if its next hop works, but has deferred single messages.
 	RetryOfMessages Phrase = "retry of deferred messages"
-	// WayForOthers and RelaysOnlyIf are in the lines of a route's explanation that limit it to some clients or virtual servers.
-	WayForOthers Phrase = "; the way below is for "
-	RelaysOnlyIf Phrase = " relay only if "
 	// HelpDeskMayNot begins the refusal of a change that is beyond the role helpdesk.
 	HelpDeskMayNot Phrase = "the help desk may not"
 	// SessionMayNot begins a member's refusal of a change that only postroadctl may make.

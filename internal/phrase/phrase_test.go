@@ -19,7 +19,6 @@ func TestTextsOfReleasedNodesAreRecognised(t *testing.T) {
 		TooOld:               "its version is too old for this command; upgrade it",
 		Unsigned:             "nodes may only read the directory here, and no administrator has signed this change",
 		LocalUser:            "uid 33",
-		RefusedByRule:        "Refused by rule big: too large",
 		Reset:                "resets sendAs to its default, because apply replaces the whole object; to keep a setting, write it in the file",
 	} {
 		if !p.In(text) {

@@ -191,8 +191,18 @@ func redactLine(l *logv1.LogLine) {
 // redactQueue hides every address in the texts of a queue, because they belong to no envelope.
 func redactQueue(q *queuev1.Queue) {
 	envelope(nil).redact(&q.WaitingFor, &q.LastError, &q.Advice, &q.FrozenReason)
+	for _, c := range q.GetCauses() {
+		envelope(nil).redactCause(c)
+	}
 	if q.Site != nil {
 		envelope(nil).redact(&q.Site.SlowedBy)
+	}
+}
+
+// redactCause hides in the values of a cause what is hidden in its sentence.
+func (e envelope) redactCause(c *queuev1.Cause) {
+	if c != nil {
+		e.redact(&c.Text, &c.Name, &c.By, &c.Reason)
 	}
 }
 
@@ -209,6 +219,7 @@ func redactOutlook(o *queuev1.Outlook) {
 	shown := redactMessage(o.GetMessage())
 	for _, b := range o.GetBlocks() {
 		shown.redact(&b.Text)
+		shown.redactCause(b.GetCause())
 	}
 	for _, a := range o.GetAttempts() {
 		shown.redact(&a.Text)

@@ -27,6 +27,7 @@ func TestOnlyAdministratorsSeeQuotedHeaders(t *testing.T) {
 	const sender, results = "scan@example.test", "dmarc=fail header.from=secret.example"
 	failed := &trackingv1.Event{Kind: fail, OriginId: "a", Sender: sender, Detail: quoting}
 	message := &queuev1.Message{Sender: sender, LastError: quoting, Authentication: results, FrozenReason: results}
+	cause := &queuev1.Cause{Text: quoting, Name: quoting, By: quoting, Reason: quoting}
 	line := func(event string, fields map[string]string) proto.Message {
 		return &logv1.FollowLogResponse{Lines: []*logv1.LogLine{{Event: event, Fields: fields}}}
 	}
@@ -46,6 +47,8 @@ func TestOnlyAdministratorsSeeQuotedHeaders(t *testing.T) {
 		{line("pickup_sender_replaced", map[string]string{"sender": "secret@example.test", "sent_as": sender}), sender},
 		{line("pickup_refused", map[string]string{"file": "bad/1", "error": `line 2 is "secret"`}), "bad/1"},
 		{&queuev1.ListResponse{Queues: []*queuev1.Queue{{LastError: quoting, WaitingFor: quoting, Advice: quoting, Site: &queuev1.Site{SlowedBy: quoting}}}}, "SendAsDenied"},
+		{&queuev1.ListResponse{Queues: []*queuev1.Queue{{Causes: []*queuev1.Cause{cause}}}}, "SendAsDenied"},
+		{&queuev1.ShowResponse{Outlooks: []*queuev1.Outlook{{Message: message, Blocks: []*queuev1.Block{{Cause: cause}}}}}, sender},
 		{&queuev1.MessagesResponse{Messages: []*queuev1.Message{message}}, sender + " not allowed"},
 		{&queuev1.ShowResponse{Outlooks: []*queuev1.Outlook{{Message: message, Blocks: []*queuev1.Block{{Text: quoting}}, Attempts: []*queuev1.LastAttempt{{Text: quoting}}}}}, sender},
 		{&queuev1.ShowResponse{Failed: []*queuev1.Message{message}}, sender + " not allowed"},

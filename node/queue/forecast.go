@@ -63,8 +63,8 @@ func (rd *reader) Forecast(id mail.ID, node string, destination func(schedule.In
 	}
 	f.addQuarantined()
 	if m := f.noted[id]; m != nil {
-		return []Forecast{{Message: *m,
-			Blocks: []schedule.Block{{Kind: schedule.BlockQuarantine, Text: "set aside: " + m.LastError + "; `queue quarantine release` or `delete`"}}}}, nil
+		c := schedule.Cause{Wait: schedule.WaitSetAside, Reason: m.LastError, Text: "set aside: " + m.LastError + "; `queue quarantine release` or `delete`"}
+		return []Forecast{{Message: *m, Blocks: []schedule.Block{c.Block(schedule.BlockQuarantine, "")}}}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -186,11 +186,10 @@ func (rd *reader) countAhead(queue string, ref schedule.Ref, o *Forecast) error 
 func (rd *reader) forecastUnrouted(rec *record) Forecast {
 	o := Forecast{Message: rec.describe()}
 	if rec.action.Note.At != 0 {
-		o.Blocks = append(o.Blocks,
-			schedule.Block{Kind: schedule.BlockMessage, Text: rec.action.Note.Text() + "; `message thaw` lets it go; it does not expire meanwhile"})
+		o.Blocks = append(o.Blocks, schedule.FrozenMessage(rec.action.Note))
 	}
 	if rec.at.Whole {
-		o.Blocks = append(o.Blocks, schedule.Block{Kind: schedule.BlockQueue, Text: rec.at.Frozen.Text() + "; `queue thaw " + rec.at.ID + "` lets it go"})
+		o.Blocks = append(o.Blocks, schedule.FrozenQueue(rec.at.ID, rec.at.Frozen))
 	}
 	begins := rd.controlRecord.begins(rec.env)
 	if rec.action.Note.At != 0 {

@@ -55,7 +55,12 @@ func TestGraphGetsNoCallDuringItsPauseAndAllMailSoonAfter(t *testing.T) {
 			o.send(0, mailbox, "first@example.net")
 			time.Sleep(5 * time.Second)
 			o.send(0, mailbox, "second@example.org")
-			time.Sleep(pause + 30*time.Second)
+			time.Sleep(5 * time.Second)
+			queue := o.heads[0].queue(t, schedule.KindRemote)
+			if !queue.WaitsFor(schedule.WaitProviderPause) || !strings.HasPrefix(queue.WaitingFor, queue.Causes[0].Text) || queue.Causes[0].Name != "account "+mailbox {
+				t.Errorf("%d: the queue waits for %q, with the causes %+v", status, queue.WaitingFor, queue.Causes)
+			}
+			time.Sleep(pause + 25*time.Second)
 			calls := g.Calls()
 			if len(calls) != 3 || calls[1].Sub(calls[0]) < pause || len(g.Accepted()) != 2 {
 				t.Errorf("%d: %d messages have left, by calls at %v", status, len(g.Accepted()), calls)

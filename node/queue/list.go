@@ -115,13 +115,15 @@ func (rd *reader) intakeInfo(now time.Time) []schedule.Info {
 		if held := n.held[s]; held.messages > 0 {
 			q.Messages += int64(held.messages)
 			q.OldestAge = max(q.OldestAge, now.Sub(held.oldest.Time()))
-			q.WaitingFor = cmp.Or(q.WaitingFor, "`message thaw`: all or some were frozen one by one")
+			if q.WaitingFor == "" {
+				q.WaitFor(schedule.Cause{Wait: schedule.WaitSomeMessages, Text: "`message thaw`: all or some were frozen one by one"}, "")
+			}
 		}
 		if note, ok := frozen[s.id()]; ok {
 			q.State = schedule.Frozen
 			q.Whole = true
 			q.Frozen = note
-			q.WaitingFor = "`queue thaw " + s.id() + "`: " + note.Text() + "; messages do not expire meanwhile"
+			q.WaitFor(schedule.FrozenByID(s.id(), note), "; messages do not expire meanwhile")
 		}
 	}
 	return []schedule.Info{pre, reports, dir, routing, poison, rd.quarantine.info(now)}
@@ -134,7 +136,7 @@ func (rd *reader) explainKind(q *schedule.Info) {
 			q.State = schedule.Frozen
 			q.Frozen = st.Note
 			q.Pattern = st.Pattern.String()
-			q.WaitingFor = "`queue thaw " + q.ID + "`: " + st.Note.Text()
+			q.WaitFor(schedule.FrozenByID(q.ID, st.Note), "")
 		}
 	}
 }

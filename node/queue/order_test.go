@@ -398,7 +398,7 @@ func TestOutboundDisabled(t *testing.T) {
 		pass(time.Minute)
 		equal(t, "delivered", append(g.agent.got(), g2.agent.got()...), []string{"local delivery c@here", "local delivery e@here"})
 		want := "`node outbound enable`: frozen by ada: the line is billed by the octet; messages still expire"
-		if q := g2.queue(t, schedule.KindRemote); q.State != schedule.Frozen || q.Wait != schedule.WaitOutbound || q.WaitingFor != want {
+		if q := g2.queue(t, schedule.KindRemote); q.State != schedule.Frozen || !q.WaitsFor(schedule.WaitOutbound) || q.WaitingFor != want {
 			t.Errorf("%+v, want %q", q, want)
 		}
 		if err := g2.SetOutbound(nil); err != nil {

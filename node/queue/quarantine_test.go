@@ -133,6 +133,10 @@ func TestUnreadableMessagesAreSetAside(t *testing.T) {
 	if err != nil || len(list) != 4 {
 		t.Fatalf("%d messages listed, %v", len(list), err)
 	}
+	b := must(r.Forecast(list[0].ID, "here", nil))[0].Blocks[0]
+	if b.Cause != (schedule.Cause{Wait: schedule.WaitSetAside, Text: b.Text, Reason: list[0].LastError}) {
+		t.Errorf("the message waits for %+v", b)
+	}
 	for _, m := range list {
 		if part := bad[spool.ID(m.ID)]; !strings.Contains(m.LastError, part) || part != "records" && (m.Sender != "a@here" || len(m.Recipients) != 1) {
 			t.Errorf("%s is spoiled and listed as %+v", part, m)

@@ -201,7 +201,7 @@ func standstill(q schedule.Info) (mail.DeliveryEventType, mail.Outcome) {
 	case err != nil || key.Held || key.Hold != "":
 	case q.State == schedule.Frozen:
 		return mail.DeliveryHeld, mail.Outcome{Text: "its queue is frozen"}
-	case q.Wait == schedule.WaitRoute:
+	case q.WaitsFor(schedule.WaitRoute):
 		return mail.DeliveryDeferred, mail.Defer(mail.Status{Class: 4, Subject: 4, Detail: 4}, "waiting for "+q.WaitingFor)
 	case q.Alarm != nil && q.State != schedule.Active:
 		return mail.DeliveryDeferred, mail.Defer(statusHeld, q.Alarm.Text)

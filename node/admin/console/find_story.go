@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/url"
@@ -49,6 +50,10 @@ type storyWait struct {
 	Frozen                                               bool
 	Reasons                                              []string
 	Details                                              [][]string
+	// EndRule leads to the end of the rule that holds the message, if one does.
+	EndRule string
+	// Limited says that the message waits for its client's share of a quota, or for a pause that the provider has asked for.
+	Limited bool
 }
 
 type relatedMessage struct {
@@ -195,6 +200,8 @@ func (s *story) addWaits(r *request, req *queuev1.ShowRequest, missing map[strin
 		}
 		for _, b := range o.GetBlocks() {
 			w.Reasons = append(w.Reasons, reasonOf(b))
+			w.EndRule = cmp.Or(w.EndRule, endRuleLink(b.GetCause()))
+			w.Limited = w.Limited || isProviderLimit(b.GetCause())
 		}
 		// The page says in its own words why the message waits, and until when.
 		w.Details = slices.DeleteFunc(view.Outlook(o, r.now).Rows, func(row []string) bool { return row[0] == "leaves" || row[0] == "waits for" })
@@ -211,9 +218,9 @@ func (s *story) addWaits(r *request, req *queuev1.ShowRequest, missing map[strin
 
 func reasonOf(b *queuev1.Block) string {
 	if b.GetUntilUnixMs() == 0 {
-		return whyItWaits(b.GetText())
+		return whyMessageWaits(b)
 	}
-	return whyItWaits(b.GetText()) + " (until " + time.UnixMilli(b.GetUntilUnixMs()).Format(zonedTime) + ")"
+	return whyMessageWaits(b) + " (until " + time.UnixMilli(b.GetUntilUnixMs()).Format(zonedTime) + ")"
 }
 
 // addHops draws a bar for each stay. The bar of a stay that has not ended reaches until now.

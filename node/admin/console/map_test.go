@@ -248,8 +248,8 @@ func TestTheQuestionWhetherAClientMayRelayGetsAPlainAnswer(t *testing.T) {
 	for want, m := range map[string]*topologyv1.ExplainResponse{
 		"<b>No.</b> The client 10.0.0.7 may not relay to pat@b.test.": {RelayDenied: true, Refusal: "5.7.1"},
 		"<b>No.</b> The client 10.0.0.7 is refused":                   {Refusal: "5.1.1"},
-		"<b>Yes.</b> The client 10.0.0.7 may send to pat@b.test":      {Category: []string{"10.0.0.7 is the device mfp"}},
-		"<b>Not in every case:</b> it needs a sign-in.":               {Category: []string{"it needs a sign-in; the way below is for other clients"}},
+		"<b>Yes.</b> The client 10.0.0.7 may send to pat@b.test":      {Category: []string{"10.0.0.7 is the device mfp"}, NoVirtualServer: new(false)},
+		"<b>See below:</b> oslo-1 runs an older version":              {Node: "oslo-1", Category: []string{"it needs a sign-in"}},
 
 		"<b>Not in every case:</b> virtual server mx may stop the mail by blockLists, which depends on DNS.": {
 			Refusals: []*topologyv1.Refusal{{VirtualServer: "mx", Setting: "blockLists", DependsOn: []string{"DNS"}}}},

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/view"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -37,12 +36,11 @@ func newRelayAnswer(client string, m *topologyv1.ExplainResponse) *relayAnswer {
 	if doubts := doubtsOf(m.GetRefusals()); doubts != "" {
 		return &relayAnswer{warning, "Not in every case:", doubts + " The route below says more."}
 	}
-	for _, line := range m.GetCategory() { // a node of an older version has only these sentences
-		limits := phrase.WayForOthers.In(line) || phrase.RelaysOnlyIf.In(line)
-		if limits && len(m.GetRefusals()) == 0 {
-			limit, _, _ := strings.Cut(line, string(phrase.WayForOthers))
-			return &relayAnswer{warning, "Not in every case:", limit + "."}
-		}
+	switch {
+	case m.GetNoVirtualServer():
+		return &relayAnswer{warning, "Not in every case:", m.GetNode() + " has no virtual server."}
+	case m.NoVirtualServer == nil && len(m.GetRefusals()) == 0:
+		return &relayAnswer{warning, "See below:", m.GetNode() + " runs an older version, so only the text of the route says whether the client may send."}
 	}
 	return &relayAnswer{good, "Yes.",
 		fmt.Sprintf("%s may send to %s through %s. The route below shows what becomes of the mail.", client, m.GetAddress(), m.GetNode())}

@@ -45,7 +45,8 @@ type doctorFinding struct {
 	*doctorv1.Finding
 	Level, Where string
 	Silenced     string
-	Frozen       bool // the finding is about the frozen mail of one queue
+	Frozen       bool   // the finding is about the frozen mail of one queue
+	EndRule      string // leads to the end of the rule that holds that mail, if one does
 	Button       *remedyButton
 	Effects      []doctorFinding
 	Consequences string
@@ -58,6 +59,8 @@ type examination struct {
 	*doctorv1.ExamineResponse
 	links    string
 	revision int64
+	// endRule has the link to the end of a rule for each finding about mail that a rule holds.
+	endRule map[*doctorv1.Finding]string
 }
 
 func latestDiagnosis(r *request, m *topologyv1.ShowResponse) func() diagnosis {
@@ -66,9 +69,9 @@ func latestDiagnosis(r *request, m *topologyv1.ShowResponse) func() diagnosis {
 		answer, err := doctorv1.NewDoctorServiceClient(r.conn).Examine(r.Context(), &doctorv1.ExamineRequest{AllNodes: true})
 		for _, f := range answer.GetFindings() {
 			dropCommands(f)
-			rewordFinding(f, r.who.Role)
+			fitCureToRole(f, r.who.Role)
 		}
-		return examination{answer, links, m.GetDirectoryRevision()}, err
+		return examination{answer, links, m.GetDirectoryRevision(), rewordFrozen(r, answer.GetFindings())}, err
 	}
 	read := latest(r, "doctor", doctorWhenWell, ask)
 	return func() diagnosis {
@@ -113,14 +116,14 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 	for _, g := range append(others, steps...) {
 		outdated := moved && slices.Contains(ofLinks, g.Cause.GetCode())
 		if g.Cause.GetResult() >= doctor.Warn && !outdated {
-			d.add(g)
+			d.add(g, m.endRule)
 		}
 	}
 	return d
 }
 
 // add counts a cause, and lists it if the page has room.
-func (d *diagnosis) add(g doctor.Group) {
+func (d *diagnosis) add(g doctor.Group, endRule map[*doctorv1.Finding]string) {
 	d.faults = append(d.faults, g.Findings()...)
 	if g.Cause.GetResult() == doctor.Fail {
 		d.failures++
@@ -132,6 +135,7 @@ func (d *diagnosis) add(g doctor.Group) {
 		return
 	}
 	f := newDoctorFinding(g.Cause)
+	f.EndRule = endRule[g.Cause]
 	f.Consequences = g.Consequences()
 	for _, effect := range g.Effects[:min(len(g.Effects), findingsShown)] {
 		f.Effects = append(f.Effects, newDoctorFinding(effect))

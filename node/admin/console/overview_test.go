@@ -221,11 +221,10 @@ func TestAConnectorWhoseSmartHostFailsIsNotCalledUp(t *testing.T) {
 }
 
 func TestTheOverviewSaysWhatEachRoleCanDoWithHeldMail(t *testing.T) {
-	found := doctor.Queues("site-00-1", []doctor.Queue{{Queue: &queuev1.Queue{Id: "q", Messages: 1, State: queuev1.State_STATE_FROZEN,
-		WaitingFor: "the end of rule audit; messages do not expire meanwhile"}}}, nil, ringOfSites(3))[0]
-	r := newRig(t, healthyFake(3).set(doctorv1.DoctorService_Examine_FullMethodName, &doctorv1.ExamineResponse{Findings: []*doctorv1.Finding{
-		{Code: found.Code, Result: found.Result, Object: found.Object, Text: found.Text, Cure: found.Cure, Paste: found.Paste},
-		{Code: doctor.NoChannel, Result: doctor.Skip, Text: doctor.NoChannelInDemo}}}))
+	n := startRealNode(t, withEntrance)
+	a := n.answers(n.send("audit@shut.test"))
+	a.findings.Findings = append(a.findings.Findings, &doctorv1.Finding{Code: doctor.NoChannel, Result: doctor.Skip, Text: doctor.NoChannelInDemo})
+	r := a.rig(t)
 	const end = `href="/tasks/end-rule?rule=audit"`
 	r.await(trust.RoleAdmin, "/", "1 message waits because the rule audit holds the mail", "Read the messages", "Show the messages", end).
 		has(`href="/tasks/channel"`, "1 warning from the health checks").lacks("postroadctl")

@@ -47,6 +47,6 @@ func newOldQueue(q *queuev1.Queue) oldQueue {
 		s = state{warning, "no route"}
 	}
 	return oldQueue{Destination: cmp.Or(q.GetDestination(), q.GetKind()), Node: q.GetNode(), Messages: view.Thousands(q.GetMessages()),
-		Age: view.RoughSpan(time.Duration(q.GetOldestAgeMs()) * time.Millisecond), Why: cmp.Or(q.GetLastError(), whyItWaits(q.GetWaitingFor())), State: s,
+		Age: view.RoughSpan(time.Duration(q.GetOldestAgeMs()) * time.Millisecond), Why: cmp.Or(q.GetLastError(), whyQueueWaits(q.GetWaitingFor(), q)), State: s,
 		Link: link("/queues/messages", "node", q.GetNode(), "queue", q.GetId())}
 }

@@ -124,14 +124,14 @@ func queuesPage(r *request) (*content, error) {
 	l.count(m)
 	l.Limits = limitTable(m.GetAccounts())
 	shown := l.page(r, l.sort(r, m.GetQueues()))
-	t := view.Queues(&queuev1.ListResponse{Queues: shown, Freezes: m.GetFreezes()}, r.now)
+	t := view.Queues(&queuev1.ListResponse{Queues: shown}, r.now)
 	l.Rows = mailRows(t)
-	for _, note := range t.Notes {
-		l.Notes = append(l.Notes, whyItWaits(note))
+	for _, f := range m.GetFreezes() {
+		l.Notes = append(l.Notes, view.StandingFreeze(f, "somebody enables it on the command line"))
 	}
 	for i, q := range shown {
 		l.Rows[i].Target = queueTarget{node: q.GetNode(), queue: q.GetId()}.String()
-		l.Rows[i].Cell["WAITING FOR"] = whyItWaits(l.Rows[i].Cell["WAITING FOR"])
+		l.Rows[i].Cell["WAITING FOR"] = whyQueueWaits(l.Rows[i].Cell["WAITING FOR"], q)
 		l.Rows[i].Cell["MESSAGES"] = view.Thousands(q.GetMessages())
 		if q.GetMessages() > 0 {
 			l.Rows[i].Cell["OLDEST"] = view.RoughSpan(time.Duration(q.GetOldestAgeMs()) * time.Millisecond)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/postroad/postroad/node/authority/trust"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
 func TestReasonsToWaitNeedNoShell(t *testing.T) {
@@ -91,6 +92,57 @@ func TestHeldMailLeadsToItsRelease(t *testing.T) {
 	if strings.Count(page.lacks("postroadctl").body, end) != 1 {
 		t.Error("the finding of another rule leads to the end of the rule audit")
 	}
-	r.await(trust.RoleOperator, "/", "only an administrator can read them").lacks("Look at", end)
-	r.await(trust.RoleViewer, "/", "Ask an operator").lacks("Look at", end)
+}
+
+func TestTheWordsOfOtherVersionsStayAsTheyAre(t *testing.T) {
+	n := startRealNode(t, withEntrance)
+	m := n.send("audit@shut.test")
+	for version, cause := range map[string]func(*queuev1.Cause) *queuev1.Cause{
+		"older": func(*queuev1.Cause) *queuev1.Cause { return nil },
+		"newer": func(c *queuev1.Cause) *queuev1.Cause {
+			return &queuev1.Cause{Kind: 999, Text: c.GetText(), Name: c.GetName()}
+		},
+	} {
+		t.Run(version, func(t *testing.T) {
+			a := n.answers(m)
+			q := a.list.GetQueues()[0]
+			if q.Causes[0] = cause(q.Causes[0]); q.Causes[0] == nil {
+				q.Causes = nil
+			}
+			b := a.show.GetOutlooks()[0].GetBlocks()[0]
+			b.Cause = cause(b.GetCause())
+			r := a.rig(t)
+			r.await(trust.RoleAdmin, "/queues", ">"+q.GetWaitingFor()+"<")
+			r.get(trust.RoleAdmin, "/find/B").has(b.GetText(), "verb=thaw").lacks("end-rule")
+			r.await(trust.RoleAdmin, "/", a.findings.GetFindings()[0].GetText(), "Show the messages").lacks("end-rule")
+		})
+	}
+}
+
+// The tests of the queues show that they give these causes, which take a provider or a damaged spool.
+func TestTheStoryNeedsOnlyTheValuesOfACause(t *testing.T) {
+	const limits = `href="/queues#limits"`
+	for kind, want := range map[queuev1.CauseKind][]string{
+		queuev1.CauseKind_CAUSE_KIND_CLIENT_SHARE:   {"<dd>any words<", limits},
+		queuev1.CauseKind_CAUSE_KIND_PROVIDER_PAUSE: {"<dd>any words<", limits},
+		queuev1.CauseKind_CAUSE_KIND_SET_ASIDE:      {"<dd>set aside: bad; only the command line can release it<"},
+	} {
+		show := &queuev1.ShowResponse{Outlooks: []*queuev1.Outlook{{Message: &queuev1.Message{Node: "london-1", Queue: "q", QueueId: "B"},
+			Blocks: []*queuev1.Block{{Text: "any words", Cause: &queuev1.Cause{Kind: kind, Text: "any words", Reason: "bad"}}}}}}
+		newRig(t, fakeStory().set(queuev1.QueueService_Show_FullMethodName, show)).get(trust.RoleViewer, "/find/B").has(want...)
+	}
+}
+
+func TestTheAnswerOnRelayingKnowsWhetherANodeHasAVirtualServer(t *testing.T) {
+	for organization, want := range map[string]string{
+		withEntrance:    "Yes. The client may send to bob@shut.test",
+		withoutEntrance: "Not in every case: paris-1 has no virtual server.",
+	} {
+		n := startRealNode(t, organization)
+		m, err := n.Explain(&topologyv1.ExplainRequest{Address: "bob@shut.test", Sender: "ada@example.test", Client: "127.0.0.1"})
+		n.must(err)
+		if a := newRelayAnswer("The client", m); !strings.HasPrefix(a.Word+" "+a.Text, want) {
+			t.Errorf("the answer is %v, want %q", a, want)
+		}
+	}
 }

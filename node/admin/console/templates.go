@@ -20,7 +20,7 @@ type templates struct {
 }
 
 func loadTemplates(a assets) (t templates, err error) {
-	functions := template.FuncMap{"asset": a.address, "link": link, "state": newState, "heading": heading, "table": plainTable, "endHold": endHoldLink}
+	functions := template.FuncMap{"asset": a.address, "link": link, "state": newState, "heading": heading, "table": plainTable}
 	if t.frame, err = template.New("").Funcs(functions).ParseFS(files, "templates/parts/*.html"); err != nil {
 		return t, err
 	}

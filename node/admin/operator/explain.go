@@ -42,7 +42,7 @@ func (tp *topology) Explain(req *topologyv1.ExplainRequest) (*topologyv1.Explain
 	out := &topologyv1.ExplainResponse{
 		Node: tp.node, Address: req.GetAddress(), Category: slices.Concat(completed, rewritten, category.Lines), Rewritings: rewritings,
 		TableVersion: then.Routes.Version(), CatalogAgeMs: tp.CatalogAge(),
-		FromUnixMs: then.From, UntilUnixMs: then.Until, DirectoryRevision: then.Revision,
+		FromUnixMs: then.From, UntilUnixMs: then.Until, DirectoryRevision: then.Revision, NoVirtualServer: new(false),
 	}
 	if missing, ok := errors.AsType[*categorize.Incomplete](err); ok {
 		out.Routes = []*topologyv1.Route{unresolved(req.GetAddress(), missing)}

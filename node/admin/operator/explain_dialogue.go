@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/mail"
@@ -20,6 +19,9 @@ import (
 
 // maxSettings bounds the settings that one line names.
 const maxSettings = 6
+
+// wayForOthers joins a refusal to those for whom the route still holds. Consoles up to version 0.6.0 search for these words.
+const wayForOthers = "; the way below is for "
 
 // prospect is the answer of one virtual server.
 type prospect struct {
@@ -53,7 +55,8 @@ func (tp *topology) explainDialogue(e *entrance, req *topologyv1.ExplainRequest,
 	out.Refusals = d.refusals()
 	switch {
 	case len(d.prospects) == 0 && e.bySMTP():
-		out.Category = append(out.Category, e.server+" has no virtual server"+string(phrase.WayForOthers)+"sendmail and pickup")
+		out.NoVirtualServer = new(true)
+		out.Category = append(out.Category, e.server+" has no virtual server"+wayForOthers+"sendmail and pickup")
 	case len(d.prospects) == 0:
 	case !slices.ContainsFunc(d.prospects, func(p prospect) bool { return p.Accepts }):
 		d.tellRefusal(out)
@@ -105,7 +108,7 @@ func (d dialogue) tellRefusal(out *topologyv1.ExplainResponse) {
 	routeSaysWhy := last.IsOfRecipient() && len(routes) > 0 && allFail(routes) && routes[0].GetStatus() == out.GetRefusal()
 	if !d.bySMTP() {
 		if !routeSaysWhy {
-			out.Category = append(out.Category, "every virtual server "+refuses(last)+string(phrase.WayForOthers)+"sendmail and pickup")
+			out.Category = append(out.Category, "every virtual server "+refuses(last)+wayForOthers+"sendmail and pickup")
 		}
 		return
 	}
@@ -180,7 +183,7 @@ func (d dialogue) doubts(out *topologyv1.ExplainResponse) (lines []string) {
 	for _, p := range d.prospects {
 		deniesRelaying = deniesRelaying || slices.ContainsFunc(p.Obstacles, vserver.Obstacle.DeniesRelaying)
 		if !p.Accepts {
-			lines = append(lines, d.refusedAt(p)+string(phrase.WayForOthers)+"the other virtual servers")
+			lines = append(lines, d.refusedAt(p)+wayForOthers+"the other virtual servers")
 			continue
 		}
 		var settings []string

@@ -34,7 +34,7 @@ func (qs *mailQueues) Queues() []*queuev1.Queue {
 func (qs *mailQueues) WaitingQueues() (all []doctor.Queue) {
 	for _, q := range qs.runner.List() {
 		all = append(all, doctor.Queue{
-			Queue: qs.describe(q), Outside: q.HopKind == mail.HopMX, Unrouted: q.Wait == schedule.WaitRoute, OutboundDisabled: q.Wait == schedule.WaitOutbound,
+			Queue: qs.describe(q), Outside: q.HopKind == mail.HopMX, Unrouted: q.WaitsFor(schedule.WaitRoute), OutboundDisabled: q.WaitsFor(schedule.WaitOutbound),
 			Quarantine: q.Kind == schedule.KindQuarantine || q.Kind == schedule.KindPoison && q.State == schedule.Frozen,
 			HeldUp:     q.HeldUp.For, HeldUpBy: q.HeldUp.By, Restrained: q.Restrained,
 		})
@@ -53,7 +53,7 @@ func (qs *mailQueues) describe(q schedule.Info) *queuev1.Queue {
 		LastError: q.LastError, LastAttemptUnixMs: mail.Millis(q.LastAttempt), NextAttemptUnixMs: mail.Millis(q.NextAttempt),
 		Class: q.Class, Connections: int32(q.Connections), ConnectionWindow: int32(q.Window), Bytes: q.Bytes, LastHost: q.LastHost,
 		FrozenBy: q.Frozen.By, FrozenReason: q.Frozen.Reason, FrozenUnixMs: q.Frozen.At,
-		FrozenAs: q.Pattern, Site: siteOf(q.Site), Advice: adviceOf(q),
+		FrozenAs: q.Pattern, Site: siteOf(q.Site), Advice: adviceOf(q), Causes: causesOf(q.Causes),
 	}
 }
 
@@ -283,7 +283,7 @@ func (qs *mailQueues) outlook(o *queue.Forecast) *queuev1.Outlook {
 	}
 	m.SecondCopyOn, m.SecondCopyWanted = qs.keeperOf(o.Message.ID)
 	for _, b := range o.Blocks {
-		m.Blocks = append(m.Blocks, &queuev1.Block{Kind: b.Kind, Text: b.Text, UntilUnixMs: b.Until})
+		m.Blocks = append(m.Blocks, &queuev1.Block{Kind: b.Kind, Text: b.Text, UntilUnixMs: b.Until, Cause: causeOf(b.Cause)})
 	}
 	for _, t := range o.Tried {
 		m.Attempts = append(m.Attempts, &queuev1.LastAttempt{

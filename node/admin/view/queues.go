@@ -65,14 +65,19 @@ func Shape(m *queuev1.ShapeResponse, by string) Table {
 // standingFreezes describes the freezes that also apply to future queues.
 func standingFreezes(list []*queuev1.StandingFreeze) (lines []string) {
 	for _, f := range list {
-		what := "frozen until thawed, queues to come too: " + freezePattern(f.GetLike())
-		if f.GetLike().GetKind() == "outbound" {
-			what = fmt.Sprintf("outbound mail is disabled until `node outbound enable %s`", f.GetNode())
-		}
-		lines = append(lines, fmt.Sprintf("%s: %s (%s, %s now)%s", f.GetNode(), what,
-			syntax.Count(f.GetQueues(), "queue"), syntax.Count(f.GetMessages(), "message"), frozenBy(f.GetBy(), f.GetReason())))
+		lines = append(lines, StandingFreeze(f, "`node outbound enable "+f.GetNode()+"`"))
 	}
 	return lines
+}
+
+// StandingFreeze describes one such freeze. enabling is the front end's words for the step that enables outbound mail.
+func StandingFreeze(f *queuev1.StandingFreeze, enabling string) string {
+	what := "frozen until thawed, queues to come too: " + freezePattern(f.GetLike())
+	if f.GetLike().GetKind() == "outbound" {
+		what = "outbound mail is disabled until " + enabling
+	}
+	return fmt.Sprintf("%s: %s (%s, %s now)%s", f.GetNode(), what,
+		syntax.Count(f.GetQueues(), "queue"), syntax.Count(f.GetMessages(), "message"), frozenBy(f.GetBy(), f.GetReason()))
 }
 
 // waitingFor is what a queue waits for, with the meaning of a provider's reply.

@@ -12,6 +12,7 @@ type Block struct {
 	Kind  string // one of the Block constants
 	Text  string // the cause and the remedy, for the operator
 	Until int64  // when the block ends, Unix ms; 0 if no time is set
+	Cause Cause  // its Wait is WaitOther if the block has only words
 }
 
 // Kinds of Block, the strongest first.
@@ -110,30 +111,32 @@ func (d *deadlines) forecastEnd(q *queue, ref Ref, note *Note, now int64, p *For
 
 // blocks adds the freezes and rule holds that apply to a queue.
 func (f *freezes) blocks(q *queue, note *Note, p *Forecast) {
-	const stands = "; it does not expire meanwhile"
+	var n Note
+	if note != nil {
+		n = *note
+	}
 	switch rule := RuleOf(q.key.Hold); {
 	case rule != "":
-		b := Block{Kind: BlockRule, Text: "held by rule " + rule, Until: f.rules[q.key.Hold]}
-		if note != nil && note.Reason != "" {
-			b.Text += ": " + note.Reason
+		c := Cause{Wait: WaitRule, Name: rule, Reason: n.Reason, Text: "held by rule " + rule}
+		if c.Reason != "" {
+			c.Text += ": " + c.Reason
 		}
-		b.Text += "; `message thaw` lets it go" + stands
+		c.Text += "; `message thaw` lets it go"
+		b := c.Block(BlockRule, clockStands)
+		b.Until = f.rules[q.key.Hold]
 		p.Blocks = append(p.Blocks, b)
 	case q.key.Hold != "":
-		n := Note{}
-		if note != nil {
-			n = *note
-		}
-		p.Blocks = append(p.Blocks, Block{Kind: BlockMessage, Text: n.Text() + "; `message thaw` lets it go" + stands})
+		p.Blocks = append(p.Blocks, FrozenMessage(n))
 	}
 	if n, one := f.frozenQueues[q.name]; one {
-		p.Blocks = append(p.Blocks, Block{Kind: BlockQueue, Text: n.Text() + "; `queue thaw " + QueueID(q.name) + "` lets it go"})
+		p.Blocks = append(p.Blocks, FrozenQueue(QueueID(q.name), n))
 	}
-	if q.pattern != nil {
-		p.Blocks = append(p.Blocks, Block{Kind: BlockQueue, Text: q.pattern.Note.Text() + "; `queue thaw " + q.pattern.Pattern.Flags() + "` lets it go"})
+	if st := q.pattern; st != nil {
+		p.Blocks = append(p.Blocks, queueBlock(st.Pattern.wait(), st.Note, st.Pattern.Flags()))
 	}
 	if n := f.outbound; n != nil && remote(q.hop) {
-		p.Blocks = append(p.Blocks, Block{Kind: BlockOutbound, Text: "outbound mail of the server is " + n.Text() + "; `node outbound enable` lets it go"})
+		c := n.Cause(WaitOutbound, "outbound mail of the server is "+n.Text()+"; `node outbound enable` lets it go")
+		p.Blocks = append(p.Blocks, c.Block(BlockOutbound, ""))
 	}
 }
 
@@ -160,11 +163,11 @@ func (s *Scheduler) forecastWaits(q *queue, ref Ref, at, now int64, p *Forecast)
 		p.Blocks = append(p.Blocks, Block{Kind: BlockDeferred, Text: text, Until: at})
 	}
 	if hop.Kind == mail.HopUnreachable {
-		text := "no path to the destination"
+		b := Cause{Wait: WaitRoute, Text: "no path to the destination"}.Block(BlockUnreachable, "")
 		if hop.Reason != "" {
-			text += ": " + hop.Reason
+			b.Text += ": " + hop.Reason
 		}
-		p.Blocks = append(p.Blocks, Block{Kind: BlockUnreachable, Text: text})
+		p.Blocks = append(p.Blocks, b)
 		open = false
 	}
 	if l.nextTry > now && l.verdict == nil {
@@ -182,10 +185,10 @@ func (s *Scheduler) forecastWaits(q *queue, ref Ref, at, now int64, p *Forecast)
 		p.Blocks = append(p.Blocks, Block{Kind: BlockRetry, Text: text, Until: at})
 	}
 	if r := q.restraintOn(ref.Client); r != nil && r.until > now && !p.InFlight {
-		p.Blocks = append(p.Blocks, Block{Kind: BlockSite, Text: q.account.account.shareWaitText(r, now)})
+		p.Blocks = append(p.Blocks, q.account.account.shareCause(r, now).Block(BlockSite, ""))
 		open = false
 	} else if st := l.awaitedSite(); st != nil && len(l.conns) == l.idle {
-		p.Blocks = append(p.Blocks, Block{Kind: BlockSite, Text: st.waitText(now)})
+		p.Blocks = append(p.Blocks, st.waitCause(now).Block(BlockSite, ""))
 		open = false
 	} else if l.waitsAt != nil && len(l.conns) == 0 {
 		p.Blocks = append(p.Blocks, Block{Kind: BlockConnection, Text: s.limitText(l)})
@@ -199,9 +202,10 @@ func (s *Scheduler) forecastWaits(q *queue, ref Ref, at, now int64, p *Forecast)
 	case ok:
 		p.Blocks = append(p.Blocks, Block{Kind: BlockSchedule, Text: o.what, Until: at})
 	case o.remote:
-		p.Blocks = append(p.Blocks, Block{Kind: BlockRemote, Text: "the other side has to ask for it (ETRN, ATRN or TURN), or `queue retry`"})
+		c := Cause{Wait: WaitRequest, Text: "the other side has to ask for it (ETRN, ATRN or TURN), or `queue retry`"}
+		p.Blocks = append(p.Blocks, c.Block(BlockRemote, ""))
 	default:
-		p.Blocks = append(p.Blocks, Block{Kind: BlockSchedule, Text: o.what + ", which is never open; `queue retry` sends it all the same"})
+		p.Blocks = append(p.Blocks, o.neverOpen().Block(BlockSchedule, ""))
 	}
 	from = at
 	open = open && ok

@@ -148,23 +148,23 @@ func (f *freezes) explainFrozen(q *queue, i *Info) {
 	if q.pattern != nil {
 		i.Pattern = q.pattern.Pattern.String()
 	}
+	const clocksStand = "; messages do not expire meanwhile"
 	switch rule := RuleOf(q.key.Hold); {
 	case rule != "" && !f.stoppedWhole(q):
-		i.WaitingFor = "the end of rule " + rule
-		if until := f.rules[q.key.Hold]; until != 0 {
-			i.NextAttempt = mail.TimeOf(until)
-			i.WaitingFor += " at " + TimeText(until)
+		c := Cause{Wait: WaitRule, Name: rule, Text: "the end of rule " + rule, Until: f.rules[q.key.Hold]}
+		if c.Until != 0 {
+			i.NextAttempt = mail.TimeOf(c.Until)
+			c.Text += " at " + TimeText(c.Until)
 		}
-		i.WaitingFor += "; messages do not expire meanwhile"
+		i.WaitFor(c, clocksStand)
 	case !f.stoppedWhole(q):
-		i.WaitingFor = "`message thaw`; messages do not expire meanwhile"
+		i.WaitFor(Cause{Wait: WaitMessage, Text: "`message thaw`"}, clocksStand)
 	case one:
-		i.WaitingFor = "`queue thaw`: " + note.Text() + goesOn
+		i.WaitFor(note.Cause(WaitQueue, "`queue thaw`: "+note.Text()), goesOn)
 	case q.pattern != nil:
-		i.WaitingFor = "`queue thaw " + q.pattern.Pattern.Flags() + "`: " + note.Text() + goesOn
+		i.WaitFor(freezeOf(q.pattern.Pattern.wait(), note, q.pattern.Pattern.Flags()), goesOn)
 	default:
-		i.Wait = WaitOutbound
-		i.WaitingFor = "`node outbound enable`: " + note.Text() + goesOn
+		i.WaitFor(note.Cause(WaitOutbound, "`node outbound enable`: "+note.Text()), goesOn)
 	}
 }
 

@@ -77,7 +77,7 @@ type Info struct {
 	Bytes         int64         // total size of the messages
 	OldestAge     time.Duration // age of the oldest message, or 0; in a long queue it may be a few minutes out of date
 	WaitingFor    string        // the reason for waiting, in words; empty while mail flows
-	Wait          Wait          // that reason as a value, where other packages need it
+	Causes        []Cause       // the parts of that reason that other packages need as values
 	Restrained    string        // the client whose share of a daily limit is the only reason, or ""
 	HeldUp        HeldUp
 	LastError     string
@@ -103,16 +103,6 @@ type Info struct {
 	More    bool              // there are more messages on disk than in memory
 	Name    string            // the queue's name in the spool; empty for a placeholder or a stage
 }
-
-// Wait says what a queue waits for, where its [State] alone does not.
-type Wait uint8
-
-// Waits.
-const (
-	WaitOther    Wait = iota
-	WaitRoute         // no route leads to the destination
-	WaitOutbound      // the queue is frozen only because outbound mail is disabled on the node
-)
 
 // Word returns the state as listings and filters show it.
 func (i Info) Word() string { return filter.QueueState(i.State.String(), i.Messages, i.WaitingFor) }

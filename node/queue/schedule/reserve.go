@@ -202,6 +202,8 @@ func (q *queue) explainShares(i *Info, now int64) {
 		} else {
 			i.WaitingFor += "; "
 		}
-		i.WaitingFor += a.shareWaitText(r, now)
+		c := a.shareCause(r, now)
+		i.WaitingFor += c.Text
+		i.Causes = append(i.Causes, c)
 	}
 }

@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"encoding/json"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -150,6 +151,10 @@ func TestSurplusWaitsQuietly(t *testing.T) {
 	const why = "the share of 192.0.2.1 in the limit of the account (messages in 24 hours: 2000, of which 200 are kept for other clients)"
 	q := c.s.List(c.now)[0]
 	f, _ := c.s.Forecast(q.Name, c.disk[q.Name][5000], nil, c.now)
+	share := Cause{Wait: WaitClientShare, Text: q.WaitingFor, Name: script.String(), Until: q.NextAttempt.UnixMilli()}
+	if !slices.Equal(q.Causes, []Cause{share}) || len(f.Blocks) == 0 || f.Blocks[0].Cause != share {
+		t.Errorf("the causes are %+v and %+v, want %+v", q.Causes, f.Blocks, share)
+	}
 	if !strings.HasPrefix(q.WaitingFor, why) || q.Restrained != script.String() || len(f.Blocks) != 1 || f.Blocks[0].Text != q.WaitingFor {
 		t.Errorf("the queue waits for %q, and a message on disk for %+v", q.WaitingFor, f.Blocks)
 	}

@@ -3,6 +3,7 @@ package schedule
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -52,7 +53,8 @@ func (s *Scheduler) info(q *queue, now int64) Info {
 		st.explain(&i)
 	}
 	if i.Alarm = s.alarmOf(q); i.Alarm != nil && i.State != Frozen && i.State != Active {
-		i.Wait = WaitOther
+		// The alarm comes first, so nobody is to blame a missing route.
+		i.Causes = slices.DeleteFunc(i.Causes, func(c Cause) bool { return c.Wait == WaitRoute })
 		i.WaitingFor = strings.TrimSuffix(i.Alarm.waitText()+"; "+i.WaitingFor, "; ")
 	}
 	return i
@@ -74,8 +76,7 @@ func (s *Scheduler) explain(q *queue, i *Info, now int64) {
 	case s.frozen(q):
 		s.explainFrozen(q, i)
 	case q.hop.Kind == mail.HopUnreachable:
-		i.Wait = WaitRoute
-		i.WaitingFor = "a path to the destination"
+		i.WaitFor(Cause{Wait: WaitRoute, Text: "a path to the destination"}, "")
 		if q.hop.Reason != "" {
 			i.WaitingFor += ": " + q.hop.Reason
 		}
@@ -104,7 +105,7 @@ func (s *Scheduler) explain(q *queue, i *Info, now int64) {
 	case q.window.len() > 0 && q.window.front().waitsForShare(now):
 		i.NextAttempt = mail.TimeOf(q.window.front().at) // explainShares has the words
 	case l.awaitedSite() != nil && len(l.conns) == l.idle:
-		i.WaitingFor = l.awaitedSite().waitText(now)
+		i.WaitFor(l.awaitedSite().waitCause(now), "")
 	case len(l.conns) > 0:
 		i.State = Active
 		i.WaitingFor = cmp.Or(l.stallText(), l.bandwidthText(now), i.HeldUp.By)
@@ -145,13 +146,13 @@ func (l *link) explainClosed(i *Info, head, now int64) {
 	o := &l.hop.Options
 	if o.Remote {
 		i.State = Remote
-		i.WaitingFor = "the other side to ask for its mail (ETRN, ATRN or TURN), or `queue retry`"
+		i.WaitFor(Cause{Wait: WaitRequest, Text: "the other side to ask for its mail (ETRN, ATRN or TURN), or `queue retry`"}, "")
 		return
 	}
 	i.State = Scheduled
 	opens, ok := o.Timetable.Next(time.UnixMilli(now), true)
 	if !ok {
-		i.WaitingFor = i.Opening.what + ", which is never open; `queue retry` sends it all the same"
+		i.WaitFor(i.Opening.neverOpen(), "")
 		return
 	}
 	at, _ := i.Opening.Chance(max(head, l.nextTry))

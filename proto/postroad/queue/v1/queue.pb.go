@@ -93,6 +93,99 @@ func (State) EnumDescriptor() ([]byte, []int) {
 	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{0}
 }
 
+// CauseKind says why mail waits.
+type CauseKind int32
+
+const (
+	// The kind is not known.
+	CauseKind_CAUSE_KIND_UNSPECIFIED CauseKind = 0
+	// No route leads to the destination.
+	CauseKind_CAUSE_KIND_NO_ROUTE CauseKind = 1
+	// Outbound mail is disabled on the node.
+	CauseKind_CAUSE_KIND_OUTBOUND_DISABLED CauseKind = 2
+	// A mail rule holds the mail.
+	CauseKind_CAUSE_KIND_RULE CauseKind = 3
+	// The message is frozen, or each message of the queue.
+	CauseKind_CAUSE_KIND_FROZEN_MESSAGE CauseKind = 4
+	// Some or all messages of a step before routing are frozen.
+	CauseKind_CAUSE_KIND_SOME_FROZEN CauseKind = 5
+	// The queue is frozen, or all queues of its kind.
+	CauseKind_CAUSE_KIND_FROZEN_QUEUE CauseKind = 6
+	// A standing freeze of a destination, a next hop or a connector stops the queue.
+	CauseKind_CAUSE_KIND_FROZEN_PATTERN CauseKind = 7
+	// The message is set aside, because it cannot be read or processed.
+	CauseKind_CAUSE_KIND_SET_ASIDE CauseKind = 8
+	// The other side has to ask for the mail with ETRN, ATRN or TURN.
+	CauseKind_CAUSE_KIND_REQUEST CauseKind = 9
+	// The schedule of the connector never opens.
+	CauseKind_CAUSE_KIND_NEVER_OPEN CauseKind = 10
+	// A client has used up its share of a provider's daily limit.
+	CauseKind_CAUSE_KIND_CLIENT_SHARE CauseKind = 11
+	// The provider has asked for a pause with Retry-After.
+	CauseKind_CAUSE_KIND_PROVIDER_PAUSE CauseKind = 12
+)
+
+// Enum value maps for CauseKind.
+var (
+	CauseKind_name = map[int32]string{
+		0:  "CAUSE_KIND_UNSPECIFIED",
+		1:  "CAUSE_KIND_NO_ROUTE",
+		2:  "CAUSE_KIND_OUTBOUND_DISABLED",
+		3:  "CAUSE_KIND_RULE",
+		4:  "CAUSE_KIND_FROZEN_MESSAGE",
+		5:  "CAUSE_KIND_SOME_FROZEN",
+		6:  "CAUSE_KIND_FROZEN_QUEUE",
+		7:  "CAUSE_KIND_FROZEN_PATTERN",
+		8:  "CAUSE_KIND_SET_ASIDE",
+		9:  "CAUSE_KIND_REQUEST",
+		10: "CAUSE_KIND_NEVER_OPEN",
+		11: "CAUSE_KIND_CLIENT_SHARE",
+		12: "CAUSE_KIND_PROVIDER_PAUSE",
+	}
+	CauseKind_value = map[string]int32{
+		"CAUSE_KIND_UNSPECIFIED":       0,
+		"CAUSE_KIND_NO_ROUTE":          1,
+		"CAUSE_KIND_OUTBOUND_DISABLED": 2,
+		"CAUSE_KIND_RULE":              3,
+		"CAUSE_KIND_FROZEN_MESSAGE":    4,
+		"CAUSE_KIND_SOME_FROZEN":       5,
+		"CAUSE_KIND_FROZEN_QUEUE":      6,
+		"CAUSE_KIND_FROZEN_PATTERN":    7,
+		"CAUSE_KIND_SET_ASIDE":         8,
+		"CAUSE_KIND_REQUEST":           9,
+		"CAUSE_KIND_NEVER_OPEN":        10,
+		"CAUSE_KIND_CLIENT_SHARE":      11,
+		"CAUSE_KIND_PROVIDER_PAUSE":    12,
+	}
+)
+
+func (x CauseKind) Enum() *CauseKind {
+	p := new(CauseKind)
+	*p = x
+	return p
+}
+
+func (x CauseKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (CauseKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_postroad_queue_v1_queue_proto_enumTypes[1].Descriptor()
+}
+
+func (CauseKind) Type() protoreflect.EnumType {
+	return &file_postroad_queue_v1_queue_proto_enumTypes[1]
+}
+
+func (x CauseKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use CauseKind.Descriptor instead.
+func (CauseKind) EnumDescriptor() ([]byte, []int) {
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{1}
+}
+
 // Action is what the call Act does.
 type Action int32
 
@@ -148,11 +241,11 @@ func (x Action) String() string {
 }
 
 func (Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_queue_v1_queue_proto_enumTypes[1].Descriptor()
+	return file_postroad_queue_v1_queue_proto_enumTypes[2].Descriptor()
 }
 
 func (Action) Type() protoreflect.EnumType {
-	return &file_postroad_queue_v1_queue_proto_enumTypes[1]
+	return &file_postroad_queue_v1_queue_proto_enumTypes[2]
 }
 
 func (x Action) Number() protoreflect.EnumNumber {
@@ -161,7 +254,7 @@ func (x Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Action.Descriptor instead.
 func (Action) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{1}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{2}
 }
 
 // Queue holds the mail for one final destination, or the mail at one step inside the node.
@@ -223,7 +316,9 @@ type Queue struct {
 	// The limits of the destination site, if a rule in outbound.sites matches the next hop.
 	Site *Site `protobuf:"bytes,90,opt,name=site,proto3" json:"site,omitempty"`
 	// What Gmail or Microsoft mean by the reply that holds the queue up, and what to do.
-	Advice        string `protobuf:"bytes,91,opt,name=advice,proto3" json:"advice,omitempty"`
+	Advice string `protobuf:"bytes,91,opt,name=advice,proto3" json:"advice,omitempty"`
+	// The reasons in waiting_for that have a value. Older nodes leave them out.
+	Causes        []*Cause `protobuf:"bytes,92,rep,name=causes,proto3" json:"causes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -433,6 +528,105 @@ func (x *Queue) GetAdvice() string {
 	return ""
 }
 
+func (x *Queue) GetCauses() []*Cause {
+	if x != nil {
+		return x.Causes
+	}
+	return nil
+}
+
+// Cause is a reason for waiting as a value, so that a program need not read the sentence.
+type Cause struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The kind of reason.
+	Kind CauseKind `protobuf:"varint,1,opt,name=kind,proto3,enum=postroad.queue.v1.CauseKind" json:"kind,omitempty"`
+	// The part of the sentence that states this cause. A front end may put its own words in that place.
+	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	// The name of the rule, the client or the provider's account. For a schedule, it names the
+	// schedule and its connector.
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// Who ordered the freeze.
+	By string `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
+	// The reason that was given for the freeze or the rule, or the error of a message that is set aside.
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The end that the text states, in milliseconds since 1970. It is 0 if the text states none.
+	UntilUnixMs   int64 `protobuf:"varint,6,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Cause) Reset() {
+	*x = Cause{}
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Cause) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Cause) ProtoMessage() {}
+
+func (x *Cause) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Cause.ProtoReflect.Descriptor instead.
+func (*Cause) Descriptor() ([]byte, []int) {
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Cause) GetKind() CauseKind {
+	if x != nil {
+		return x.Kind
+	}
+	return CauseKind_CAUSE_KIND_UNSPECIFIED
+}
+
+func (x *Cause) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Cause) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Cause) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *Cause) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Cause) GetUntilUnixMs() int64 {
+	if x != nil {
+		return x.UntilUnixMs
+	}
+	return 0
+}
+
 // Site is a destination site with its present limits.
 type Site struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -452,7 +646,7 @@ type Site struct {
 
 func (x *Site) Reset() {
 	*x = Site{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[1]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -464,7 +658,7 @@ func (x *Site) String() string {
 func (*Site) ProtoMessage() {}
 
 func (x *Site) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[1]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -477,7 +671,7 @@ func (x *Site) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Site.ProtoReflect.Descriptor instead.
 func (*Site) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{1}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Site) GetName() string {
@@ -534,7 +728,7 @@ type Likeness struct {
 
 func (x *Likeness) Reset() {
 	*x = Likeness{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[2]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -546,7 +740,7 @@ func (x *Likeness) String() string {
 func (*Likeness) ProtoMessage() {}
 
 func (x *Likeness) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[2]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -559,7 +753,7 @@ func (x *Likeness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Likeness.ProtoReflect.Descriptor instead.
 func (*Likeness) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{2}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Likeness) GetKind() string {
@@ -613,7 +807,7 @@ type StandingFreeze struct {
 
 func (x *StandingFreeze) Reset() {
 	*x = StandingFreeze{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[3]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -625,7 +819,7 @@ func (x *StandingFreeze) String() string {
 func (*StandingFreeze) ProtoMessage() {}
 
 func (x *StandingFreeze) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[3]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -638,7 +832,7 @@ func (x *StandingFreeze) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingFreeze.ProtoReflect.Descriptor instead.
 func (*StandingFreeze) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{3}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *StandingFreeze) GetNode() string {
@@ -757,7 +951,7 @@ type Message struct {
 
 func (x *Message) Reset() {
 	*x = Message{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[4]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -769,7 +963,7 @@ func (x *Message) String() string {
 func (*Message) ProtoMessage() {}
 
 func (x *Message) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[4]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -782,7 +976,7 @@ func (x *Message) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Message.ProtoReflect.Descriptor instead.
 func (*Message) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{4}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Message) GetNode() string {
@@ -987,7 +1181,7 @@ type DequeueRequest struct {
 
 func (x *DequeueRequest) Reset() {
 	*x = DequeueRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[5]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -999,7 +1193,7 @@ func (x *DequeueRequest) String() string {
 func (*DequeueRequest) ProtoMessage() {}
 
 func (x *DequeueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[5]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1012,7 +1206,7 @@ func (x *DequeueRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DequeueRequest.ProtoReflect.Descriptor instead.
 func (*DequeueRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{5}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DequeueRequest) GetConnector() string {
@@ -1052,7 +1246,7 @@ type DequeueResponse struct {
 
 func (x *DequeueResponse) Reset() {
 	*x = DequeueResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[6]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1064,7 +1258,7 @@ func (x *DequeueResponse) String() string {
 func (*DequeueResponse) ProtoMessage() {}
 
 func (x *DequeueResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[6]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1077,7 +1271,7 @@ func (x *DequeueResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DequeueResponse.ProtoReflect.Descriptor instead.
 func (*DequeueResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{6}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DequeueResponse) GetConnector() string {
@@ -1145,7 +1339,7 @@ type DequeueAnswer struct {
 
 func (x *DequeueAnswer) Reset() {
 	*x = DequeueAnswer{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[7]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1157,7 +1351,7 @@ func (x *DequeueAnswer) String() string {
 func (*DequeueAnswer) ProtoMessage() {}
 
 func (x *DequeueAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[7]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1170,7 +1364,7 @@ func (x *DequeueAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DequeueAnswer.ProtoReflect.Descriptor instead.
 func (*DequeueAnswer) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{7}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DequeueAnswer) GetWhat() string {
@@ -1210,7 +1404,7 @@ type QuarantineRequest struct {
 
 func (x *QuarantineRequest) Reset() {
 	*x = QuarantineRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[8]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1222,7 +1416,7 @@ func (x *QuarantineRequest) String() string {
 func (*QuarantineRequest) ProtoMessage() {}
 
 func (x *QuarantineRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[8]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1235,7 +1429,7 @@ func (x *QuarantineRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantineRequest.ProtoReflect.Descriptor instead.
 func (*QuarantineRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{8}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *QuarantineRequest) GetMessages() []string {
@@ -1272,7 +1466,7 @@ type QuarantineResponse struct {
 
 func (x *QuarantineResponse) Reset() {
 	*x = QuarantineResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[9]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1284,7 +1478,7 @@ func (x *QuarantineResponse) String() string {
 func (*QuarantineResponse) ProtoMessage() {}
 
 func (x *QuarantineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[9]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1297,7 +1491,7 @@ func (x *QuarantineResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantineResponse.ProtoReflect.Descriptor instead.
 func (*QuarantineResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{9}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *QuarantineResponse) GetMessages() []string {
@@ -1334,7 +1528,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[10]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1540,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[10]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1553,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{10}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListRequest) GetAllNodes() bool {
@@ -1429,7 +1623,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[11]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1441,7 +1635,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[11]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1454,7 +1648,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{11}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListResponse) GetQueues() []*Queue {
@@ -1551,7 +1745,7 @@ type ProviderAccount struct {
 
 func (x *ProviderAccount) Reset() {
 	*x = ProviderAccount{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[12]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1563,7 +1757,7 @@ func (x *ProviderAccount) String() string {
 func (*ProviderAccount) ProtoMessage() {}
 
 func (x *ProviderAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[12]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1576,7 +1770,7 @@ func (x *ProviderAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProviderAccount.ProtoReflect.Descriptor instead.
 func (*ProviderAccount) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{12}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ProviderAccount) GetNode() string {
@@ -1672,7 +1866,7 @@ type ClientUse struct {
 
 func (x *ClientUse) Reset() {
 	*x = ClientUse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[13]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1684,7 +1878,7 @@ func (x *ClientUse) String() string {
 func (*ClientUse) ProtoMessage() {}
 
 func (x *ClientUse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[13]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1697,7 +1891,7 @@ func (x *ClientUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientUse.ProtoReflect.Descriptor instead.
 func (*ClientUse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{13}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ClientUse) GetName() string {
@@ -1762,7 +1956,7 @@ type Allowance struct {
 
 func (x *Allowance) Reset() {
 	*x = Allowance{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[14]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1774,7 +1968,7 @@ func (x *Allowance) String() string {
 func (*Allowance) ProtoMessage() {}
 
 func (x *Allowance) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[14]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1787,7 +1981,7 @@ func (x *Allowance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Allowance.ProtoReflect.Descriptor instead.
 func (*Allowance) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{14}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Allowance) GetLimit() int64 {
@@ -1827,7 +2021,7 @@ type MessagesRequest struct {
 
 func (x *MessagesRequest) Reset() {
 	*x = MessagesRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[15]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1839,7 +2033,7 @@ func (x *MessagesRequest) String() string {
 func (*MessagesRequest) ProtoMessage() {}
 
 func (x *MessagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[15]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1852,7 +2046,7 @@ func (x *MessagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessagesRequest.ProtoReflect.Descriptor instead.
 func (*MessagesRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{15}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MessagesRequest) GetQueue() string {
@@ -1918,7 +2112,7 @@ type MessagesResponse struct {
 
 func (x *MessagesResponse) Reset() {
 	*x = MessagesResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[16]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1930,7 +2124,7 @@ func (x *MessagesResponse) String() string {
 func (*MessagesResponse) ProtoMessage() {}
 
 func (x *MessagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[16]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1943,7 +2137,7 @@ func (x *MessagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessagesResponse.ProtoReflect.Descriptor instead.
 func (*MessagesResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{16}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *MessagesResponse) GetMessages() []*Message {
@@ -1996,7 +2190,7 @@ type ShapeRequest struct {
 
 func (x *ShapeRequest) Reset() {
 	*x = ShapeRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[17]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2008,7 +2202,7 @@ func (x *ShapeRequest) String() string {
 func (*ShapeRequest) ProtoMessage() {}
 
 func (x *ShapeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[17]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2021,7 +2215,7 @@ func (x *ShapeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShapeRequest.ProtoReflect.Descriptor instead.
 func (*ShapeRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{17}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ShapeRequest) GetAllNodes() bool {
@@ -2062,7 +2256,7 @@ type ShapeResponse struct {
 
 func (x *ShapeResponse) Reset() {
 	*x = ShapeResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[18]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2074,7 +2268,7 @@ func (x *ShapeResponse) String() string {
 func (*ShapeResponse) ProtoMessage() {}
 
 func (x *ShapeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[18]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2087,7 +2281,7 @@ func (x *ShapeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShapeResponse.ProtoReflect.Descriptor instead.
 func (*ShapeResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{18}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ShapeResponse) GetMinutes() []int32 {
@@ -2134,7 +2328,7 @@ type ShapeRow struct {
 
 func (x *ShapeRow) Reset() {
 	*x = ShapeRow{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[19]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2146,7 +2340,7 @@ func (x *ShapeRow) String() string {
 func (*ShapeRow) ProtoMessage() {}
 
 func (x *ShapeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[19]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2159,7 +2353,7 @@ func (x *ShapeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShapeRow.ProtoReflect.Descriptor instead.
 func (*ShapeRow) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{19}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ShapeRow) GetName() string {
@@ -2198,7 +2392,7 @@ type RetryRequest struct {
 
 func (x *RetryRequest) Reset() {
 	*x = RetryRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[20]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2210,7 +2404,7 @@ func (x *RetryRequest) String() string {
 func (*RetryRequest) ProtoMessage() {}
 
 func (x *RetryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[20]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2223,7 +2417,7 @@ func (x *RetryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRequest.ProtoReflect.Descriptor instead.
 func (*RetryRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{20}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RetryRequest) GetQueue() string {
@@ -2262,7 +2456,7 @@ type RetryResponse struct {
 
 func (x *RetryResponse) Reset() {
 	*x = RetryResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[21]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2274,7 +2468,7 @@ func (x *RetryResponse) String() string {
 func (*RetryResponse) ProtoMessage() {}
 
 func (x *RetryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[21]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2287,7 +2481,7 @@ func (x *RetryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryResponse.ProtoReflect.Descriptor instead.
 func (*RetryResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{21}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RetryResponse) GetLinks() int32 {
@@ -2328,7 +2522,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[22]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2340,7 +2534,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[22]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2353,7 +2547,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{22}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ShowRequest) GetMessage() string {
@@ -2401,7 +2595,7 @@ type ShowResponse struct {
 
 func (x *ShowResponse) Reset() {
 	*x = ShowResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[23]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2413,7 +2607,7 @@ func (x *ShowResponse) String() string {
 func (*ShowResponse) ProtoMessage() {}
 
 func (x *ShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[23]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2426,7 +2620,7 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
 func (*ShowResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{23}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ShowResponse) GetOutlooks() []*Outlook {
@@ -2485,7 +2679,7 @@ type KeptCopy struct {
 
 func (x *KeptCopy) Reset() {
 	*x = KeptCopy{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[24]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2497,7 +2691,7 @@ func (x *KeptCopy) String() string {
 func (*KeptCopy) ProtoMessage() {}
 
 func (x *KeptCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[24]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2510,7 +2704,7 @@ func (x *KeptCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptCopy.ProtoReflect.Descriptor instead.
 func (*KeptCopy) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{24}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *KeptCopy) GetQueueId() string {
@@ -2591,7 +2785,7 @@ type HeaderRequest struct {
 
 func (x *HeaderRequest) Reset() {
 	*x = HeaderRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[25]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2603,7 +2797,7 @@ func (x *HeaderRequest) String() string {
 func (*HeaderRequest) ProtoMessage() {}
 
 func (x *HeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[25]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2616,7 +2810,7 @@ func (x *HeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderRequest.ProtoReflect.Descriptor instead.
 func (*HeaderRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{25}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *HeaderRequest) GetQueueId() string {
@@ -2656,7 +2850,7 @@ type HeaderResponse struct {
 
 func (x *HeaderResponse) Reset() {
 	*x = HeaderResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[26]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2668,7 +2862,7 @@ func (x *HeaderResponse) String() string {
 func (*HeaderResponse) ProtoMessage() {}
 
 func (x *HeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[26]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2681,7 +2875,7 @@ func (x *HeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderResponse.ProtoReflect.Descriptor instead.
 func (*HeaderResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{26}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *HeaderResponse) GetQueueId() string {
@@ -2720,7 +2914,7 @@ type ExportRequest struct {
 
 func (x *ExportRequest) Reset() {
 	*x = ExportRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[27]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2732,7 +2926,7 @@ func (x *ExportRequest) String() string {
 func (*ExportRequest) ProtoMessage() {}
 
 func (x *ExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[27]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2745,7 +2939,7 @@ func (x *ExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRequest.ProtoReflect.Descriptor instead.
 func (*ExportRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{27}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ExportRequest) GetQueueId() string {
@@ -2780,7 +2974,7 @@ type ExportResponse struct {
 
 func (x *ExportResponse) Reset() {
 	*x = ExportResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[28]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2792,7 +2986,7 @@ func (x *ExportResponse) String() string {
 func (*ExportResponse) ProtoMessage() {}
 
 func (x *ExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[28]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2805,7 +2999,7 @@ func (x *ExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportResponse.ProtoReflect.Descriptor instead.
 func (*ExportResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{28}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ExportResponse) GetData() []byte {
@@ -2830,7 +3024,7 @@ type PreviewRequest struct {
 
 func (x *PreviewRequest) Reset() {
 	*x = PreviewRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[29]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2842,7 +3036,7 @@ func (x *PreviewRequest) String() string {
 func (*PreviewRequest) ProtoMessage() {}
 
 func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[29]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2855,7 +3049,7 @@ func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{29}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PreviewRequest) GetQueueId() string {
@@ -2899,7 +3093,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[30]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2911,7 +3105,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[30]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2924,7 +3118,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{30}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PreviewResponse) GetFields() []*PreviewField {
@@ -2975,7 +3169,7 @@ type PreviewField struct {
 
 func (x *PreviewField) Reset() {
 	*x = PreviewField{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[31]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2987,7 +3181,7 @@ func (x *PreviewField) String() string {
 func (*PreviewField) ProtoMessage() {}
 
 func (x *PreviewField) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[31]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3000,7 +3194,7 @@ func (x *PreviewField) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewField.ProtoReflect.Descriptor instead.
 func (*PreviewField) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{31}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *PreviewField) GetName() string {
@@ -3032,7 +3226,7 @@ type Attachment struct {
 
 func (x *Attachment) Reset() {
 	*x = Attachment{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[32]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3044,7 +3238,7 @@ func (x *Attachment) String() string {
 func (*Attachment) ProtoMessage() {}
 
 func (x *Attachment) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[32]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3057,7 +3251,7 @@ func (x *Attachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attachment.ProtoReflect.Descriptor instead.
 func (*Attachment) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{32}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Attachment) GetName() string {
@@ -3133,7 +3327,7 @@ type Outlook struct {
 
 func (x *Outlook) Reset() {
 	*x = Outlook{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[33]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3145,7 +3339,7 @@ func (x *Outlook) String() string {
 func (*Outlook) ProtoMessage() {}
 
 func (x *Outlook) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[33]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3158,7 +3352,7 @@ func (x *Outlook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outlook.ProtoReflect.Descriptor instead.
 func (*Outlook) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{33}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Outlook) GetMessage() *Message {
@@ -3304,14 +3498,16 @@ type Block struct {
 	// The obstacle in words: who caused it, why, and what removes it.
 	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
 	// The time when the obstacle ends by itself, in milliseconds since 1970. It is 0 if it does not.
-	UntilUnixMs   int64 `protobuf:"varint,3,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
+	UntilUnixMs int64 `protobuf:"varint,3,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
+	// The obstacle as a value, if it has one. Older nodes leave it out.
+	Cause         *Cause `protobuf:"bytes,4,opt,name=cause,proto3" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[34]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3323,7 +3519,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[34]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3336,7 +3532,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{34}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Block) GetKind() string {
@@ -3360,6 +3556,13 @@ func (x *Block) GetUntilUnixMs() int64 {
 	return 0
 }
 
+func (x *Block) GetCause() *Cause {
+	if x != nil {
+		return x.Cause
+	}
+	return nil
+}
+
 // LastAttempt is the latest delivery attempt for one recipient.
 type LastAttempt struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3381,7 +3584,7 @@ type LastAttempt struct {
 
 func (x *LastAttempt) Reset() {
 	*x = LastAttempt{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[35]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3393,7 +3596,7 @@ func (x *LastAttempt) String() string {
 func (*LastAttempt) ProtoMessage() {}
 
 func (x *LastAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[35]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3406,7 +3609,7 @@ func (x *LastAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastAttempt.ProtoReflect.Descriptor instead.
 func (*LastAttempt) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{35}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LastAttempt) GetRecipient() string {
@@ -3490,7 +3693,7 @@ type ActRequest struct {
 
 func (x *ActRequest) Reset() {
 	*x = ActRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[36]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3502,7 +3705,7 @@ func (x *ActRequest) String() string {
 func (*ActRequest) ProtoMessage() {}
 
 func (x *ActRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[36]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3515,7 +3718,7 @@ func (x *ActRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActRequest.ProtoReflect.Descriptor instead.
 func (*ActRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{36}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ActRequest) GetAction() Action {
@@ -3622,7 +3825,7 @@ type ActResponse struct {
 
 func (x *ActResponse) Reset() {
 	*x = ActResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[37]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3634,7 +3837,7 @@ func (x *ActResponse) String() string {
 func (*ActResponse) ProtoMessage() {}
 
 func (x *ActResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[37]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3647,7 +3850,7 @@ func (x *ActResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActResponse.ProtoReflect.Descriptor instead.
 func (*ActResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{37}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ActResponse) GetResults() []*ActResult {
@@ -3705,7 +3908,7 @@ type ActResult struct {
 
 func (x *ActResult) Reset() {
 	*x = ActResult{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[38]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3717,7 +3920,7 @@ func (x *ActResult) String() string {
 func (*ActResult) ProtoMessage() {}
 
 func (x *ActResult) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[38]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3730,7 +3933,7 @@ func (x *ActResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActResult.ProtoReflect.Descriptor instead.
 func (*ActResult) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{38}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ActResult) GetNode() string {
@@ -3853,7 +4056,7 @@ type OutboundRequest struct {
 
 func (x *OutboundRequest) Reset() {
 	*x = OutboundRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[39]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3865,7 +4068,7 @@ func (x *OutboundRequest) String() string {
 func (*OutboundRequest) ProtoMessage() {}
 
 func (x *OutboundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[39]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3878,7 +4081,7 @@ func (x *OutboundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundRequest.ProtoReflect.Descriptor instead.
 func (*OutboundRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{39}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *OutboundRequest) GetDisable() bool {
@@ -3936,7 +4139,7 @@ type OutboundResponse struct {
 
 func (x *OutboundResponse) Reset() {
 	*x = OutboundResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[40]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3948,7 +4151,7 @@ func (x *OutboundResponse) String() string {
 func (*OutboundResponse) ProtoMessage() {}
 
 func (x *OutboundResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[40]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3961,7 +4164,7 @@ func (x *OutboundResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundResponse.ProtoReflect.Descriptor instead.
 func (*OutboundResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{40}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *OutboundResponse) GetResults() []*OutboundResult {
@@ -3997,7 +4200,7 @@ type OutboundResult struct {
 
 func (x *OutboundResult) Reset() {
 	*x = OutboundResult{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[41]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4009,7 +4212,7 @@ func (x *OutboundResult) String() string {
 func (*OutboundResult) ProtoMessage() {}
 
 func (x *OutboundResult) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[41]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4022,7 +4225,7 @@ func (x *OutboundResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundResult.ProtoReflect.Descriptor instead.
 func (*OutboundResult) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{41}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *OutboundResult) GetNode() string {
@@ -4064,7 +4267,7 @@ var File_postroad_queue_v1_queue_proto protoreflect.FileDescriptor
 
 const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpostroad/queue/v1/queue.proto\x12\x11postroad.queue.v1\x1a\x1bpostroad/node/v1/node.proto\"\xb5\x06\n" +
+	"\x1dpostroad/queue/v1/queue.proto\x12\x11postroad.queue.v1\x1a\x1bpostroad/node/v1/node.proto\"\xe7\x06\n" +
 	"\x05Queue\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -4093,7 +4296,15 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\tfrozen_as\x18\x1f \x01(\tR\bfrozenAs\x12%\n" +
 	"\x0evirtual_server\x18  \x01(\tR\rvirtualServer\x12+\n" +
 	"\x04site\x18Z \x01(\v2\x17.postroad.queue.v1.SiteR\x04site\x12\x16\n" +
-	"\x06advice\x18[ \x01(\tR\x06advice\"\xb6\x01\n" +
+	"\x06advice\x18[ \x01(\tR\x06advice\x120\n" +
+	"\x06causes\x18\\ \x03(\v2\x18.postroad.queue.v1.CauseR\x06causes\"\xad\x01\n" +
+	"\x05Cause\x120\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1c.postroad.queue.v1.CauseKindR\x04kind\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x0e\n" +
+	"\x02by\x18\x04 \x01(\tR\x02by\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\"\n" +
+	"\runtil_unix_ms\x18\x06 \x01(\x03R\vuntilUnixMs\"\xb6\x01\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12'\n" +
 	"\x0fmax_connections\x18\x02 \x01(\x05R\x0emaxConnections\x121\n" +
@@ -4353,11 +4564,12 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\battempts\x18\x0e \x03(\v2\x1e.postroad.queue.v1.LastAttemptR\battempts\x12\x14\n" +
 	"\x05class\x18\x0f \x01(\tR\x05class\x12,\n" +
 	"\x12second_copy_wanted\x18x \x01(\bR\x10secondCopyWanted\x12$\n" +
-	"\x0esecond_copy_on\x18y \x01(\tR\fsecondCopyOn\"S\n" +
+	"\x0esecond_copy_on\x18y \x01(\tR\fsecondCopyOn\"\x83\x01\n" +
 	"\x05Block\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\"\n" +
-	"\runtil_unix_ms\x18\x03 \x01(\x03R\vuntilUnixMs\"\xa9\x01\n" +
+	"\runtil_unix_ms\x18\x03 \x01(\x03R\vuntilUnixMs\x12.\n" +
+	"\x05cause\x18\x04 \x01(\v2\x18.postroad.queue.v1.CauseR\x05cause\"\xa9\x01\n" +
 	"\vLastAttempt\x12\x1c\n" +
 	"\trecipient\x18\x01 \x01(\tR\trecipient\x12\x1a\n" +
 	"\battempts\x18\x02 \x01(\x05R\battempts\x12\x1c\n" +
@@ -4440,7 +4652,22 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\vSTATE_RETRY\x10\x03\x12\x13\n" +
 	"\x0fSTATE_SCHEDULED\x10\x04\x12\x10\n" +
 	"\fSTATE_REMOTE\x10\x05\x12\x10\n" +
-	"\fSTATE_FROZEN\x10\x06*\x91\x01\n" +
+	"\fSTATE_FROZEN\x10\x06*\xf7\x02\n" +
+	"\tCauseKind\x12\x1a\n" +
+	"\x16CAUSE_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13CAUSE_KIND_NO_ROUTE\x10\x01\x12 \n" +
+	"\x1cCAUSE_KIND_OUTBOUND_DISABLED\x10\x02\x12\x13\n" +
+	"\x0fCAUSE_KIND_RULE\x10\x03\x12\x1d\n" +
+	"\x19CAUSE_KIND_FROZEN_MESSAGE\x10\x04\x12\x1a\n" +
+	"\x16CAUSE_KIND_SOME_FROZEN\x10\x05\x12\x1b\n" +
+	"\x17CAUSE_KIND_FROZEN_QUEUE\x10\x06\x12\x1d\n" +
+	"\x19CAUSE_KIND_FROZEN_PATTERN\x10\a\x12\x18\n" +
+	"\x14CAUSE_KIND_SET_ASIDE\x10\b\x12\x16\n" +
+	"\x12CAUSE_KIND_REQUEST\x10\t\x12\x19\n" +
+	"\x15CAUSE_KIND_NEVER_OPEN\x10\n" +
+	"\x12\x1b\n" +
+	"\x17CAUSE_KIND_CLIENT_SHARE\x10\v\x12\x1d\n" +
+	"\x19CAUSE_KIND_PROVIDER_PAUSE\x10\f*\x91\x01\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rACTION_FREEZE\x10\x01\x12\x0f\n" +
@@ -4476,143 +4703,148 @@ func file_postroad_queue_v1_queue_proto_rawDescGZIP() []byte {
 	return file_postroad_queue_v1_queue_proto_rawDescData
 }
 
-var file_postroad_queue_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postroad_queue_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_postroad_queue_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_postroad_queue_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_postroad_queue_v1_queue_proto_goTypes = []any{
 	(State)(0),                  // 0: postroad.queue.v1.State
-	(Action)(0),                 // 1: postroad.queue.v1.Action
-	(*Queue)(nil),               // 2: postroad.queue.v1.Queue
-	(*Site)(nil),                // 3: postroad.queue.v1.Site
-	(*Likeness)(nil),            // 4: postroad.queue.v1.Likeness
-	(*StandingFreeze)(nil),      // 5: postroad.queue.v1.StandingFreeze
-	(*Message)(nil),             // 6: postroad.queue.v1.Message
-	(*DequeueRequest)(nil),      // 7: postroad.queue.v1.DequeueRequest
-	(*DequeueResponse)(nil),     // 8: postroad.queue.v1.DequeueResponse
-	(*DequeueAnswer)(nil),       // 9: postroad.queue.v1.DequeueAnswer
-	(*QuarantineRequest)(nil),   // 10: postroad.queue.v1.QuarantineRequest
-	(*QuarantineResponse)(nil),  // 11: postroad.queue.v1.QuarantineResponse
-	(*ListRequest)(nil),         // 12: postroad.queue.v1.ListRequest
-	(*ListResponse)(nil),        // 13: postroad.queue.v1.ListResponse
-	(*ProviderAccount)(nil),     // 14: postroad.queue.v1.ProviderAccount
-	(*ClientUse)(nil),           // 15: postroad.queue.v1.ClientUse
-	(*Allowance)(nil),           // 16: postroad.queue.v1.Allowance
-	(*MessagesRequest)(nil),     // 17: postroad.queue.v1.MessagesRequest
-	(*MessagesResponse)(nil),    // 18: postroad.queue.v1.MessagesResponse
-	(*ShapeRequest)(nil),        // 19: postroad.queue.v1.ShapeRequest
-	(*ShapeResponse)(nil),       // 20: postroad.queue.v1.ShapeResponse
-	(*ShapeRow)(nil),            // 21: postroad.queue.v1.ShapeRow
-	(*RetryRequest)(nil),        // 22: postroad.queue.v1.RetryRequest
-	(*RetryResponse)(nil),       // 23: postroad.queue.v1.RetryResponse
-	(*ShowRequest)(nil),         // 24: postroad.queue.v1.ShowRequest
-	(*ShowResponse)(nil),        // 25: postroad.queue.v1.ShowResponse
-	(*KeptCopy)(nil),            // 26: postroad.queue.v1.KeptCopy
-	(*HeaderRequest)(nil),       // 27: postroad.queue.v1.HeaderRequest
-	(*HeaderResponse)(nil),      // 28: postroad.queue.v1.HeaderResponse
-	(*ExportRequest)(nil),       // 29: postroad.queue.v1.ExportRequest
-	(*ExportResponse)(nil),      // 30: postroad.queue.v1.ExportResponse
-	(*PreviewRequest)(nil),      // 31: postroad.queue.v1.PreviewRequest
-	(*PreviewResponse)(nil),     // 32: postroad.queue.v1.PreviewResponse
-	(*PreviewField)(nil),        // 33: postroad.queue.v1.PreviewField
-	(*Attachment)(nil),          // 34: postroad.queue.v1.Attachment
-	(*Outlook)(nil),             // 35: postroad.queue.v1.Outlook
-	(*Block)(nil),               // 36: postroad.queue.v1.Block
-	(*LastAttempt)(nil),         // 37: postroad.queue.v1.LastAttempt
-	(*ActRequest)(nil),          // 38: postroad.queue.v1.ActRequest
-	(*ActResponse)(nil),         // 39: postroad.queue.v1.ActResponse
-	(*ActResult)(nil),           // 40: postroad.queue.v1.ActResult
-	(*OutboundRequest)(nil),     // 41: postroad.queue.v1.OutboundRequest
-	(*OutboundResponse)(nil),    // 42: postroad.queue.v1.OutboundResponse
-	(*OutboundResult)(nil),      // 43: postroad.queue.v1.OutboundResult
-	nil,                         // 44: postroad.queue.v1.QuarantineResponse.FailedEntry
-	nil,                         // 45: postroad.queue.v1.ListResponse.MissingEntry
-	nil,                         // 46: postroad.queue.v1.ListResponse.SecondCopiesEntry
-	nil,                         // 47: postroad.queue.v1.ListResponse.WebhookEventsEntry
-	nil,                         // 48: postroad.queue.v1.ListResponse.StoredEntry
-	nil,                         // 49: postroad.queue.v1.ListResponse.EntriesEntry
-	nil,                         // 50: postroad.queue.v1.MessagesResponse.MissingEntry
-	nil,                         // 51: postroad.queue.v1.ShapeResponse.MissingEntry
-	nil,                         // 52: postroad.queue.v1.RetryResponse.MissingEntry
-	nil,                         // 53: postroad.queue.v1.RetryResponse.LinksOfEntry
-	nil,                         // 54: postroad.queue.v1.ShowResponse.MissingEntry
-	nil,                         // 55: postroad.queue.v1.ActResponse.MissingEntry
-	nil,                         // 56: postroad.queue.v1.ActResult.RefusedEntry
-	nil,                         // 57: postroad.queue.v1.ActResult.StaysEntry
-	nil,                         // 58: postroad.queue.v1.OutboundResponse.MissingEntry
-	(*v1.SecondCopyStatus)(nil), // 59: postroad.node.v1.SecondCopyStatus
+	(CauseKind)(0),              // 1: postroad.queue.v1.CauseKind
+	(Action)(0),                 // 2: postroad.queue.v1.Action
+	(*Queue)(nil),               // 3: postroad.queue.v1.Queue
+	(*Cause)(nil),               // 4: postroad.queue.v1.Cause
+	(*Site)(nil),                // 5: postroad.queue.v1.Site
+	(*Likeness)(nil),            // 6: postroad.queue.v1.Likeness
+	(*StandingFreeze)(nil),      // 7: postroad.queue.v1.StandingFreeze
+	(*Message)(nil),             // 8: postroad.queue.v1.Message
+	(*DequeueRequest)(nil),      // 9: postroad.queue.v1.DequeueRequest
+	(*DequeueResponse)(nil),     // 10: postroad.queue.v1.DequeueResponse
+	(*DequeueAnswer)(nil),       // 11: postroad.queue.v1.DequeueAnswer
+	(*QuarantineRequest)(nil),   // 12: postroad.queue.v1.QuarantineRequest
+	(*QuarantineResponse)(nil),  // 13: postroad.queue.v1.QuarantineResponse
+	(*ListRequest)(nil),         // 14: postroad.queue.v1.ListRequest
+	(*ListResponse)(nil),        // 15: postroad.queue.v1.ListResponse
+	(*ProviderAccount)(nil),     // 16: postroad.queue.v1.ProviderAccount
+	(*ClientUse)(nil),           // 17: postroad.queue.v1.ClientUse
+	(*Allowance)(nil),           // 18: postroad.queue.v1.Allowance
+	(*MessagesRequest)(nil),     // 19: postroad.queue.v1.MessagesRequest
+	(*MessagesResponse)(nil),    // 20: postroad.queue.v1.MessagesResponse
+	(*ShapeRequest)(nil),        // 21: postroad.queue.v1.ShapeRequest
+	(*ShapeResponse)(nil),       // 22: postroad.queue.v1.ShapeResponse
+	(*ShapeRow)(nil),            // 23: postroad.queue.v1.ShapeRow
+	(*RetryRequest)(nil),        // 24: postroad.queue.v1.RetryRequest
+	(*RetryResponse)(nil),       // 25: postroad.queue.v1.RetryResponse
+	(*ShowRequest)(nil),         // 26: postroad.queue.v1.ShowRequest
+	(*ShowResponse)(nil),        // 27: postroad.queue.v1.ShowResponse
+	(*KeptCopy)(nil),            // 28: postroad.queue.v1.KeptCopy
+	(*HeaderRequest)(nil),       // 29: postroad.queue.v1.HeaderRequest
+	(*HeaderResponse)(nil),      // 30: postroad.queue.v1.HeaderResponse
+	(*ExportRequest)(nil),       // 31: postroad.queue.v1.ExportRequest
+	(*ExportResponse)(nil),      // 32: postroad.queue.v1.ExportResponse
+	(*PreviewRequest)(nil),      // 33: postroad.queue.v1.PreviewRequest
+	(*PreviewResponse)(nil),     // 34: postroad.queue.v1.PreviewResponse
+	(*PreviewField)(nil),        // 35: postroad.queue.v1.PreviewField
+	(*Attachment)(nil),          // 36: postroad.queue.v1.Attachment
+	(*Outlook)(nil),             // 37: postroad.queue.v1.Outlook
+	(*Block)(nil),               // 38: postroad.queue.v1.Block
+	(*LastAttempt)(nil),         // 39: postroad.queue.v1.LastAttempt
+	(*ActRequest)(nil),          // 40: postroad.queue.v1.ActRequest
+	(*ActResponse)(nil),         // 41: postroad.queue.v1.ActResponse
+	(*ActResult)(nil),           // 42: postroad.queue.v1.ActResult
+	(*OutboundRequest)(nil),     // 43: postroad.queue.v1.OutboundRequest
+	(*OutboundResponse)(nil),    // 44: postroad.queue.v1.OutboundResponse
+	(*OutboundResult)(nil),      // 45: postroad.queue.v1.OutboundResult
+	nil,                         // 46: postroad.queue.v1.QuarantineResponse.FailedEntry
+	nil,                         // 47: postroad.queue.v1.ListResponse.MissingEntry
+	nil,                         // 48: postroad.queue.v1.ListResponse.SecondCopiesEntry
+	nil,                         // 49: postroad.queue.v1.ListResponse.WebhookEventsEntry
+	nil,                         // 50: postroad.queue.v1.ListResponse.StoredEntry
+	nil,                         // 51: postroad.queue.v1.ListResponse.EntriesEntry
+	nil,                         // 52: postroad.queue.v1.MessagesResponse.MissingEntry
+	nil,                         // 53: postroad.queue.v1.ShapeResponse.MissingEntry
+	nil,                         // 54: postroad.queue.v1.RetryResponse.MissingEntry
+	nil,                         // 55: postroad.queue.v1.RetryResponse.LinksOfEntry
+	nil,                         // 56: postroad.queue.v1.ShowResponse.MissingEntry
+	nil,                         // 57: postroad.queue.v1.ActResponse.MissingEntry
+	nil,                         // 58: postroad.queue.v1.ActResult.RefusedEntry
+	nil,                         // 59: postroad.queue.v1.ActResult.StaysEntry
+	nil,                         // 60: postroad.queue.v1.OutboundResponse.MissingEntry
+	(*v1.SecondCopyStatus)(nil), // 61: postroad.node.v1.SecondCopyStatus
 }
 var file_postroad_queue_v1_queue_proto_depIdxs = []int32{
 	0,  // 0: postroad.queue.v1.Queue.state:type_name -> postroad.queue.v1.State
-	3,  // 1: postroad.queue.v1.Queue.site:type_name -> postroad.queue.v1.Site
-	4,  // 2: postroad.queue.v1.StandingFreeze.like:type_name -> postroad.queue.v1.Likeness
-	9,  // 3: postroad.queue.v1.DequeueResponse.answers:type_name -> postroad.queue.v1.DequeueAnswer
-	44, // 4: postroad.queue.v1.QuarantineResponse.failed:type_name -> postroad.queue.v1.QuarantineResponse.FailedEntry
-	2,  // 5: postroad.queue.v1.ListResponse.queues:type_name -> postroad.queue.v1.Queue
-	45, // 6: postroad.queue.v1.ListResponse.missing:type_name -> postroad.queue.v1.ListResponse.MissingEntry
-	5,  // 7: postroad.queue.v1.ListResponse.freezes:type_name -> postroad.queue.v1.StandingFreeze
-	46, // 8: postroad.queue.v1.ListResponse.second_copies:type_name -> postroad.queue.v1.ListResponse.SecondCopiesEntry
-	47, // 9: postroad.queue.v1.ListResponse.webhook_events:type_name -> postroad.queue.v1.ListResponse.WebhookEventsEntry
-	48, // 10: postroad.queue.v1.ListResponse.stored:type_name -> postroad.queue.v1.ListResponse.StoredEntry
-	14, // 11: postroad.queue.v1.ListResponse.accounts:type_name -> postroad.queue.v1.ProviderAccount
-	49, // 12: postroad.queue.v1.ListResponse.entries:type_name -> postroad.queue.v1.ListResponse.EntriesEntry
-	16, // 13: postroad.queue.v1.ProviderAccount.connections:type_name -> postroad.queue.v1.Allowance
-	16, // 14: postroad.queue.v1.ProviderAccount.messages_per_minute:type_name -> postroad.queue.v1.Allowance
-	16, // 15: postroad.queue.v1.ProviderAccount.messages_per_day:type_name -> postroad.queue.v1.Allowance
-	16, // 16: postroad.queue.v1.ProviderAccount.recipients_per_day:type_name -> postroad.queue.v1.Allowance
-	15, // 17: postroad.queue.v1.ProviderAccount.clients:type_name -> postroad.queue.v1.ClientUse
-	6,  // 18: postroad.queue.v1.MessagesResponse.messages:type_name -> postroad.queue.v1.Message
-	50, // 19: postroad.queue.v1.MessagesResponse.missing:type_name -> postroad.queue.v1.MessagesResponse.MissingEntry
-	21, // 20: postroad.queue.v1.ShapeResponse.rows:type_name -> postroad.queue.v1.ShapeRow
-	21, // 21: postroad.queue.v1.ShapeResponse.total:type_name -> postroad.queue.v1.ShapeRow
-	51, // 22: postroad.queue.v1.ShapeResponse.missing:type_name -> postroad.queue.v1.ShapeResponse.MissingEntry
-	52, // 23: postroad.queue.v1.RetryResponse.missing:type_name -> postroad.queue.v1.RetryResponse.MissingEntry
-	53, // 24: postroad.queue.v1.RetryResponse.links_of:type_name -> postroad.queue.v1.RetryResponse.LinksOfEntry
-	35, // 25: postroad.queue.v1.ShowResponse.outlooks:type_name -> postroad.queue.v1.Outlook
-	54, // 26: postroad.queue.v1.ShowResponse.missing:type_name -> postroad.queue.v1.ShowResponse.MissingEntry
-	26, // 27: postroad.queue.v1.ShowResponse.copies:type_name -> postroad.queue.v1.KeptCopy
-	6,  // 28: postroad.queue.v1.ShowResponse.failed:type_name -> postroad.queue.v1.Message
-	33, // 29: postroad.queue.v1.PreviewResponse.fields:type_name -> postroad.queue.v1.PreviewField
-	34, // 30: postroad.queue.v1.PreviewResponse.attachments:type_name -> postroad.queue.v1.Attachment
-	6,  // 31: postroad.queue.v1.Outlook.message:type_name -> postroad.queue.v1.Message
-	36, // 32: postroad.queue.v1.Outlook.blocks:type_name -> postroad.queue.v1.Block
-	37, // 33: postroad.queue.v1.Outlook.attempts:type_name -> postroad.queue.v1.LastAttempt
-	1,  // 34: postroad.queue.v1.ActRequest.action:type_name -> postroad.queue.v1.Action
-	4,  // 35: postroad.queue.v1.ActRequest.like:type_name -> postroad.queue.v1.Likeness
-	40, // 36: postroad.queue.v1.ActResponse.results:type_name -> postroad.queue.v1.ActResult
-	55, // 37: postroad.queue.v1.ActResponse.missing:type_name -> postroad.queue.v1.ActResponse.MissingEntry
-	56, // 38: postroad.queue.v1.ActResult.refused:type_name -> postroad.queue.v1.ActResult.RefusedEntry
-	57, // 39: postroad.queue.v1.ActResult.stays:type_name -> postroad.queue.v1.ActResult.StaysEntry
-	43, // 40: postroad.queue.v1.OutboundResponse.results:type_name -> postroad.queue.v1.OutboundResult
-	58, // 41: postroad.queue.v1.OutboundResponse.missing:type_name -> postroad.queue.v1.OutboundResponse.MissingEntry
-	59, // 42: postroad.queue.v1.ListResponse.SecondCopiesEntry.value:type_name -> postroad.node.v1.SecondCopyStatus
-	12, // 43: postroad.queue.v1.QueueService.List:input_type -> postroad.queue.v1.ListRequest
-	17, // 44: postroad.queue.v1.QueueService.Messages:input_type -> postroad.queue.v1.MessagesRequest
-	19, // 45: postroad.queue.v1.QueueService.Shape:input_type -> postroad.queue.v1.ShapeRequest
-	22, // 46: postroad.queue.v1.QueueService.Retry:input_type -> postroad.queue.v1.RetryRequest
-	24, // 47: postroad.queue.v1.QueueService.Show:input_type -> postroad.queue.v1.ShowRequest
-	27, // 48: postroad.queue.v1.QueueService.Header:input_type -> postroad.queue.v1.HeaderRequest
-	29, // 49: postroad.queue.v1.QueueService.Export:input_type -> postroad.queue.v1.ExportRequest
-	31, // 50: postroad.queue.v1.QueueService.Preview:input_type -> postroad.queue.v1.PreviewRequest
-	10, // 51: postroad.queue.v1.QueueService.Quarantine:input_type -> postroad.queue.v1.QuarantineRequest
-	7,  // 52: postroad.queue.v1.QueueService.Dequeue:input_type -> postroad.queue.v1.DequeueRequest
-	38, // 53: postroad.queue.v1.QueueService.Act:input_type -> postroad.queue.v1.ActRequest
-	41, // 54: postroad.queue.v1.QueueService.Outbound:input_type -> postroad.queue.v1.OutboundRequest
-	13, // 55: postroad.queue.v1.QueueService.List:output_type -> postroad.queue.v1.ListResponse
-	18, // 56: postroad.queue.v1.QueueService.Messages:output_type -> postroad.queue.v1.MessagesResponse
-	20, // 57: postroad.queue.v1.QueueService.Shape:output_type -> postroad.queue.v1.ShapeResponse
-	23, // 58: postroad.queue.v1.QueueService.Retry:output_type -> postroad.queue.v1.RetryResponse
-	25, // 59: postroad.queue.v1.QueueService.Show:output_type -> postroad.queue.v1.ShowResponse
-	28, // 60: postroad.queue.v1.QueueService.Header:output_type -> postroad.queue.v1.HeaderResponse
-	30, // 61: postroad.queue.v1.QueueService.Export:output_type -> postroad.queue.v1.ExportResponse
-	32, // 62: postroad.queue.v1.QueueService.Preview:output_type -> postroad.queue.v1.PreviewResponse
-	11, // 63: postroad.queue.v1.QueueService.Quarantine:output_type -> postroad.queue.v1.QuarantineResponse
-	8,  // 64: postroad.queue.v1.QueueService.Dequeue:output_type -> postroad.queue.v1.DequeueResponse
-	39, // 65: postroad.queue.v1.QueueService.Act:output_type -> postroad.queue.v1.ActResponse
-	42, // 66: postroad.queue.v1.QueueService.Outbound:output_type -> postroad.queue.v1.OutboundResponse
-	55, // [55:67] is the sub-list for method output_type
-	43, // [43:55] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	5,  // 1: postroad.queue.v1.Queue.site:type_name -> postroad.queue.v1.Site
+	4,  // 2: postroad.queue.v1.Queue.causes:type_name -> postroad.queue.v1.Cause
+	1,  // 3: postroad.queue.v1.Cause.kind:type_name -> postroad.queue.v1.CauseKind
+	6,  // 4: postroad.queue.v1.StandingFreeze.like:type_name -> postroad.queue.v1.Likeness
+	11, // 5: postroad.queue.v1.DequeueResponse.answers:type_name -> postroad.queue.v1.DequeueAnswer
+	46, // 6: postroad.queue.v1.QuarantineResponse.failed:type_name -> postroad.queue.v1.QuarantineResponse.FailedEntry
+	3,  // 7: postroad.queue.v1.ListResponse.queues:type_name -> postroad.queue.v1.Queue
+	47, // 8: postroad.queue.v1.ListResponse.missing:type_name -> postroad.queue.v1.ListResponse.MissingEntry
+	7,  // 9: postroad.queue.v1.ListResponse.freezes:type_name -> postroad.queue.v1.StandingFreeze
+	48, // 10: postroad.queue.v1.ListResponse.second_copies:type_name -> postroad.queue.v1.ListResponse.SecondCopiesEntry
+	49, // 11: postroad.queue.v1.ListResponse.webhook_events:type_name -> postroad.queue.v1.ListResponse.WebhookEventsEntry
+	50, // 12: postroad.queue.v1.ListResponse.stored:type_name -> postroad.queue.v1.ListResponse.StoredEntry
+	16, // 13: postroad.queue.v1.ListResponse.accounts:type_name -> postroad.queue.v1.ProviderAccount
+	51, // 14: postroad.queue.v1.ListResponse.entries:type_name -> postroad.queue.v1.ListResponse.EntriesEntry
+	18, // 15: postroad.queue.v1.ProviderAccount.connections:type_name -> postroad.queue.v1.Allowance
+	18, // 16: postroad.queue.v1.ProviderAccount.messages_per_minute:type_name -> postroad.queue.v1.Allowance
+	18, // 17: postroad.queue.v1.ProviderAccount.messages_per_day:type_name -> postroad.queue.v1.Allowance
+	18, // 18: postroad.queue.v1.ProviderAccount.recipients_per_day:type_name -> postroad.queue.v1.Allowance
+	17, // 19: postroad.queue.v1.ProviderAccount.clients:type_name -> postroad.queue.v1.ClientUse
+	8,  // 20: postroad.queue.v1.MessagesResponse.messages:type_name -> postroad.queue.v1.Message
+	52, // 21: postroad.queue.v1.MessagesResponse.missing:type_name -> postroad.queue.v1.MessagesResponse.MissingEntry
+	23, // 22: postroad.queue.v1.ShapeResponse.rows:type_name -> postroad.queue.v1.ShapeRow
+	23, // 23: postroad.queue.v1.ShapeResponse.total:type_name -> postroad.queue.v1.ShapeRow
+	53, // 24: postroad.queue.v1.ShapeResponse.missing:type_name -> postroad.queue.v1.ShapeResponse.MissingEntry
+	54, // 25: postroad.queue.v1.RetryResponse.missing:type_name -> postroad.queue.v1.RetryResponse.MissingEntry
+	55, // 26: postroad.queue.v1.RetryResponse.links_of:type_name -> postroad.queue.v1.RetryResponse.LinksOfEntry
+	37, // 27: postroad.queue.v1.ShowResponse.outlooks:type_name -> postroad.queue.v1.Outlook
+	56, // 28: postroad.queue.v1.ShowResponse.missing:type_name -> postroad.queue.v1.ShowResponse.MissingEntry
+	28, // 29: postroad.queue.v1.ShowResponse.copies:type_name -> postroad.queue.v1.KeptCopy
+	8,  // 30: postroad.queue.v1.ShowResponse.failed:type_name -> postroad.queue.v1.Message
+	35, // 31: postroad.queue.v1.PreviewResponse.fields:type_name -> postroad.queue.v1.PreviewField
+	36, // 32: postroad.queue.v1.PreviewResponse.attachments:type_name -> postroad.queue.v1.Attachment
+	8,  // 33: postroad.queue.v1.Outlook.message:type_name -> postroad.queue.v1.Message
+	38, // 34: postroad.queue.v1.Outlook.blocks:type_name -> postroad.queue.v1.Block
+	39, // 35: postroad.queue.v1.Outlook.attempts:type_name -> postroad.queue.v1.LastAttempt
+	4,  // 36: postroad.queue.v1.Block.cause:type_name -> postroad.queue.v1.Cause
+	2,  // 37: postroad.queue.v1.ActRequest.action:type_name -> postroad.queue.v1.Action
+	6,  // 38: postroad.queue.v1.ActRequest.like:type_name -> postroad.queue.v1.Likeness
+	42, // 39: postroad.queue.v1.ActResponse.results:type_name -> postroad.queue.v1.ActResult
+	57, // 40: postroad.queue.v1.ActResponse.missing:type_name -> postroad.queue.v1.ActResponse.MissingEntry
+	58, // 41: postroad.queue.v1.ActResult.refused:type_name -> postroad.queue.v1.ActResult.RefusedEntry
+	59, // 42: postroad.queue.v1.ActResult.stays:type_name -> postroad.queue.v1.ActResult.StaysEntry
+	45, // 43: postroad.queue.v1.OutboundResponse.results:type_name -> postroad.queue.v1.OutboundResult
+	60, // 44: postroad.queue.v1.OutboundResponse.missing:type_name -> postroad.queue.v1.OutboundResponse.MissingEntry
+	61, // 45: postroad.queue.v1.ListResponse.SecondCopiesEntry.value:type_name -> postroad.node.v1.SecondCopyStatus
+	14, // 46: postroad.queue.v1.QueueService.List:input_type -> postroad.queue.v1.ListRequest
+	19, // 47: postroad.queue.v1.QueueService.Messages:input_type -> postroad.queue.v1.MessagesRequest
+	21, // 48: postroad.queue.v1.QueueService.Shape:input_type -> postroad.queue.v1.ShapeRequest
+	24, // 49: postroad.queue.v1.QueueService.Retry:input_type -> postroad.queue.v1.RetryRequest
+	26, // 50: postroad.queue.v1.QueueService.Show:input_type -> postroad.queue.v1.ShowRequest
+	29, // 51: postroad.queue.v1.QueueService.Header:input_type -> postroad.queue.v1.HeaderRequest
+	31, // 52: postroad.queue.v1.QueueService.Export:input_type -> postroad.queue.v1.ExportRequest
+	33, // 53: postroad.queue.v1.QueueService.Preview:input_type -> postroad.queue.v1.PreviewRequest
+	12, // 54: postroad.queue.v1.QueueService.Quarantine:input_type -> postroad.queue.v1.QuarantineRequest
+	9,  // 55: postroad.queue.v1.QueueService.Dequeue:input_type -> postroad.queue.v1.DequeueRequest
+	40, // 56: postroad.queue.v1.QueueService.Act:input_type -> postroad.queue.v1.ActRequest
+	43, // 57: postroad.queue.v1.QueueService.Outbound:input_type -> postroad.queue.v1.OutboundRequest
+	15, // 58: postroad.queue.v1.QueueService.List:output_type -> postroad.queue.v1.ListResponse
+	20, // 59: postroad.queue.v1.QueueService.Messages:output_type -> postroad.queue.v1.MessagesResponse
+	22, // 60: postroad.queue.v1.QueueService.Shape:output_type -> postroad.queue.v1.ShapeResponse
+	25, // 61: postroad.queue.v1.QueueService.Retry:output_type -> postroad.queue.v1.RetryResponse
+	27, // 62: postroad.queue.v1.QueueService.Show:output_type -> postroad.queue.v1.ShowResponse
+	30, // 63: postroad.queue.v1.QueueService.Header:output_type -> postroad.queue.v1.HeaderResponse
+	32, // 64: postroad.queue.v1.QueueService.Export:output_type -> postroad.queue.v1.ExportResponse
+	34, // 65: postroad.queue.v1.QueueService.Preview:output_type -> postroad.queue.v1.PreviewResponse
+	13, // 66: postroad.queue.v1.QueueService.Quarantine:output_type -> postroad.queue.v1.QuarantineResponse
+	10, // 67: postroad.queue.v1.QueueService.Dequeue:output_type -> postroad.queue.v1.DequeueResponse
+	41, // 68: postroad.queue.v1.QueueService.Act:output_type -> postroad.queue.v1.ActResponse
+	44, // 69: postroad.queue.v1.QueueService.Outbound:output_type -> postroad.queue.v1.OutboundResponse
+	58, // [58:70] is the sub-list for method output_type
+	46, // [46:58] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_postroad_queue_v1_queue_proto_init() }
@@ -4625,8 +4857,8 @@ func file_postroad_queue_v1_queue_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_queue_v1_queue_proto_rawDesc), len(file_postroad_queue_v1_queue_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   57,
+			NumEnums:      3,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -894,9 +894,12 @@ type ExplainResponse struct {
 	RelayDenied bool `protobuf:"varint,320,opt,name=relay_denied,json=relayDenied,proto3" json:"relay_denied,omitempty"`
 	// The settings that refuse or drop the message in the SMTP dialogue, or may do so. It is empty if
 	// every virtual server accepts the message. A node of an older version leaves it empty.
-	Refusals      []*Refusal `protobuf:"bytes,400,rep,name=refusals,proto3" json:"refusals,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Refusals []*Refusal `protobuf:"bytes,400,rep,name=refusals,proto3" json:"refusals,omitempty"`
+	// True if the request names an SMTP client, and the node has no virtual server for it. Older
+	// nodes do not set the field, and newer ones always do.
+	NoVirtualServer *bool `protobuf:"varint,401,opt,name=no_virtual_server,json=noVirtualServer,proto3,oneof" json:"no_virtual_server,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ExplainResponse) Reset() {
@@ -1025,6 +1028,13 @@ func (x *ExplainResponse) GetRefusals() []*Refusal {
 		return x.Refusals
 	}
 	return nil
+}
+
+func (x *ExplainResponse) GetNoVirtualServer() bool {
+	if x != nil && x.NoVirtualServer != nil {
+		return *x.NoVirtualServer
+	}
+	return false
 }
 
 // Refusal is a setting that refuses or drops a message in the SMTP dialogue, or may do so.
@@ -4301,7 +4311,7 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"at_version\x18\x14 \x01(\x04H\x00R\tatVersion\x12\x1e\n" +
 	"\n" +
 	"at_unix_ms\x18\x15 \x01(\x03H\x00R\batUnixMsB\x04\n" +
-	"\x02at\"\xc9\x04\n" +
+	"\x02at\"\x91\x05\n" +
 	"\x0fExplainResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1a\n" +
@@ -4319,7 +4329,9 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\runtil_unix_ms\x18\x15 \x01(\x03R\vuntilUnixMs\x12-\n" +
 	"\x12directory_revision\x18\x16 \x01(\x03R\x11directoryRevision\x12\"\n" +
 	"\frelay_denied\x18\xc0\x02 \x01(\bR\vrelayDenied\x12:\n" +
-	"\brefusals\x18\x90\x03 \x03(\v2\x1d.postroad.topology.v1.RefusalR\brefusals\"\x7f\n" +
+	"\brefusals\x18\x90\x03 \x03(\v2\x1d.postroad.topology.v1.RefusalR\brefusals\x120\n" +
+	"\x11no_virtual_server\x18\x91\x03 \x01(\bH\x00R\x0fnoVirtualServer\x88\x01\x01B\x14\n" +
+	"\x12_no_virtual_server\"\x7f\n" +
 	"\aRefusal\x12%\n" +
 	"\x0evirtual_server\x18\x01 \x01(\tR\rvirtualServer\x12\x18\n" +
 	"\asetting\x18\x02 \x01(\tR\asetting\x12\x14\n" +
@@ -4735,6 +4747,7 @@ func file_postroad_topology_v1_topology_proto_init() {
 		(*ExplainRequest_AtVersion)(nil),
 		(*ExplainRequest_AtUnixMs)(nil),
 	}
+	file_postroad_topology_v1_topology_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
