@@ -35,25 +35,64 @@ var foreignReaders = map[string]string{
 var searchesWords = regexp.MustCompile(`strings\.(Contains|HasPrefix|HasSuffix|Cut|CutPrefix|CutSuffix|Index|LastIndex)\(` +
 	`([\w.]+\.(Error|Message)\(\), |[\w.()\[\]]+, "[^"]*[a-z] [a-z])|(Error|Message)\(\) [!=]= "[a-z]`)
 
+// matchesWords matches a line that makes a regular expression of several words.
+var matchesWords = regexp.MustCompile("(lazyregexp\\.New|regexp\\.MustCompile)\\((`[^`]*|\"[^\"]*)[a-z] [a-z]")
+
 // A verdict that depends on a sentence changes when somebody rewords the sentence.
 func TestCausesAreNotReadFromSentences(t *testing.T) {
 	exempt := append(slices.Collect(maps.Keys(foreignReaders)), "internal/phrase/")
+	eachProgramFile(t, func(path, text string) {
+		if slices.ContainsFunc(exempt, func(prefix string) bool { return strings.HasPrefix(path, prefix) }) {
+			return
+		}
+		for i, line := range strings.Split(text, "\n") {
+			if searchesWords.MatchString(line) || matchesWords.MatchString(line) {
+				t.Errorf("%s:%d reads a sentence; pass the cause as a value, or use internal/phrase if it comes from another process", path, i+1)
+			}
+		}
+	})
+}
+
+// eachProgramFile visits the Go files of the programs, without their tests.
+func eachProgramFile(t *testing.T, visit func(path, text string)) {
+	t.Helper()
 	for _, root := range []string{"cmd", "internal", "movein", "node", "store"} {
 		err := filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
-			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") ||
-				slices.ContainsFunc(exempt, func(prefix string) bool { return strings.HasPrefix(path, prefix) }) {
+			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
 			}
 			text, err := os.ReadFile(path)
-			for i, line := range strings.Split(string(text), "\n") {
-				if searchesWords.MatchString(line) {
-					t.Errorf("%s:%d reads a sentence; pass the cause as a value, or use internal/phrase if it comes from another process", path, i+1)
-				}
-			}
+			visit(path, string(text))
 			return err
 		})
 		if err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+// A phrase that has lost its reader or its writer only keeps a sentence from being improved.
+func TestPhrasesOfNodesHaveAWriterAndAReader(t *testing.T) {
+	source, err := os.ReadFile("internal/phrase/phrase.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, list, _ := strings.Cut(string(source), "// Phrases in the answers of nodes")
+	list, _, _ = strings.Cut(list, "\n)\n")
+	phrases := regexp.MustCompile(`(\w+) +Phrase =`).FindAllStringSubmatch(list, -1)
+	if len(phrases) == 0 {
+		t.Fatal("phrase.go has no list of the phrases in the answers of nodes")
+	}
+	uses := map[string]int{}
+	use := regexp.MustCompile(`phrase\.(\w+)`)
+	eachProgramFile(t, func(_, text string) {
+		for _, m := range use.FindAllStringSubmatch(text, -1) {
+			uses[m[1]]++
+		}
+	})
+	for _, p := range phrases {
+		if uses[p[1]] < 2 {
+			t.Errorf("phrase.%s lacks a writer or a reader; remove it", p[1])
 		}
 	}
 }
