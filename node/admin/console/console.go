@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"crypto/x509"
 	"net/http"
 
@@ -8,8 +9,10 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/postroad/postroad/internal/budget"
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/authority/grants"
 	"github.com/postroad/postroad/node/authority/trust"
+	"github.com/postroad/postroad/node/mail"
 )
 
 type Config struct {
@@ -21,6 +24,12 @@ type Config struct {
 	Verify func(chain []*x509.Certificate) (trust.Name, error)
 	// Connect opens the admin API as the given person.
 	Connect func(User) (Conn, error)
+	// Roots returns the certificates of the organisation's CA.
+	Roots func() []*x509.Certificate
+	// Place says how the node is installed.
+	Place func() container.Place
+	// SendTest queues a test message on this node. The console checks the role.
+	SendTest func(ctx context.Context, to mail.Address) (mail.ID, error)
 	// Sessions signs people in who have no certificate, and Guard limits their wrong passwords. Both are nil, or neither.
 	Sessions *grants.Sessions
 	Guard    Guard
@@ -90,7 +99,7 @@ func (c *Console) routes() *http.ServeMux {
 
 // sections lists the parts of the console in the order of its menu.
 func sections() []section {
-	return []section{overviewSection(), mapSection(), queuesSection(), findSection(), peopleSection(), devicesSection(),
+	return []section{overviewSection(), mapSection(), queuesSection(), findSection(), peopleSection(), devicesSection(), providerSection(),
 		nodesSection(), trafficSection(), tasksSection(), configurationSection()}
 }
 

@@ -34,6 +34,7 @@ func taskGroups() []taskGroup {
 		{"Printers and applications", []task{
 			{Path: "/tasks/device", Title: "Allow a device", About: "Let a printer or an application send mail without a password.", fill: allowDevice, HelpDesk: true},
 			{Path: "/tasks/remove-device", Title: "Remove a device", About: "Take a device's right to relay away.", fill: removeDevice, HelpDesk: true},
+			{Path: "/tasks/application", Title: "Add an application", About: "Give an application an account, a key and the settings to paste.", fill: addApplication},
 			{Path: "/tasks/api-key", Title: "Add an API key", About: "Give an application a key of its own for an account.", fill: addAPIKey},
 			{Path: "/tasks/withdraw-api-key", Title: "Withdraw an API key", About: "See when each key was last used, and end one of them.", fill: withdrawAPIKey},
 		}},

@@ -16,6 +16,7 @@ const oldestShown = 5
 type waitingMail struct {
 	view.Waiting
 	Oldest   []oldQueue
+	queues   []*queuev1.Queue // the queue with the oldest message is first
 	accounts []*queuev1.ProviderAccount
 }
 
@@ -33,7 +34,7 @@ func askWaitingMail(r *request) (waitingMail, error) {
 	if err != nil {
 		return waitingMail{}, err
 	}
-	w := waitingMail{Waiting: view.WaitingOf(m), accounts: m.GetAccounts()}
+	w := waitingMail{Waiting: view.WaitingOf(m), queues: m.GetQueues(), accounts: m.GetAccounts()}
 	slices.SortStableFunc(m.Queues, func(a, b *queuev1.Queue) int { return cmp.Compare(b.GetOldestAgeMs(), a.GetOldestAgeMs()) })
 	for _, q := range m.Queues[:min(len(m.Queues), oldestShown)] {
 		w.Oldest = append(w.Oldest, newOldQueue(q))

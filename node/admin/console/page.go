@@ -65,6 +65,7 @@ type content struct {
 // request is an HTTP request of a person who has signed in.
 type request struct {
 	*http.Request
+	cfg    *Config
 	who    trust.Name
 	conn   grpc.ClientConnInterface
 	shared *shared
@@ -83,6 +84,7 @@ type rendering struct {
 }
 
 func (c *Console) serve(w http.ResponseWriter, r *request, s section, p page) {
+	r.cfg = &c.cfg
 	var main rendering
 	if p.refresh > 0 {
 		// The rendering that a person asks for by hand is fresh, so that it shows his last action.

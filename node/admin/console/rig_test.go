@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/authority/trust"
 )
 
@@ -53,6 +54,8 @@ func rigConfig(t testing.TB, conn Conn) Config {
 			return trust.Name{Organization: "example", Role: trust.Role(subject.SerialNumber), Name: subject.CommonName}, nil
 		},
 		Connect: func(User) (Conn, error) { return conn, nil },
+		Roots:   func() []*x509.Certificate { return []*x509.Certificate{{Raw: []byte("root")}} },
+		Place:   func() container.Place { return container.Place{} },
 		Logger:  zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel)),
 	}
 }

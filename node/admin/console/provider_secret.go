@@ -1,0 +1,106 @@
+package console
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/postroad/postroad/internal/container"
+	"github.com/postroad/postroad/node/admin/doctor"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+)
+
+// providerSecret says how a connector signs in, and how its secret is replaced. A session may not name a file, so the page only has the steps.
+type providerSecret struct {
+	SignIn string
+	// End is empty if the connector has no secret.
+	End   state
+	Steps []secretStep
+}
+
+// secretStep is a sentence, with the commands that it speaks of.
+type secretStep struct {
+	Text     string
+	Commands []string
+}
+
+func secretOf(r *request, o *directoryv1.Object) providerSecret {
+	spec := o.GetSmtpConnector()
+	credentials, certificate := spec.GetCredentials(), spec.GetClientCertificate()
+	oauth := credentials.GetOauth()
+	const pair = "Get a new certificate and its private key. Both go into one PEM file, unless the next steps name two files."
+	var s providerSecret
+	var first string
+	var files []string
+	switch as := "As " + credentials.GetUser(); {
+	case oauth.GetServiceAccountFile() != "":
+		s.SignIn, files = as+", with the key of a service account", []string{oauth.GetServiceAccountFile()}
+		first = "Make a new JSON key for the service account in the Google Cloud console."
+	case oauth.GetCertificateFile() != "":
+		s.SignIn, files = as+", with the certificate of an OAuth application", []string{oauth.GetCertificateFile(), oauth.GetKeyFile()}
+		first = pair + " Upload the certificate to the application " + oauth.GetClientId() + "."
+	case oauth != nil:
+		s.SignIn, files = as+", with the client secret of an OAuth application", []string{oauth.GetSecretFile()}
+		first = "Make a new client secret for the application " + oauth.GetClientId() + ". Copy its value, and not its ID."
+	case credentials != nil:
+		s.SignIn, files = as+", with a password", []string{credentials.GetPasswordFile()}
+		first = "Get a new password for " + credentials.GetUser() + " from the provider."
+	case certificate.GetCertificateFile() != "":
+		s.SignIn, files, first = "With a client certificate", []string{certificate.GetCertificateFile(), certificate.GetKeyFile()}, pair
+	case certificate.GetAcmeName() != "":
+		return providerSecret{SignIn: "With the client certificate for " + certificate.GetAcmeName() + ", which the node renews by itself"}
+	default:
+		return providerSecret{SignIn: "None. The provider must know the server by its IP address."}
+	}
+	at := r.cfg.Place()
+	s.Steps = []secretStep{{Text: first}, newSecretStep(doctor.ReplaceSecret(at, files[0]))}
+	if len(files) > 1 && files[1] != files[0] {
+		s.Steps[1].Text = "For the certificate: " + s.Steps[1].Text
+		s.Steps = append(s.Steps, newSecretStep("For the private key: "+doctor.ReplaceSecret(at, files[1])))
+	}
+	s.End = state{idle, "The date is in the certificate, and the health checks warn before it."}
+	if credentials != nil {
+		s.End = secretEnd(credentials.GetExpires(), r.now)
+		s.Steps = append(s.Steps, secretStep{"If the new secret expires, note its last day, so that the health checks warn you 30 days ahead.",
+			[]string{ctlIn(at, r.cfg.Node) + " patch SMTPConnector " + o.GetMetadata().GetName() + " credentials.expires=YYYY-MM-DD"}})
+	}
+	return s
+}
+
+// newSecretStep takes the commands, which stand between backticks, out of a sentence.
+func newSecretStep(sentence string) (step secretStep) {
+	for i, part := range strings.Split(sentence, "`") {
+		if i%2 == 1 {
+			step.Commands = append(step.Commands, part)
+			part = "the command below"
+		}
+		step.Text += part
+	}
+	return step
+}
+
+// secretEnd lets doctor judge the date, so that the page and the health checks agree.
+func secretEnd(expires string, now time.Time) state {
+	day, err := time.Parse(time.DateOnly, expires)
+	if err != nil {
+		return state{idle, "Nobody has noted the date, so nothing warns you before the secret ends."}
+	}
+	switch found := doctor.Secrets([]doctor.Secret{{LastDay: day}}, now); {
+	case len(found) == 0:
+		return state{good, expires}
+	case found[0].Result == doctor.Fail:
+		return state{bad, expires + ", which has passed"}
+	}
+	return state{warning, expires + ", which is soon"}
+}
+
+// ctlIn returns the words that run postroadctl for a node in its place.
+func ctlIn(at container.Place, node string) string {
+	switch at.Kind {
+	case container.Image:
+		return "docker exec CONTAINER postroadctl"
+	case container.Pod:
+		return "kubectl -n " + cmp.Or(at.Namespace, "NAMESPACE") + " exec " + node + " -c steward -- postroadctl"
+	}
+	return "sudo postroadctl"
+}

@@ -1,0 +1,38 @@
+package pipeline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+
+	"github.com/postroad/postroad/node/categorize"
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/observe/pressure"
+)
+
+// SendTest queues a message with a fixed text from the postmaster, and returns its ID. The message takes the way of mail from
+// sendmail, so that the rules and filters of real mail apply to it.
+func (p *Pipeline) SendTest(ctx context.Context, to mail.Address) (mail.ID, error) {
+	if err := p.catchUp.await(ctx); err != nil {
+		return mail.ID{}, errors.New("the node is still fetching its configuration")
+	}
+	from, known := categorize.Postmaster(p.Catalog.Config())
+	switch {
+	case !known:
+		return mail.ID{}, errors.New("the message has no sender; set postmaster in the Organization")
+	case p.pressed() == pressure.High:
+		return mail.ID{}, errors.New("the node is short of resources and accepts no mail")
+	}
+	host := p.Self.Spec.GetFqdn()
+	text := fmt.Sprintf("From: <%s>\r\nTo: <%s>\r\nSubject: Test message from Postroad\r\nAuto-Submitted: auto-generated\r\n\r\n"+
+		"An administrator has sent this test message from the web console of %s.\r\n", from, to, host)
+	e := &mail.Envelope{From: from, Recipients: []mail.Recipient{{Address: to}}, Local: true,
+		UTF8: strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII })}
+	err := p.submitNew(ctx, &mail.Submission{Envelope: e, By: host, Complete: true}, strings.NewReader(text))
+	if err == nil && e.Origin.IsZero() {
+		err = errors.New("a mail filter has discarded the message")
+	}
+	return e.Origin, err
+}
