@@ -103,7 +103,7 @@ func (w *webConsole) open(n *Node, p *parts, v view) error {
 	w.console, err = console.New(console.Config{
 		Node: n.cfg.Name, Organization: n.cfg.Organization, Version: n.deps.Version, Names: append([]string{fqdn, host}, cfg.Names...),
 		Verify: n.identity.Verify, Logger: n.log.Named("console"),
-		Roots: n.identity.Roots, Place: container.Here, SendTest: v.stages.SendTest,
+		Certificate: n.identity.Certificate, Roots: n.identity.Roots, Place: container.Here, SendTest: v.stages.SendTest,
 		Guard: smtpd.NewAuthGuard().Try, Sessions: w.sessions, Memory: n.memory,
 		Connect: func(u console.User) (console.Conn, error) { return w.api.ConnectAs(admin.Person(u)) },
 	})

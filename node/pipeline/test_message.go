@@ -1,15 +1,16 @@
 package pipeline
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"unicode"
 
-	"github.com/postroad/postroad/node/categorize"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/observe/pressure"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // SendTest queues a message with a fixed text from the postmaster, and returns its ID. The message takes the way of mail from
@@ -18,9 +19,11 @@ func (p *Pipeline) SendTest(ctx context.Context, to mail.Address) (mail.ID, erro
 	if err := p.catchUp.await(ctx); err != nil {
 		return mail.ID{}, errors.New("the node is still fetching its configuration")
 	}
-	from, known := categorize.Postmaster(p.Catalog.Config())
+	conf := p.Catalog.Config()
+	// A relay shares all its domains, and so has no postmaster unless one is set. Its provider has that mailbox.
+	from, err := mail.ParseAddress(directory.Postmaster(conf.Organization().Spec, cmp.Or(conf.FirstDomain(), cmp.Or(conf.Domains()...))))
 	switch {
-	case !known:
+	case err != nil:
 		return mail.ID{}, errors.New("the message has no sender; set postmaster in the Organization")
 	case p.pressed() == pressure.High:
 		return mail.ID{}, errors.New("the node is short of resources and accepts no mail")
@@ -30,7 +33,7 @@ func (p *Pipeline) SendTest(ctx context.Context, to mail.Address) (mail.ID, erro
 		"An administrator has sent this test message from the web console of %s.\r\n", from, to, host)
 	e := &mail.Envelope{From: from, Recipients: []mail.Recipient{{Address: to}}, Local: true,
 		UTF8: strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII })}
-	err := p.submitNew(ctx, &mail.Submission{Envelope: e, By: host, Complete: true}, strings.NewReader(text))
+	err = p.submitNew(ctx, &mail.Submission{Envelope: e, By: host, Complete: true}, strings.NewReader(text))
 	if err == nil && e.Origin.IsZero() {
 		err = errors.New("a mail filter has discarded the message")
 	}

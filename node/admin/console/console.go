@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"net/http"
 
@@ -24,8 +25,9 @@ type Config struct {
 	Verify func(chain []*x509.Certificate) (trust.Name, error)
 	// Connect opens the admin API as the given person.
 	Connect func(User) (Conn, error)
-	// Roots returns the certificates of the organisation's CA.
-	Roots func() []*x509.Certificate
+	// Certificate returns the node's own certificate, and Roots those of the organisation's CA.
+	Certificate func() *tls.Certificate
+	Roots       func() []*x509.Certificate
 	// Place says how the node is installed.
 	Place func() container.Place
 	// SendTest queues a test message on this node. The console checks the role.

@@ -5,7 +5,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -88,14 +87,16 @@ func (r *request) newEntrance(server *directoryv1.Server, v *directoryv1.Virtual
 	e := &entrance{Host: cmp.Or(v.GetFqdn(), server.GetFqdn()), Port: at.Port(), Implicit: tls.GetImplicit(),
 		internal: tls.GetCertificateFile() == "" && tls.GetAcme() == nil}
 	if e.internal {
-		e.Host = server.GetFqdn() // the node's certificate lacks the names of its virtual servers
+		e.Host = r.certifiedName(v.GetServer(), server.GetFqdn())
 	}
 	for bit, applies := range []bool{v.GetServer() != r.cfg.Node, !v.GetAuthentication().GetRequired(), len(v.GetClients()) > 0, at.Addr().IsLoopback()} {
 		if applies {
 			e.drawbacks |= 1 << bit
 		}
 	}
-	if at.Addr() != (netip.Addr{}) {
+	if at.Addr().IsLoopback() {
+		e.remark("Port %d listens only at %s, so only applications on the node's host can reach it.", e.Port, at.Addr())
+	} else if at.Addr().IsValid() {
 		e.remark("Port %d listens only at %s, so the application must resolve %s to that address.", e.Port, at.Addr(), e.Host)
 	}
 	if len(v.GetClients()) > 0 {
@@ -103,6 +104,14 @@ func (r *request) newEntrance(server *directoryv1.Server, v *directoryv1.Virtual
 	}
 	e.placeIn(r.cfg.Place(), v.GetServer())
 	return e
+}
+
+// certifiedName returns a name that a node's own certificate has. That is its fqdn, unless the certificate was issued by hand or for a demo.
+func (r *request) certifiedName(node, fqdn string) string {
+	if own := r.cfg.Certificate().Leaf; node == r.cfg.Node && own.VerifyHostname(fqdn) != nil && len(own.DNSNames) > 0 {
+		return own.DNSNames[0]
+	}
+	return fqdn
 }
 
 func (e *entrance) remark(format string, args ...any) {

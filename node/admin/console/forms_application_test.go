@@ -87,6 +87,9 @@ func TestTheSettingsOfAnApplicationFitTheInstallation(t *testing.T) {
 			r.send(applicationTask, r.reviewShop()).has(c.has...).lacks(c.lacks)
 		})
 	}
+	demo := applicationRig(t, container.Place{}, ofInit+"}}")
+	demo.console.cfg.Node = "relay-0" // its certificate lacks the fqdn
+	demo.send(applicationTask, demo.reviewShop()).has(">localhost<").lacks("host.example.test")
 	closed := applicationRig(t, container.Place{}, ofInit+", state: stopped}}")
 	closed.send(applicationTask, reply{}, "name", "shop", "sender", "shop@example.test").has("No running virtual server takes passwords").lacks("Apply")
 }

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"flag"
@@ -54,9 +55,12 @@ func rigConfig(t testing.TB, conn Conn) Config {
 			return trust.Name{Organization: "example", Role: trust.Role(subject.SerialNumber), Name: subject.CommonName}, nil
 		},
 		Connect: func(User) (Conn, error) { return conn, nil },
-		Roots:   func() []*x509.Certificate { return []*x509.Certificate{{Raw: []byte("root")}} },
-		Place:   func() container.Place { return container.Place{} },
-		Logger:  zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel)),
+		Certificate: func() *tls.Certificate {
+			return &tls.Certificate{Leaf: &x509.Certificate{DNSNames: []string{"localhost"}}}
+		},
+		Roots:  func() []*x509.Certificate { return []*x509.Certificate{{Raw: []byte("root")}} },
+		Place:  func() container.Place { return container.Place{} },
+		Logger: zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel)),
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/smtp"
-	"net/url"
 	"strings"
 	"testing"
 
@@ -74,9 +73,9 @@ func trusting(shown map[string]string, host string) *tls.Config {
 	return &tls.Config{RootCAs: roots, ServerName: host}
 }
 
-// sendBySMTP uses only the settings of the page. The host's name is in no DNS, so the test connects to its address.
+// sendBySMTP uses only the settings of the page.
 func sendBySMTP(t *testing.T, shown map[string]string) {
-	conn, err := net.Dial("tcp", "127.0.0.1:"+shown["smtp-port"])
+	conn, err := net.Dial("tcp", net.JoinHostPort(shown["smtp-host"], shown["smtp-port"]))
 	harness.Must(t, err)
 	defer conn.Close()
 	host := shown["smtp-host"]
@@ -93,12 +92,9 @@ func sendBySMTP(t *testing.T, shown map[string]string) {
 }
 
 func sendByAPI(t *testing.T, shown map[string]string) {
-	to, err := url.Parse(shown["api-url"])
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, shown["api-url"], strings.NewReader(shown["api-body"]))
 	harness.Must(t, err)
-	transport := &http.Transport{TLSClientConfig: trusting(shown, to.Hostname()), DisableKeepAlives: true}
-	to.Host = "127.0.0.1:" + to.Port()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, to.String(), strings.NewReader(shown["api-body"]))
-	harness.Must(t, err)
+	transport := &http.Transport{TLSClientConfig: trusting(shown, req.URL.Hostname()), DisableKeepAlives: true}
 	name, value, _ := strings.Cut(shown["api-header"], ": ")
 	req.Header.Set(name, value)
 	req.Header.Set("Content-Type", "application/json")
