@@ -32,7 +32,8 @@ func secretOf(r *request, o *directoryv1.Object) providerSecret {
 	var s providerSecret
 	var first string
 	var files []string
-	switch as := "As " + credentials.GetUser(); {
+	as := "As " + credentials.GetUser()
+	switch {
 	case oauth.GetServiceAccountFile() != "":
 		s.SignIn, files = as+", with the key of a service account", []string{oauth.GetServiceAccountFile()}
 		first = "Make a new JSON key for the service account in the Google Cloud console."

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/smtp"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -52,7 +53,8 @@ func TestTheProviderAndANewApplication(t *testing.T) {
 	}
 	sendByAPI(t, shown)
 	provider.Wait("you@example.net", "It works.")
-	harness.Has(t, d.Output()+d.Ctl("directory", "log", "-o", "json").OK(t).Stdout, "console_test_message", "!"+shown["api-key"])
+	log := harness.File(filepath.Join(d.Data, "log", "mail.log"))()
+	harness.Has(t, log+d.Ctl("directory", "log", "-o", "json").OK(t).Stdout, "console_test_message", "!"+shown["api-key"])
 
 	viewer := d.as(t, "viewer", "vera")
 	viewer.Press("Provider")
