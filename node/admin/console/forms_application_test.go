@@ -89,6 +89,7 @@ func TestTheSettingsOfAnApplicationFitTheInstallation(t *testing.T) {
 	}
 	demo := applicationRig(t, container.Place{}, ofInit+"}}")
 	demo.console.cfg.Node = "relay-0" // its certificate lacks the fqdn
+	demo.cookies[trust.RoleAdmin] = demo.signIn(rigUser(trust.RoleAdmin))
 	demo.send(applicationTask, demo.reviewShop()).has(">localhost<").lacks("host.example.test")
 	closed := applicationRig(t, container.Place{}, ofInit+", state: stopped}}")
 	closed.send(applicationTask, reply{}, "name", "shop", "sender", "shop@example.test").has("No running virtual server takes passwords").lacks("Apply")
