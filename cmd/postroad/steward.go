@@ -40,6 +40,16 @@ present values. Otherwise it says what is left, and the exit code is 1.`,
 	}
 	cmd.Flags().BoolVar(&settled, "settled", false, "only check that nothing is left to do")
 	cmd.AddCommand(&cobra.Command{
+		Use:   "check",
+		Short: "Check new values of the Helm chart before Helm changes anything",
+		Long: `Check new values of the Helm chart as the stewards would, and change nothing. The chart runs this command
+in a pod of its own before each installation and upgrade, and it works nowhere else.
+
+If the organisation runs, the values are also checked against its present configuration. For values
+that the stewards would refuse, the command prints the reason, and the exit code is 1.`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return steward.Check(cmd.Context(), cmd.OutOrStdout()) },
+	}, &cobra.Command{
 		Use:   "node",
 		Short: "Run the node of a pod beside its steward",
 		Long: `Run the node of a pod, as "postroad node" does. The command first waits until the pod's steward has

@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -61,31 +63,82 @@ func (s *steward) applyValues(ctx context.Context, d *etcd.Directory) error {
 	if err := s.readValues(ctx); err != nil {
 		return errors.Join(directory.ErrUnavailable, err)
 	}
-	var stored []*directoryv1.Object
-	for _, kind := range []string{directory.KindVirtualServer, directory.KindSMTPConnector, directory.KindMailRule} {
-		list, _, err := d.List(ctx, kind)
-		if err != nil {
-			return errors.Join(directory.ErrUnavailable, err)
-		}
-		stored = append(stored, list...)
-	}
-	objs, err := s.values.objects(ctx, s.release, s.charter.organization, stored...)
+	stored, err := storedObjects(ctx, d)
 	if err != nil {
 		return err
 	}
-	file := &directoryv1.File{Name: "ConfigMap/" + s.name, Objects: int32(len(objs)), Mounted: true}
-	ctx = context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: administrator, Command: "apply", Reason: "the values of the chart",
-		Apply: &directoryv1.ApplyRequest{Files: []*directoryv1.File{file}}})
-	changes, _, warnings, err := d.ApplyLabelled(ctx, objs, directory.MountedLabel, true, false)
-	for _, c := range changes {
-		if err == nil && c.Action != directoryv1.Action_ACTION_UNCHANGED {
-			s.say("%s %s", c.Key(), strings.ToLower(strings.TrimPrefix(c.Action.String(), "ACTION_")))
+	objs, err := s.values.objects(ctx, s.release, s.charter.organization, stored...)
+	if err == nil {
+		err = s.store(ctx, d, objs)
+	}
+	if err == nil || errors.Is(err, directory.ErrUnavailable) {
+		return err
+	}
+	return errors.Join(err, s.rotatePasswords(ctx, d))
+}
+
+// storedObjects returns the objects of etcd on which the meaning of the values depends.
+func storedObjects(ctx context.Context, d *etcd.Directory) (stored []*directoryv1.Object, err error) {
+	for _, kind := range []string{directory.KindOrganization, directory.KindVirtualServer, directory.KindSMTPConnector, directory.KindMailRule} {
+		list, _, err := d.List(ctx, kind)
+		if err != nil {
+			return nil, errors.Join(directory.ErrUnavailable, err)
 		}
+		stored = append(stored, list...)
+	}
+	return stored, nil
+}
+
+// byValues names the ConfigMap as the author of a change, which lets it change the objects that it has made.
+func (r release) byValues(ctx context.Context, objects int, reason string) context.Context {
+	file := &directoryv1.File{Name: "ConfigMap/" + r.name, Objects: int32(objects), Mounted: true}
+	return context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: administrator, Command: "apply", Reason: reason,
+		Apply: &directoryv1.ApplyRequest{Files: []*directoryv1.File{file}}})
+}
+
+// store makes objs the only objects that come from the values.
+func (s *steward) store(ctx context.Context, d *etcd.Directory, objs []*directoryv1.Object) error {
+	changes, _, warnings, err := d.ApplyLabelled(s.byValues(ctx, len(objs), "the values of the chart"), objs, directory.MountedLabel, true, false)
+	if err == nil {
+		s.sayChanges(changes)
 	}
 	for _, w := range warnings {
 		s.say("Warning: %v", w)
 	}
 	return err
+}
+
+func (s *steward) sayChanges(changes []directory.Change) {
+	for _, c := range changes {
+		if c.Action != directoryv1.Action_ACTION_UNCHANGED {
+			s.say("%s %s", c.Key(), strings.ToLower(strings.TrimPrefix(c.Action.String(), "ACTION_")))
+		}
+	}
+}
+
+// rotatePasswords gives the Accounts of earlier values the passwords in their files, and changes nothing else.
+// A password that has leaked must be replaceable while the present values are refused.
+func (s *steward) rotatePasswords(ctx context.Context, d *etcd.Directory) error {
+	// The apply has all objects of the earlier values, because a mounted file stops protecting those that it lacks.
+	var objs []*directoryv1.Object
+	for _, kind := range directory.Kinds() {
+		_, err := d.Read(ctx, kind, 0, func(page []*directoryv1.Object, _ int64) error {
+			objs = append(objs, slices.DeleteFunc(page, func(o *directoryv1.Object) bool { return o.GetMetadata().GetLabel() != directory.MountedLabel })...)
+			return nil
+		})
+		if err != nil {
+			return errors.Join(directory.ErrUnavailable, err)
+		}
+	}
+	if !s.values.putPasswords(objs) {
+		return nil
+	}
+	changes, _, _, err := d.ApplyLabelled(s.byValues(ctx, len(objs), "the passwords in the Secrets"), objs, directory.MountedLabel, false, false)
+	if err != nil {
+		return fmt.Errorf("the passwords of the Accounts are not taken either: %w", err)
+	}
+	s.sayChanges(changes)
+	return nil
 }
 
 func (s *steward) readValues(ctx context.Context) error {

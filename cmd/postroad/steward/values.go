@@ -84,22 +84,23 @@ func (v values) publicNames() []string {
 }
 
 // objects returns the configuration of all pods, without their Servers. An empty organization is taken from the domain.
-// stored are the virtual servers, connectors and mail rules that the organisation has now, and there are none before it is founded.
+// stored are those of [storedObjects], and there are none before the organisation is founded.
 func (v values) objects(ctx context.Context, r release, organization string, stored ...*directoryv1.Object) ([]*directoryv1.Object, error) {
 	if v.err != nil {
 		return nil, v.err
 	}
+	if err := v.checkMounts(secretsFolder); err != nil {
+		return nil, err
+	}
 	a := v.answers(r, organization)
 	a.KeepDefaults(stored)
-	basic, err := v.basicObjects(ctx, a)
-	if err != nil {
+	basic, errBasic := v.basicObjects(ctx, a)
+	own, errOwn := v.ownObjects(r)
+	if err := errors.Join(errBasic, errOwn); err != nil {
 		return nil, err
 	}
 	keepAddresses(basic, stored)
-	own, err := v.ownObjects(r)
-	if err != nil {
-		return nil, err
-	}
+	v.keepUnmentioned(organizationOf(own), organizationOf(basic), organizationOf(stored))
 	// The safety of mail rests on second copies, so an Organization that changes another setting keeps them.
 	if o := organizationOf(own).GetOrganization(); o != nil {
 		o.SecondCopy = cmp.Or(o.SecondCopy, organizationOf(basic).GetOrganization().GetSecondCopy())
@@ -108,7 +109,7 @@ func (v values) objects(ctx context.Context, r release, organization string, sto
 		return nil, fmt.Errorf("objects: the Organization is called %s, and not %s", organizationIn(basic), name)
 	}
 	all := a.Overlay(basic, own)
-	return all, directory.CheckRequest(all)
+	return all, errors.Join(directory.CheckRequest(all), checkSignIns(all, stored))
 }
 
 // keepAddresses takes completeAddresses out of the basic objects of a release that was installed without it, so that
@@ -174,11 +175,15 @@ func valueName(flag string) string {
 	return strings.Join(words, "")
 }
 
-func (v values) ownObjects(r release) ([]*directoryv1.Object, error) {
+func (v values) decodeOwn() ([]*directoryv1.Object, error) {
 	if strings.TrimSpace(v.own) == "" {
 		return nil, nil
 	}
-	objs, err := document.DecodeYAML(strings.NewReader(v.own), "objects")
+	return document.DecodeYAML(strings.NewReader(v.own), "objects")
+}
+
+func (v values) ownObjects(r release) ([]*directoryv1.Object, error) {
+	objs, err := v.decodeOwn()
 	if err != nil {
 		return nil, err
 	}

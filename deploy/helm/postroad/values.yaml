@@ -1,10 +1,15 @@
 # The number of pods. It may change at any time, and 0 is a pause. Three pods survive the loss of a volume.
 replicas: 3
 
+# The name of the StatefulSet, the Service and the other resources. It cannot change after the installation.
+fullnameOverride: ""
+
 image:
   repository: postroad
   # The default is the version of the chart.
   tag: ""
+  # A digest, such as sha256:3f9a..., takes the place of the tag.
+  digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
@@ -28,6 +33,7 @@ providerTenant: ""
 providerClientId: ""
 providerRegion: ""
 # The file with the provider's password or key, such as /run/secrets/postroad/smtp/password. See `secrets`.
+# Another provider, user or application needs another file, so that neither provider gets the other's secret.
 providerSecretFile: ""
 
 # The networks that may relay without a password. Behind a load balancer, list no address of the cluster,
@@ -39,8 +45,8 @@ channel: ""
 channelTo: ""
 channelUrlFile: ""
 
-# Further objects, each with kind, name and spec. An object replaces the basic object of the same kind and name.
-# A change restarts no pod.
+# Further objects, each with kind, name and spec. An object replaces the basic object of the same kind and name,
+# but an Organization keeps the defaults that it does not mention. A change restarts no pod.
 objects: []
 
 # The names of existing Secrets. The key KEY of the Secret NAME becomes the file /run/secrets/postroad/NAME/KEY.
@@ -56,13 +62,24 @@ service:
   # With LoadBalancer and NodePort, the Service keeps the addresses of clients.
   type: ClusterIP
   annotations: {}
+  # The networks that may connect to a Service of the type LoadBalancer. An empty list admits all.
+  loadBalancerSourceRanges: []
+
+# A NetworkPolicy that admits only the release's own pods to etcd, the admin API and link state. It leaves outbound connections alone.
+networkPolicy:
+  enabled: false
+  # Each list takes the entries of a NetworkPolicy's `from`, such as namespaceSelector or ipBlock. An empty list admits all.
+  # The clients of the ports 25, 587 and 8587.
+  mailFrom: []
+  consoleFrom: []
+  metricsFrom: []
 
 # Kubernetes lets neither value change after the installation.
 persistence:
   size: 8Gi
   storageClass: ""
 
-# The resources of the container that runs the node.
+# The resources of the container that runs the node. The node knows its limit, and defers new mail before it reaches it.
 resources:
   requests:
     cpu: 100m
@@ -70,6 +87,29 @@ resources:
   limits:
     memory: 1Gi
 
+# The container that runs the steward, the member of etcd, and the commands that you start there.
+steward:
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 512Mi}
+# The pod that checks the values before each installation and upgrade.
+check:
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 256Mi}
+# The pod of `helm test`.
+test:
+  resources:
+    requests: {cpu: 10m, memory: 16Mi}
+    limits: {memory: 64Mi}
+
+# The values from here to tolerations also apply to the pods of the check and of the test.
+podAnnotations: {}
+podLabels: {}
+# The default is the user and group 6910, or on OpenShift the IDs that it assigns. Any value here replaces those IDs,
+# so {runAsNonRoot: true} leaves them to your platform. Choose the IDs at the installation, because the volumes belong to them.
+podSecurityContext: {}
+priorityClassName: ""
 nodeSelector: {}
 tolerations: []
 # The default prefers another Kubernetes node and another zone for each pod. A value here replaces it.

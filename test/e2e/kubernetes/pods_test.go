@@ -65,7 +65,7 @@ func (p pod) at(port string) string {
 // listPods returns the pods that have a node, by name.
 func (n *namespace) listPods() (map[string]pod, error) {
 	var list struct{ Items []pod }
-	err := n.get("pods?labelSelector=app.kubernetes.io/component!=test", &list)
+	err := n.get("pods?labelSelector=app.kubernetes.io/component!=test,app.kubernetes.io/component!=check", &list)
 	pods := map[string]pod{}
 	for _, p := range list.Items {
 		pods[p.Metadata.Name] = p

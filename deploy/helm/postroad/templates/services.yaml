@@ -16,6 +16,13 @@ spec:
   # Otherwise every outside client would come from an address of the cluster, which may be allowed to relay.
   externalTrafficPolicy: Local
   {{- end }}
+  {{- with .Values.service.loadBalancerSourceRanges }}
+  {{- if ne $.Values.service.type "LoadBalancer" }}
+  {{- fail "service.loadBalancerSourceRanges restricts only a load balancer; set service.type to LoadBalancer, or leave the ranges out" }}
+  {{- end }}
+  loadBalancerSourceRanges:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
   selector:
     {{- include "postroad.selectorLabels" . | nindent 4 }}
   ports:

@@ -1,4 +1,11 @@
-{{- $name := include "postroad.fullname" . -}}
+{{- $name := include "postroad.fullname" . }}
+{{- $annotations := dict "kubectl.kubernetes.io/default-container" "postroad" }}
+{{- /* The console reads its names only at its start. */}}
+{{- with .Values.ingress.host }}{{ $_ := set $annotations "postroad/console-name" . }}{{ end }}
+{{- $security := include "postroad.podSecurity" . | fromYaml }}
+{{- $lowPorts := dict "name" "net.ipv4.ip_unprivileged_port_start" "value" "25" }}
+{{- $sysctls := $security.sysctls | default list }}
+{{- if not (contains $lowPorts.name (toJson $sysctls)) }}{{ $_ := set $security "sysctls" (append $sysctls $lowPorts) }}{{ end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -19,43 +26,18 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "postroad.selectorLabels" . | nindent 8 }}
+        {{- include "postroad.podLabels" (list . (include "postroad.selectorLabels" .)) | nindent 8 }}
       annotations:
-        kubectl.kubernetes.io/default-container: postroad
-        {{- with .Values.ingress.host }}
-        # The console reads its names only at its start.
-        postroad/console-name: {{ . | quote }}
-        {{- end }}
+        {{- include "postroad.podAnnotations" (list . $annotations) | nindent 8 }}
     spec:
       serviceAccountName: {{ $name }}
-      automountServiceAccountToken: false
-      enableServiceLinks: false
+      {{- include "postroad.podSettings" . | nindent 6 }}
       # A surplus pod has 100 seconds to leave, and its node then has 75 to stop. Other pods stop after 12.
       terminationGracePeriodSeconds: 180
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
       affinity:
         {{- .Values.affinity | default (include "postroad.spreading" . | fromYaml) | toYaml | nindent 8 }}
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 6910
-        runAsGroup: 6910
-        fsGroup: 6910
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
-        sysctls:
-          - {name: net.ipv4.ip_unprivileged_port_start, value: "25"}
+        {{- toYaml $security | nindent 8 }}
       containers:
         # This container speaks SMTP, so it gets neither the CA's key nor a token for Kubernetes.
         - name: postroad
@@ -113,9 +95,7 @@ spec:
           env:
             - {name: POSTROAD_CONFIG, value: /run/postroad/contexts.yaml}
           resources:
-            requests:
-              cpu: 50m
-              memory: 128Mi
+            {{- include "postroad.resources" (list . "steward") | nindent 12 }}
           securityContext:
             {{- include "postroad.containerSecurity" . | nindent 12 }}
           volumeMounts:

@@ -5,23 +5,17 @@ metadata:
   name: {{ $name }}-test
   namespace: {{ .Release.Namespace }}
   labels:
-    {{- include "postroad.labels" . | nindent 4 }}
-    app.kubernetes.io/component: test
+    {{- include "postroad.podLabels" (list . (printf "%s\napp.kubernetes.io/component: test" (include "postroad.labels" .))) | nindent 4 }}
   annotations:
     # The pod stays until the next test, because `helm test --logs` reads its log afterwards.
-    helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation
+    {{- include "postroad.podAnnotations" (list . (dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation")) | nindent 4 }}
 spec:
   restartPolicy: Never
-  automountServiceAccountToken: false
-  {{- with pick .Values "imagePullSecrets" "nodeSelector" "tolerations" }}
-  {{- toYaml . | nindent 2 }}
-  {{- end }}
+  {{- include "postroad.podSettings" . | nindent 2 }}
+  affinity:
+    {{- include "postroad.nodeAffinity" . | nindent 4 }}
   securityContext:
-    runAsNonRoot: true
-    runAsUser: 65534
-    seccompProfile:
-      type: RuntimeDefault
+    {{- include "postroad.podSecurity" . | nindent 4 }}
   containers:
     # The test sends no mail, and works whether or not the pod may relay.
     - name: test
@@ -38,7 +32,6 @@ spec:
           echo 'Does the Service {{ $name }} answer SMTP?'
           { sleep 3; printf 'QUIT\r\n'; } | timeout 30 nc {{ $name }} 587 | grep '^220 '
       resources:
-        requests: {cpu: 10m, memory: 16Mi}
-        limits: {memory: 64Mi}
+        {{- include "postroad.resources" (list . "test") | nindent 8 }}
       securityContext:
         {{- include "postroad.containerSecurity" . | nindent 8 }}
