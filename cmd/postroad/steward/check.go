@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"sigs.k8s.io/yaml"
@@ -45,7 +46,8 @@ type proposal struct {
 // Check returns the reason for which the stewards would refuse the values that Helm is about to install. It changes nothing.
 func Check(ctx context.Context, log io.Writer) error {
 	if err := check(ctx, log, checkFolder, secretsFolder); err != nil {
-		return fmt.Errorf("the values are refused, and the release stays as it is:\n%w", err)
+		// Helm prints the log as one quoted line.
+		return errors.New("the values are refused, and nothing was changed: " + strings.NewReplacer(":\n", ": ", "\n", "; ", `"`, "'").Replace(err.Error()))
 	}
 	return nil
 }
@@ -67,7 +69,7 @@ func check(ctx context.Context, log io.Writer, folder, secrets string) error {
 		return err
 	}
 	if absent := s.values.absentKeys(secrets); absent != nil && p.Subchart {
-		s.say("The values were checked only in part, because the parent chart may still create these Secrets. Run 'postroadctl doctor' afterwards.\n%v", absent)
+		s.say("The values were checked only in part, because the parent chart may still create these Secrets. Run 'postroadctl doctor' afterwards. %v", absent)
 		return nil
 	} else if absent != nil {
 		return absent
@@ -124,7 +126,7 @@ func (s *steward) checkValues(ctx context.Context) error {
 	}
 	s.say("The pods do not answer, so the values are checked without the present configuration. Run 'postroadctl doctor' afterwards.")
 	if err := s.checkAlone(ctx, s.charter.organization); err != nil {
-		return fmt.Errorf("%w\nIf the values name an object that was made with postroadctl, give Helm the flag --no-hooks", err)
+		return fmt.Errorf("%w\nif the values name an object that was made with postroadctl, give Helm the flag --no-hooks", err)
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ func TestCheckNamesTheReason(t *testing.T) {
 		"an open relay":          {files: files{"new/settings.yaml": required + "relayNetworks: [0.0.0.0/0]"}, refusal: "relayNetworks: "},
 		"a missing object":       {files: files{"new/objects.yaml": "{kind: VirtualServer, name: b, spec: {routingGroup: oslo}}"}, refusal: "RoutingGroup/oslo"},
 		"a forgotten Secret": {files: files{"new/objects.yaml": "{kind: Webhook, name: w, spec: {urlFile: /run/secrets/postroad/hooks/url}}"},
-			refusal: `objects: Webhook/w: the pods do not mount the Secret hooks; add "hooks" to the value secrets`},
+			refusal: `objects: Webhook/w: the pods do not mount the Secret hooks; add hooks to the value secrets`},
 		"a forgotten Secret of the provider": {files: files{"new/settings.yaml": required + "providerSecretFile: /run/secrets/postroad/ses/key"},
 			refusal: `providerSecretFile: the pods do not mount the Secret ses`},
 		"a missing key":         {files: files{"new/objects.yaml": shop}, refusal: "lacks the key shop"},

@@ -49,7 +49,7 @@ func keysIn(value string, part any) (all []secretKey) {
 func (v values) checkMounts(folder string) (err error) {
 	for _, k := range v.secretKeys() {
 		if _, missing := os.Stat(filepath.Join(folder, k.secret)); missing != nil {
-			err = errors.Join(err, fmt.Errorf("%s: the pods do not mount the Secret %s; add %q to the value secrets", k.value, k.secret, k.secret))
+			err = errors.Join(err, fmt.Errorf("%s: the pods do not mount the Secret %s; add %s to the value secrets", k.value, k.secret, k.secret))
 		}
 	}
 	return err

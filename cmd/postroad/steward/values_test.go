@@ -72,7 +72,7 @@ func TestBadValuesAreNamed(t *testing.T) {
 		{required, "{kind: Server, name: relay-1, spec: {routingGroup: office, fqdn: a.example.com}}", "comes and goes with its pod"},
 		{required, "{kind: VirtualServer, name: old, spec: {server: relay-1}}", "names the pod relay-1"},
 		{required, "{kind: Organization, name: other}", "is called example"},
-		{required, "{kind: Account, name: shop, spec: {passwordFile: /run/secrets/postroad/no/such}}", `Account/shop: the pods do not mount the Secret no; add "no" to the value secrets`},
+		{required, "{kind: Account, name: shop, spec: {passwordFile: /run/secrets/postroad/no/such}}", `Account/shop: the pods do not mount the Secret no; add no to the value secrets`},
 		{required, "{kind: Account, name: shop, spec: {passwordFile: /no/such}}", "Account/shop: passwordFile"},
 		{required, "{kind: Acount, name: shop}", "Acount"},
 	} {

@@ -133,7 +133,7 @@ func TestAsASubchart(t *testing.T) {
 // With --reuse-values, Helm renders the new templates with the defaults of the installed chart.
 func TestDefaultsOfThePreviousReleaseRenderTheSame(t *testing.T) {
 	chart := copyChart(t, filepath.Join(t.TempDir(), "postroad"))
-	harness.WriteFile(t, filepath.Join(chart, "values.yaml"), harness.ReadFile(t, "testdata/values-0.6.0.yaml"))
+	harness.WriteFile(t, filepath.Join(chart, "values.yaml"), harness.ReadFile(t, "testdata/0.6.0.values"))
 	if got, want := template(t, chart, guide(t), extras).OK(t).Stdout, template(t, source, guide(t), extras).OK(t).Stdout; got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

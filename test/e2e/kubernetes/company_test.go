@@ -38,7 +38,7 @@ func TestHelmFailsWithTheReasonOfThePods(t *testing.T) {
 	t.Parallel()
 	r := newRelease(t)
 	r.addAccount()
-	r.refuses(map[string]any{"secrets": []string{}}, `add "shop" to the value secrets`)
+	r.refuses(map[string]any{"secrets": []string{}}, `add shop to the value secrets`)
 	r.install(1)
 	before := r.pods()[podName(0)].Metadata.UID
 
@@ -52,7 +52,7 @@ func TestHelmFailsWithTheReasonOfThePods(t *testing.T) {
 
 	t.Log("only etcd knows whether an object exists that the values name")
 	r.values["objects"] = append(r.values["objects"].([]any), objects(t, `[{"kind": "SMTPConnector", "name": "partner", "spec": {
-		"routingGroup": "office", "addressSpaces": ["SMTP:other.test"], "smartHosts": ["`+r.smartHost.Addr().String()+`"], "schedule": "nights",
+		"routingGroup": "office", "addressSpaces": ["SMTP:other.test"], "smartHosts": ["[`+*address+`]:587"], "schedule": "nights",
 		"credentials": {"user": "a", "passwordFile": "/run/secrets/postroad/shop/password"}, "tls": "verified"}}]`)...)
 	r.refuses(nil, "Schedule/nights does not exist")
 	harness.Command(t, "{kind: Schedule, name: nights, spec: {open: ['Mon-Fri 22:00-06:00']}}",
