@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/postroad/postroad/cmd/postroad/steward/kube"
+	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -155,6 +156,9 @@ func (s *steward) checkWithEtcd(ctx context.Context) (err error) {
 	reach, cancel := context.WithTimeout(ctx, reachWithin)
 	defer cancel()
 	stored, err := storedObjects(reach, d)
+	for err != nil && pace.Sleep(reach, busyPause) {
+		stored, err = storedObjects(reach, d)
+	}
 	if err != nil {
 		return err
 	}

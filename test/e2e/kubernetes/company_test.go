@@ -24,9 +24,16 @@ func (r *release) try(changes map[string]any, flags ...string) harness.Result {
 	return r.helm(append([]string{"upgrade", "--install", name, chart, "--values", harness.TempFile(r, string(values))}, flags...)...)
 }
 
+// refuses tries again after another reason, because etcd may not answer the hook on a busy machine.
 func (r *release) refuses(changes map[string]any, reason string) {
 	r.Helper()
-	harness.Must(r, r.try(changes).Says(1, reason))
+	r.await(func() error {
+		result := r.try(changes)
+		if result.Err() == nil {
+			r.Fatalf("Helm has taken the values, and has not said %q", reason)
+		}
+		return result.Says(1, reason)
+	})
 }
 
 func objects(t testing.TB, list string) (all []any) {
@@ -57,7 +64,7 @@ func TestHelmFailsWithTheReasonOfThePods(t *testing.T) {
 	r.refuses(nil, "Schedule/nights does not exist")
 	harness.Command(t, "{kind: Schedule, name: nights, spec: {open: ['Mon-Fri 22:00-06:00']}}",
 		"kubectl", "-n", r.name, "exec", "-i", podName(0), "-c", "steward", "--", "postroadctl", "apply", "-f", "-").OK(t)
-	r.upgrade()
+	r.await(func() error { return r.try(nil).Err() })
 	r.settle()
 
 	t.Log("another user needs another file")
