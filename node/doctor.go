@@ -44,6 +44,7 @@ func (n *Node) startDoctor(p *parts, v view, sources admin.Sources, metrics prom
 	w := examine.NewWatcher(n.cfg.Name, e.Exams, metrics, n.log.Named("doctor"))
 	w.Found = func(found []*doctorv1.Finding) { n.herald.setFinding(doctor.FirstFailure(found)) }
 	p.serve("doctor", w.Run)
+	p.serve("tests of sign-ins", e.WatchSignIns)
 	return e
 }
 

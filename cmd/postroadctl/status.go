@@ -29,7 +29,8 @@ func statusCommand(c *cli) *cobra.Command {
 		Long: `Say whether all is well, count the nodes, the connectors and the mail, and show the first findings
 of doctor. To be quick, the command leaves out the checks that ask DNS, smart hosts, filters and
 mailbox stores. Mail that is held because of one of them does show, and so does a smart host that
-failed when init or doctor last tried it. If the organisation has a Channel, the other failures
+failed when it was last tried. Each node tests its sign-ins at its start and after each change, and
+the command says "not tested yet" until then. If the organisation has a Channel, the other failures
 show too, for as long as the notices have them as open.
 
 The exit code is 1 if something is broken: a node or a connector is down, a node refuses mail,

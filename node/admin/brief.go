@@ -24,6 +24,17 @@ func wantsBrief(ctx context.Context) bool {
 	return len(metadata.ValueFromIncomingContext(ctx, briefKey)) > 0
 }
 
+// unasked gives a survey the faults that the node has found at its smart hosts by itself. A survey asks for those checks only rarely.
+func (d *doctorService) unasked(ctx context.Context, checks []string) []*doctorv1.Finding {
+	own, _ := metadata.FromOutgoingContext(ctx)
+	if !wantsBrief(ctx) && len(own.Get(briefKey)) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(d.s.cfg.Examiner.Standing(ctx), func(f *doctorv1.Finding) bool {
+		return f.GetResult() < doctor.Warn || selects(checks, f.GetCode())
+	})
+}
+
 // shorten returns the findings that a survey needs. A node that lacks one of the checks answers in full, because the
 // asking node tells such a check by its missing finding.
 func shorten(ctx context.Context, checks []string, findings []*doctorv1.Finding) []*doctorv1.Finding {

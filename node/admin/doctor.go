@@ -25,6 +25,8 @@ import (
 type Examiner interface {
 	// Examine runs the node's checks with these codes, or all of them if there is no code.
 	Examine(ctx context.Context, codes []string) []*doctorv1.Finding
+	// Standing returns what the node knows of its smart hosts from earlier sessions.
+	Standing(ctx context.Context) []*doctorv1.Finding
 	// Codes returns the codes of the checks that Examine can run.
 	Codes() []string
 	// HiddenHosts runs the check doctor.HostHidden. caller names the node that asks, or is empty.
@@ -90,7 +92,7 @@ func (d *doctorService) heedMountedFiles(ctx context.Context, findings []*doctor
 func (d *doctorService) unfolded(ctx context.Context, req *doctorv1.ExamineRequest) *doctorv1.ExamineResponse {
 	resp := &doctorv1.ExamineResponse{BeganUnixMs: time.Now().UnixMilli(), Node: d.s.cfg.Node.Status().GetName()}
 	own := make(chan []*doctorv1.Finding, 1)
-	go func() { own <- d.ownFindings(ctx, resp.GetNode(), req) }()
+	go func() { own <- append(d.ownFindings(ctx, resp.GetNode(), req), d.unasked(ctx, req.GetChecks())...) }()
 	resp.Examined = []string{resp.GetNode()}
 	if req.GetAllNodes() {
 		facts, answers := d.gather(ctx, resp.GetNode(), req.GetChecks())

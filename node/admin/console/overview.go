@@ -1,6 +1,7 @@
 package console
 
 import (
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/status"
@@ -65,6 +66,7 @@ func loadOverview(r *request) (*content, error) {
 	all := view.Overview{Links: view.LinkHealthOf(links), Waiting: queues.Value.Waiting, QueuesFailed: queues.Err != nil, Hour: hour.Value,
 		Findings: p.Doctor.faults, Failures: p.Doctor.failures, Warnings: p.Doctor.warnings, Unknown: p.Doctor.unknown, DoctorFailed: p.Doctor.failed,
 		DoctorName: "the health checks"}
+	all.Findings = slices.Concat(all.Findings, p.Doctor.untested)
 	all.Complete = p.Doctor.Absence == "" && !p.Doctor.outdated && !queues.At.IsZero()
 	p.Verdict, p.Figures = all.Verdict(), all.Figures()
 	if isRelay(links) {

@@ -37,6 +37,8 @@ type diagnosis struct {
 	failures, warnings int64 // count causes, not their effects
 	faults             []*doctorv1.Finding
 	unknown            int64
+	// untested has a finding for each sign-in that this node has not tested yet.
+	untested []*doctorv1.Finding
 	// failed says that the last question got an error, and outdated that link state or the configuration has changed since.
 	failed, outdated bool
 }
@@ -74,6 +76,7 @@ func latestDiagnosis(r *request, m *topologyv1.ShowResponse) func() diagnosis {
 		return examination{answer, links, m.GetDirectoryRevision(), rewordFrozen(r, answer.GetFindings())}, err
 	}
 	read := latest(r, "doctor", doctorWhenWell, ask)
+	readSignIns := latestSignIns(r, m)
 	return func() diagnosis {
 		last := read()
 		// The page does not wait for these two. A later picture has their answer.
@@ -83,7 +86,10 @@ func latestDiagnosis(r *request, m *topologyv1.ShowResponse) func() diagnosis {
 			latest(r, "doctor", doctorWhenFailing, ask)
 		}
 		moved := last.Value.links != links
+		own := readSignIns()
+		last.Value.ExamineResponse = withLaterFaults(last.Value.ExamineResponse, own)
 		d := newDiagnosis(last, moved, r.now)
+		d.untested = slices.DeleteFunc(slices.Clone(own), func(f *doctorv1.Finding) bool { return !doctor.IsUntested(f) })
 		d.failed = last.Err != nil
 		d.outdated = moved || last.Value.revision != m.GetDirectoryRevision()
 		return d

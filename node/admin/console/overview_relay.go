@@ -98,6 +98,8 @@ func (f relayFacts) providerState(k *topologyv1.Connector, object string) (s sta
 		return state{warning, degradedWord}, verify.DegradedReason(k)
 	case fault != nil:
 		return state{warning, "needs attention"}, firstSentence(fault.GetText())
+	case slices.ContainsFunc(f.doctor.untested, func(u *doctorv1.Finding) bool { return u.GetObject() == object }):
+		return state{idle, "not tested yet"}, "The node has not signed in since its start or the last change."
 	case hour.GetMessages() == 0 && hour.GetFailed()+hour.GetDeferred() > 0:
 		return state{warning, "has taken no mail in the last hour"}, carried(hour, "hour")
 	case unknown != "":

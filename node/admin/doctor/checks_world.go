@@ -152,7 +152,8 @@ var worldChecks = []Check{
 		Passed: "No smart host refuses its credentials. Only a sent message shows that the account may send.",
 		Impact: Hurts, OfWarning: Endangers, Title: "the sign-in at a smart host fails",
 		Explanation: "Each bridgehead signs in once, at the first smart host that answers. To keep the account from being locked, " +
-			"a refused password is not tried again for five minutes, unless the password file or the connector changes. " +
+			"a refused password is not tried again for five minutes, even after a restart, unless the password file or the connector changes. " +
+			"Each node also [signs in by itself](../providers.md#when-is-the-sign-in-tested) at its start and after such a change. " +
 			"With [OAuth](../providers.md#what-if-the-sign-in-fails), the check requests a new token, " +
 			"so it finds an expired secret while the token in use still works."},
 	smartHostRecoveredCheck,

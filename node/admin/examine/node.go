@@ -38,7 +38,8 @@ type Node struct {
 
 	smartHostLogins logins[[]doctor.HostAnswer]
 	sourceLogins    logins[doctor.SourceAnswer]
-	lastTry         atomic.Pointer[smartHostTry]
+	tries           lastTries
+	refusals        refusals
 	// refusedUsers holds the set of addresses that the mailbox store has refused in the last run.
 	refusedUsers atomic.Value
 	// faultyDomains holds the set of objects for which the last check of the domains has found a fault.
@@ -50,7 +51,10 @@ type Node struct {
 // Examine runs the node's checks with these codes, or all of them if there is no code.
 func (n *Node) Examine(ctx context.Context, codes []string) []*doctorv1.Finding {
 	found := Run(ctx, n.Stages.Self.Name, n.Exams(), Only(codes))
-	return append(found, doctor.BeyondQuick(codes, n.standingFailures())...)
+	if !doctor.AsksStanding(codes) {
+		return found
+	}
+	return append(found, n.Standing(ctx)...)
 }
 
 // Codes returns the codes of the checks that Examine can run.

@@ -11,11 +11,9 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/border/milter"
 	"github.com/postroad/postroad/node/inbound/vserver"
@@ -37,9 +35,6 @@ func (w *world) smartHosts(ctx context.Context) []doctor.Finding {
 		return skipAll(smartHostChecks(), "The node sends to no smart host that should answer at all times.")
 	}
 	found := doctor.JudgeNextHops(hops)
-	if !errors.Is(ctx.Err(), context.Canceled) { // a caller who hangs up says nothing about the smart host
-		w.lastTry.Store(&smartHostTry{time.Now(), slices.Clone(found)})
-	}
 	for _, e := range w.exits() {
 		works := func(h doctor.NextHop) bool { return h.Works() && slices.Contains(h.Objects, e.Object.String()) }
 		if w.Stages.FailedLast(e.Hop) && slices.ContainsFunc(hops, works) {
@@ -55,49 +50,6 @@ func (w *world) lmtpServers(ctx context.Context) []doctor.Finding {
 		return skipAll([]string{doctor.LMTP}, "The node delivers to no LMTP server.")
 	}
 	return doctor.JudgeNextHops(hops)
-}
-
-// nextHops tries the hosts of all exits of a kind. Exits with the same hosts and settings share
-// one attempt.
-func (w *world) nextHops(ctx context.Context, kind mail.HopKind) (all []doctor.NextHop) {
-	var hops []mail.Hop
-	index := map[string]int{}
-	for _, e := range w.exits() {
-		h := e.Hop
-		opening := w.conf.Opening(e.Hop.Connector)
-		spare := h.Kind == mail.HopMX && !h.ByHand && len(h.Options.Smart) > 0
-		if spare {
-			h.Kind = mail.HopSmartHost
-			h.Hosts = h.Options.Smart
-			h.Options.Smart = nil
-		}
-		if h.Kind != kind || opening.Remote || opening.Week != nil {
-			continue
-		}
-		h.Connector = mail.GUID{}
-		i, seen := index[h.Key()]
-		if !seen {
-			demo := kind == mail.HopSmartHost && w.trial() && !slices.ContainsFunc(h.Hosts, func(host string) bool {
-				return !directory.IsLoopback(strings.NewReplacer("[127.", "127.", "]:", ":").Replace(host))
-			})
-			i = len(all)
-			index[h.Key()] = len(all)
-			hops = append(hops, h)
-			all = append(all, doctor.NextHop{Spare: true, Demo: demo, Account: h.Options.Account, PasswordFile: h.Options.PasswordFile, At: container.Here()})
-		}
-		all[i].Objects = append(all[i].Objects, e.Object.String())
-		all[i].Spare = all[i].Spare && spare
-	}
-	each(hops, func(i int, h mail.Hop) {
-		slices.Sort(all[i].Objects)
-		secretFile := h.Options.PasswordFile
-		if h.Options.OAuth != nil {
-			secretFile = h.Options.OAuth.Files()[0]
-		}
-		all[i].Hosts, all[i].Remembered = w.smartHostLogins.attempt(ctx, h.Key(), secretFile,
-			func(ctx context.Context) ([]doctor.HostAnswer, bool) { return w.answersOf(ctx, h) })
-	})
-	return all
 }
 
 func (w *world) answersOf(ctx context.Context, h mail.Hop) (answers []doctor.HostAnswer, refused bool) {

@@ -107,22 +107,22 @@ func TestAFailedSignInStandsUntilOneSucceeds(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "password")
 	r := newWorldRig(t, internetHost+connectorTo("a", "credentials: {user: ada, passwordFile: "+file+"}", p.address), internetZone, "192.0.2.1")
 	p.tls.Store(&tls.Config{GetCertificate: r.node.Stages.Identity.MailTLS().GetCertificate})
-	if got := r.node.standingFailures(); len(got) > 0 {
+	if got := r.node.Standing(t.Context()); len(got) != 1 || !doctor.IsUntested(got[0]) {
 		t.Errorf("before any try: %v", got)
 	}
 	if err := os.WriteFile(file, []byte("wrong"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	r.expect("FAIL smart-host-login", doctor.SmartHostLogin)
-	if err := os.WriteFile(file, []byte("right"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	got := doctor.BeyondQuick(doctor.QuickCodes(), r.node.standingFailures())
+	got := r.node.Standing(t.Context())
 	if len(got) != 1 || got[0].GetCode() != doctor.SmartHostLogin || !strings.Contains(got[0].GetText(), "last try") || p.logins.Load() != 1 {
 		t.Errorf("after %d sign-ins: %v, want the failure of the only one", p.logins.Load(), got)
 	}
+	if err := os.WriteFile(file, []byte("right"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	r.expect("", doctor.SmartHostLogin)
-	if got := r.node.standingFailures(); len(got) > 0 {
+	if got := r.node.Standing(t.Context()); len(got) > 0 {
 		t.Errorf("after a success: %v", got)
 	}
 }

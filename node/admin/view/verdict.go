@@ -284,6 +284,10 @@ func (o Overview) Verdict() Verdict {
 	messages(Idle, w.Retrying, "waits for another attempt", "wait for another attempt")
 	count(Idle, "/queues", w.Files, "file waits to be picked up", "files wait to be picked up")
 	notes := len(all) - troubles
+	untested := slices.ContainsFunc(o.Findings, doctor.IsUntested)
+	if untested && troubles+len(faults) > 0 {
+		all = append(all, Remark{Idle, notTested, "#doctor"})
+	}
 	from := " from " + cmp.Or(o.DoctorName, "doctor")
 	count(Warning, "#doctor", o.Warnings-int64(len(steps)), "warning"+from, "warnings"+from)
 
@@ -293,6 +297,8 @@ func (o Overview) Verdict() Verdict {
 		return Verdict{level, sentence(all[:said]), all[said:]}
 	case len(faults) > 0:
 		return Verdict{Warning, "Warning: " + warningHeadline(faults[0].Cause) + ".", all}
+	case untested:
+		return Verdict{Warning, "No fault was found, but " + notTested + ".", all}
 	case o.Unknown > 0:
 		return Verdict{Warning, "No fault was found, but " + syntax.Count(o.Unknown, "check") + " could not be made.", all}
 	case notes > 0 && complete:
@@ -306,6 +312,8 @@ func (o Overview) Verdict() Verdict {
 	}
 	return Verdict{Good, "All nodes and connectors are up.", all}
 }
+
+const notTested = "the sign-in at a smart host is not tested yet"
 
 // longestHeadline bounds the sentence of a finding that a verdict quotes.
 const longestHeadline = 120

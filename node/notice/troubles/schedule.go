@@ -94,6 +94,23 @@ func (w *Watch) Due(revision int64, now time.Time) (codes []string) {
 	return slices.Concat(codes, frequent) // their facts are gathered anyway
 }
 
+// takeHints returns the findings of a survey without those that the nodes have added from their own tests of smart hosts.
+// Such a finding makes its check due, unless the fault is known.
+func (w *Watch) takeHints(s Survey) []*doctorv1.Finding {
+	return slices.DeleteFunc(slices.Clone(s.Findings), func(hint *doctorv1.Finding) bool {
+		if !doctor.OfSmartHost(hint) || slices.Contains(s.Checks, hint.GetCode()) {
+			return false
+		}
+		same := func(f *doctorv1.Finding) bool {
+			return f.GetCode() == hint.GetCode() && f.GetObject() == hint.GetObject()
+		}
+		if hint.GetResult() >= doctor.Warn && !slices.ContainsFunc(w.faults, same) {
+			delete(w.ran, hint.GetCode())
+		}
+		return true
+	})
+}
+
 // Pause returns how long a channel should wait before it hears of the items. sent has the times of its
 // earlier messages.
 func Pause(items []Item, sent []time.Time, speed Speed, now time.Time) time.Duration {

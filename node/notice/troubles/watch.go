@@ -80,6 +80,7 @@ func (w *Watch) Observe(s Survey, channels []string, now time.Time) {
 	for _, code := range s.Checks {
 		w.ran[code] = now
 	}
+	s.Findings = w.takeHints(s)
 	earlier := slices.DeleteFunc(w.faults, func(f *doctorv1.Finding) bool { return w.ran[f.GetCode()].Equal(now) })
 	w.faults = slices.DeleteFunc(doctor.Fold(slices.Concat(s.Findings, earlier)), func(f *doctorv1.Finding) bool { return f.GetResult() < doctor.Warn })
 	before := w.seen

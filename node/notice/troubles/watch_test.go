@@ -133,3 +133,18 @@ func TestPortsAreTriedOftenOnlyInDoubt(t *testing.T) {
 		t.Errorf("a cluster with a silent node has %d trials in an hour, want one every 30 seconds", trials)
 	}
 }
+
+func TestANodesOwnTestMakesTheSignInDue(t *testing.T) {
+	w := NewWatch(NewLog(), 1)
+	watchFor(w, 0, time.Minute, func(time.Duration) []doctor.Finding { return nil })
+	now := epoch.Add(time.Minute)
+	if slices.Contains(w.Due(1, now), doctor.SmartHostLogin) {
+		t.Fatal("the check is due without a reason")
+	}
+	refused := []doctor.Finding{{Code: doctor.SmartHostLogin, Result: doctor.Fail, Object: "SMTPConnector/internet"}}
+	w.Observe(Survey{Checks: []string{doctor.PasswordFile}, Findings: doctor.Complete([]string{doctor.SmartHostLogin}, refused, "a")}, []string{"chat"}, now)
+	told, _ := watchFor(w, time.Minute+Round, 5*time.Minute, func(time.Duration) []doctor.Finding { return refused })
+	if !slices.Equal(told, []string{"SMTPConnector/internet"}) {
+		t.Errorf("told %q", told)
+	}
+}
