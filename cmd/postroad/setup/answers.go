@@ -160,7 +160,7 @@ func (p prompter) complete(ctx context.Context, a *Answers) error {
 		return err
 	}
 	if terminal != nil && a.needsSecret() && a.ProviderSecretFile == "" && a.checkProviderFlags() == nil {
-		if err := p.ask(ctx, terminal, a.secretQuestion()); err != nil {
+		if err := p.askProviderSecret(ctx, terminal, a); err != nil {
 			return err
 		}
 	}

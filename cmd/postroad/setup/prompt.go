@@ -27,50 +27,77 @@ func (p prompter) say(format string, args ...any) { fmt.Fprintf(p.out, format+"\
 
 // ask repeats a question until the answer is valid.
 func (p prompter) ask(ctx context.Context, terminal *bufio.Scanner, q question) error {
+	// Enter must not choose a password in place of OAuth, because Microsoft is ending that sign-in.
+	insists := q.flag == "provider-tenant"
 	hint := ""
 	if q.usual != nil && q.usual() != "" {
 		hint = " [" + q.usual() + "]"
-	} else if q.mayBeEmpty() {
+	} else if q.mayBeEmpty() && !insists {
 		hint = " [none]"
 	}
 	for {
 		fmt.Fprintf(p.out, "%s%s: ", q.text, hint)
-		answered := make(chan bool, 1)
-		go func() { answered <- terminal.Scan() }() // a read does not notice Ctrl-C
-		select {
-		case <-ctx.Done():
-			return errors.New("interrupted; nothing was changed")
-		case ok := <-answered:
-			if !ok {
-				return fmt.Errorf("the question got no answer; give --%s", q.flag)
-			}
+		answer, err := readLine(ctx, terminal, q)
+		if err == nil && q.flag == "provider" && q.takesNone {
+			answer, err = p.choosePreset(ctx, terminal, answer)
 		}
-		answer := terminal.Text()
+		if err != nil {
+			return err
+		}
 		if hint == " [none]" && strings.TrimSpace(answer) == none {
 			answer = ""
 		}
-		err := q.take(answer)
-		if err == nil {
+		if insists && strings.TrimSpace(answer) == "" {
+			p.say("  a value is required: register an application in Microsoft Entra, as providers.md in the manual describes")
+			continue
+		}
+		if err = q.take(answer); err == nil {
 			return nil
 		}
 		p.say("  %v", err)
 	}
 }
 
+// readLine waits for the next line of the answer to a question.
+func readLine(ctx context.Context, terminal *bufio.Scanner, q question) (string, error) {
+	answered := make(chan bool, 1)
+	go func() { answered <- terminal.Scan() }() // a read does not notice Ctrl-C
+	select {
+	case <-ctx.Done():
+		return "", errors.New("interrupted; nothing was changed")
+	case ok := <-answered:
+		if !ok {
+			return "", fmt.Errorf("the question got no answer; give --%s", q.flag)
+		}
+	}
+	return terminal.Text(), nil
+}
+
+// hideInput switches the terminal's echo off until restore is called.
+func (p prompter) hideInput() (restore func(), err error) {
+	f, ok := p.terminal.(*os.File)
+	if !ok {
+		return func() {}, nil
+	}
+	was, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
+	if err != nil {
+		return nil, err
+	}
+	silent := *was
+	silent.Lflag &^= unix.ECHO
+	if err := unix.IoctlSetTermios(int(f.Fd()), unix.TCSETS, &silent); err != nil {
+		return nil, err
+	}
+	return func() { _ = unix.IoctlSetTermios(int(f.Fd()), unix.TCSETS, was) }, nil // it has just worked
+}
+
 // askSecret reads a line from the terminal without an echo.
 func (p prompter) askSecret(ctx context.Context, prompt string) ([]byte, error) {
-	if f, ok := p.terminal.(*os.File); ok {
-		was, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
-		if err != nil {
-			return nil, err
-		}
-		silent := *was
-		silent.Lflag &^= unix.ECHO
-		if err := unix.IoctlSetTermios(int(f.Fd()), unix.TCSETS, &silent); err != nil {
-			return nil, err
-		}
-		defer func() { _ = unix.IoctlSetTermios(int(f.Fd()), unix.TCSETS, was) }() // it has just worked
+	restore, err := p.hideInput()
+	if err != nil {
+		return nil, err
 	}
+	defer restore()
 	fmt.Fprint(p.out, prompt)
 	defer p.say("")
 	typed := make(chan []byte, 1)

@@ -44,7 +44,7 @@ func (a *Answers) providerQuestions() []question {
 	namesUser := func() bool { return a.provider().NeedsCredentials() && !a.provider().OneSender }
 	all := []question{
 		{flag: "provider", value: &a.Provider, check: a.checkProvider, asked: func() bool { return relay() && a.SmartHost == "" },
-			text: "The provider that takes your mail: " + strings.Join(Providers(), ", ") + ".\nFor another mail server, answer none"},
+			text: "The provider that takes your mail: Microsoft 365, Google, Amazon SES, or the name of a preset.\nFor another mail server, answer none"},
 		{flag: "smart-host", value: &a.SmartHost, text: "The smart host that takes outbound mail, as HOST or HOST:PORT", check: a.checkSmartHost,
 			asked: func() bool { return a.Provider == "" || a.lacksTenantHost() }, needed: a.lacksTenantHost,
 			lacking: "the MX host that the Microsoft 365 admin center shows, because it cannot be derived from this domain"},
@@ -57,7 +57,7 @@ func (a *Answers) providerQuestions() []question {
 			asked: func() bool { return namesUser() || relay() && a.Provider == "" && a.SmartHost != "" }, needed: namesUser,
 			lacking: "the user name of your SMTP credentials"},
 		{flag: "provider-tenant", value: &a.ProviderTenant, check: a.checkTenant,
-			text:  "Your tenant for OAuth, such as example.onmicrosoft.com. Only a sign-in with a password needs none",
+			text:  "Your tenant for OAuth, such as example.onmicrosoft.com",
 			asked: func() bool { return usesEntra(a.provider()) }, needed: a.needsTenant,
 			lacking: "OAuth needs both the tenant and the client ID, and " + providersThat(takesOnlyEntra) + " takes no password; " +
 				"register an application in Microsoft Entra"},
@@ -79,6 +79,8 @@ func (a *Answers) checkProvider(s string) (string, error) {
 		return "", errors.New("is for a relay, and this host has the type internet; leave one of the two out")
 	case slices.Contains(Providers(), s):
 		return s, nil
+	case len(presetsOf(s)) > 0:
+		return "", fmt.Errorf("is no preset; did you mean %s? See providers.md in the manual", strings.Join(presetsOf(s), " or "))
 	case len(similar) > 0:
 		return "", fmt.Errorf("is no provider; did you mean %s?", strings.Join(similar, " or "))
 	}

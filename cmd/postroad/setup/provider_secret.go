@@ -47,7 +47,8 @@ func (a *Answers) secretQuestion() question {
 	if a.ProviderTenant != "" {
 		what = "the value of the client secret"
 	}
-	return question{flag: secretFlag, value: &a.ProviderSecretFile, text: "The file with " + what, lacking: "a file with " + what, check: a.readSecret}
+	return question{flag: secretFlag, value: &a.ProviderSecretFile, text: "Type the path of a file with " + what + ", or paste that secret",
+		lacking: "a file with " + what, check: a.readSecret}
 }
 
 const secretFlag = "provider-secret-file"

@@ -174,9 +174,9 @@ func TestBadProviderFlags(t *testing.T) {
 func TestProviderDialogue(t *testing.T) {
 	file := secretIn(t, "hush")
 	for typed, want := range map[string]Answers{
-		"microsoft365-connector|" + devices:         {Provider: "microsoft365-connector", Sender: devices},
-		"google-relay|":                             {Provider: "google-relay"},
-		"gmial|gmail||" + devices + "|hush|" + file: {Provider: "gmail", Sender: devices, SecretKind: secretPassword},
+		"microsoft365-connector|" + devices:            {Provider: "microsoft365-connector", Sender: devices},
+		"google-relay|":                                {Provider: "google-relay"},
+		"gmial|gmail||" + devices + "|hush|no|" + file: {Provider: "gmail", Sender: devices, SecretKind: secretPassword},
 		"microsoft365-submission|" + devices + "|example.com||" + clientID + "|" + file: {
 			Provider: "microsoft365-submission", Sender: devices, ProviderTenant: "example.com", ProviderClientID: clientID, SecretKind: secretPassword},
 		"microsoft365-submission|" + devices + "|none|" + file: {Provider: "microsoft365-submission", Sender: devices, SecretKind: secretPassword},
