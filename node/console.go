@@ -118,7 +118,6 @@ func (w *webConsole) open(n *Node, p *parts, v view) error {
 	p.port(func() { _ = l.Close() })
 	p.add("console's port", func() { _ = l.Close() })
 	bound := l.Addr().(*net.TCPAddr)
-	w.listener = console.Limit(l)
 	w.loopback = bound.IP.IsLoopback()
 	switch {
 	case len(cfg.Names) > 0:
@@ -126,14 +125,16 @@ func (w *webConsole) open(n *Node, p *parts, v view) error {
 	case !w.loopback:
 		host = fqdn
 	}
+	own := net.JoinHostPort(host, fmt.Sprint(bound.Port))
 	scheme := "http://"
+	w.listener = console.Limit(l)
 	if !w.loopback || cfg.Cert != "" {
 		scheme = "https://"
-		w.listener = tls.NewListener(w.listener, n.consoleTLS(certificate))
+		w.listener = tls.NewListener(console.Limit(w.console.Redirecting(l, own)), n.consoleTLS(certificate))
 		w.certificate = certificate
 		w.showsOwn = cfg.Cert == ""
 	}
-	w.origin = scheme + net.JoinHostPort(host, fmt.Sprint(bound.Port))
+	w.origin = scheme + own
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
@@ -37,6 +38,8 @@ type Completion struct {
 	More bool
 	// Unread names the lists of known things that could not be read in full.
 	Unread []string
+	// Back is the time of the oldest mail whose recipients were looked at. It is zero if no older mail is left in the period.
+	Back time.Time
 }
 
 // Sentence says what was searched for in place of the typed text. It is empty if nothing was.
@@ -54,6 +57,10 @@ func (c Completion) Sentence() string {
 	} else if len(empty) > 0 {
 		parts = append(parts, fmt.Sprintf("Searched for “%s” and for %s.", c.Typed, strings.Join(empty, " and ")))
 	}
+	if !c.Back.IsZero() {
+		parts = append(parts, "Recipients were looked up in the mail since "+c.Back.Format("2006-01-02 15:04:05 MST")+
+			". For older mail, type the whole address, or let the search end at that time.")
+	}
 	if len(c.Unread) > 0 {
 		parts = append(parts, "More may fit, because not all "+strings.Join(c.Unread, " and ")+" could be read.")
 	}
@@ -70,8 +77,7 @@ func SearchCompleting(ctx context.Context, conn grpc.ClientConnInterface, req *t
 		return m, c, err
 	}
 	c = Completion{Typed: req.GetText()}
-	matches, unread := knownMatches(ctx, conn, req)
-	c.Unread = unread
+	matches := c.knownMatches(ctx, conn, req)
 	// A text that is the whole name of something never stands for a longer name.
 	best := slices.IndexFunc(matches, func(m Match) bool { return m.fit != matches[0].fit })
 	if best < 0 {

@@ -78,26 +78,33 @@ func fitOfWord(text, word string) (best fit) {
 	}
 }
 
-// knownMatches asks for all lists at once. Among equal fits, the names that an administrator has
+// knownMatches asks for all lists at once, and then for recent recipients if no person fits. Among equal fits, the names that an administrator has
 // given come before the names that clients have chosen.
-func knownMatches(ctx context.Context, conn grpc.ClientConnInterface, req *trackingv1.SearchRequest) (matches []Match, unread []string) {
+func (c *Completion) knownMatches(ctx context.Context, conn grpc.ClientConnInterface, req *trackingv1.SearchRequest) []Match {
 	ctx, cancel := context.WithTimeout(ctx, knownWithin)
 	defer cancel()
 	p := partOf(req.GetText())
-	var people, accounts, devices, greeted, senders []Match
-	var whole [4]bool
+	var people, accounts, devices, greeted, senders, recipients []Match
+	whole := [5]bool{4: true}
 	var wg sync.WaitGroup
 	wg.Go(func() { people, whole[0] = knownPeople(ctx, conn, p) })
 	wg.Go(func() { devices, greeted, whole[1] = knownDevices(ctx, conn, p) })
 	wg.Go(func() { accounts, whole[2] = knownAccounts(ctx, conn, p) })
 	wg.Go(func() { senders, whole[3] = recentSenders(ctx, conn, p, req) })
 	wg.Wait()
-	for i, list := range []string{"people", "devices", "accounts", "senders"} {
+	if people = ranked(people); len(people) == 0 {
+		pages := arrivalPages
+		if len(ranked(slices.Concat(devices, accounts, senders, greeted))) > 0 {
+			pages = 1
+		}
+		recipients, c.Back, whole[4] = recentRecipients(ctx, conn, p, req, pages)
+	}
+	for i, list := range []string{"people", "devices", "accounts", "senders", "recipients"} {
 		if !whole[i] {
-			unread = append(unread, list)
+			c.Unread = append(c.Unread, list)
 		}
 	}
-	return ranked(slices.Concat(people, devices, accounts, senders, greeted)), unread
+	return ranked(slices.Concat(people, devices, accounts, senders, greeted, recipients))
 }
 
 func objectsWith(ctx context.Context, conn grpc.ClientConnInterface, kind string, p part) (found []*directoryv1.Object, whole bool) {

@@ -17,7 +17,6 @@ import (
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/mail"
-	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -36,12 +35,15 @@ const (
 	downloadWithin = 2 * findWithin
 	maxFound       = 100
 	// zonedTime names the zone, because the reader may sit in another one than the node.
-	zonedTime = "2006-01-02 15:04:05 MST"
+	zonedTime   = "2006-01-02 15:04:05 MST"
+	zonedMinute = "2006-01-02 15:04 MST"
 )
 
 type findings struct {
 	Since, Zone, Problem string
 	Periods, States      []searchChoice
+	Longest              searchChoice
+	Beginning            string
 	Subjects, Searched   bool
 	NoSubjects           bool // the organisation is known to record none
 	Messages             []foundMessage
@@ -88,9 +90,11 @@ func unknownOthers(m *trackingv1.MessageSummary) []fate {
 }
 
 func findPage(r *request) (*content, error) {
-	f := &findings{Since: cmp.Or(r.FormValue("since"), "1d"), States: searchStates(), NoSubjects: recordsNoSubjects(r)}
+	kept := recordsOf(r)
+	f := &findings{Since: kept.within(cmp.Or(r.FormValue("since"), "1d")), States: searchStates(), NoSubjects: kept.lackSubjects(),
+		Longest: kept.longest(), Beginning: kept.beginning(r.now)}
 	f.Subjects = !f.NoSubjects && r.who.Role.Includes(trust.RoleAdmin) // only administrators may see subjects
-	f.Periods = searchPeriods(f.Since)
+	f.Periods = kept.periods(f.Since)
 	f.Zone = r.now.Format("MST")
 	c := &content{title: "Find a message", template: "find", data: f}
 	var m *trackingv1.SearchResponse
@@ -122,12 +126,6 @@ func findPage(r *request) (*content, error) {
 		f.Messages = append(f.Messages, newFoundMessage(s))
 	}
 	return c, nil
-}
-
-// recordsNoSubjects is false without an answer, so that a page claims nothing. The search itself reports the fault.
-func recordsNoSubjects(r *request) bool {
-	m, err := directoryv1.NewDirectoryServiceClient(r.conn).Get(r.Context(), &directoryv1.GetRequest{Kind: directory.KindOrganization})
-	return err == nil && !slices.ContainsFunc(m.GetObjects(), func(o *directoryv1.Object) bool { return o.GetOrganization().GetTracking().GetSubjects() })
 }
 
 func newFoundMessage(s *trackingv1.MessageSummary) foundMessage {

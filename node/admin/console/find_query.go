@@ -23,18 +23,6 @@ import (
 // searchChoice is one option of a list in the search form.
 type searchChoice struct{ Value, Label string }
 
-// today is the period since midnight in the node's time zone.
-const today = "today"
-
-// searchPeriods adds the period in use to the list, because a link from Traffic may name another.
-func searchPeriods(since string) []searchChoice {
-	all := []searchChoice{{"1h", "Last hour"}, {today, "Today"}, {"1d", "Last 24 hours"}, {"7d", "Last 7 days"}, {"30d", "Last 30 days"}}
-	if !slices.ContainsFunc(all, func(c searchChoice) bool { return c.Value == since }) {
-		all = append(all, searchChoice{since, "Last " + since})
-	}
-	return all
-}
-
 func searchStates() []searchChoice {
 	return []searchChoice{{"", "Any"}, {"refused", "Refused"}, {"failed", "Not delivered"}, {"held", "Frozen"},
 		{"deferred,queued", "Waiting or delayed"}, {"deferred", "Delayed"}, {"sent,delivered", "Sent or delivered"}, {"unknown", "Unknown"}}

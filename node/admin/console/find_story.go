@@ -78,7 +78,7 @@ func storyPage(r *request) (*content, error) {
 	if err != nil && status.Code(err) != codes.NotFound {
 		return nil, err
 	}
-	s := &story{ID: originIn(trace.GetEvents(), id), NoSubjects: recordsNoSubjects(r)}
+	s := &story{ID: originIn(trace.GetEvents(), id), NoSubjects: recordsOf(r).lackSubjects()}
 	missing := map[string]string{}
 	maps.Copy(missing, trace.GetMissing())
 	own := eventsOf(trace.GetEvents(), s.ID)

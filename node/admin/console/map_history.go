@@ -20,6 +20,14 @@ type routingHistory struct {
 	Earlier, Later string
 }
 
+// Begins is the time of the oldest change that the node has kept, or empty.
+func (h *routingHistory) Begins() string {
+	if len(h.All) == 0 {
+		return ""
+	}
+	return h.All[len(h.All)-1].Time
+}
+
 type tableChange struct {
 	*topologyv1.TableChange
 	At, Time string

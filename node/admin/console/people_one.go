@@ -220,6 +220,7 @@ const (
 // recentMail is the data of the part "recent-mail".
 type recentMail struct {
 	Of, Search, Problem string
+	Kept                string // the period of Search, in words
 	Table               table
 }
 
@@ -227,7 +228,9 @@ type recentMail struct {
 func findRecentMail(r *request, of string) (recent recentMail, gaps []string) {
 	ctx, cancel := context.WithTimeout(r.Context(), recentMailWithin)
 	defer cancel()
-	recent = recentMail{Of: of, Search: link("/find", "q", of, "since", "7d"), Table: plainTable(view.NewTable("FROM", "TO", "TIME", "STATE"))}
+	kept := recordsOf(r).longest()
+	recent = recentMail{Of: of, Search: link("/find", "q", of, "since", kept.Value), Kept: kept.Label,
+		Table: plainTable(view.NewTable("FROM", "TO", "TIME", "STATE"))}
 	m, err := client.Search(ctx, r.conn, &trackingv1.SearchRequest{Summary: true, AllNodes: true, Text: of, Limit: recentMessages,
 		SinceUnixUs: r.now.AddDate(0, 0, -1).UnixMicro()})
 	if err != nil {

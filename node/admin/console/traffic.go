@@ -32,6 +32,7 @@ const (
 
 type trafficPage struct {
 	Since   string
+	Begins  string // the start of the first step that is counted
 	Periods []string
 	Figures []keyFigure
 	Chart   flowChart
@@ -87,6 +88,7 @@ func loadTraffic(r *request) (*content, error) {
 	}
 	p.Chart = newFlowChart("Mail in and out", top)
 	if top.Value != nil {
+		p.Begins = time.UnixMilli(top.Value.GetSinceUnixMs()).Format(zonedMinute)
 		t := top.Value.GetTotals()
 		errors := link("/traffic", "since", r.Form.Get("since"), "table", "errors")
 		p.Figures = []keyFigure{

@@ -1,0 +1,35 @@
+package providers
+
+import (
+	"testing"
+
+	"github.com/postroad/postroad/test/e2e/harness"
+)
+
+// Nobody sends mail or runs doctor, until the last step.
+func TestStatusFollowsTheSecretWithoutMail(t *testing.T) {
+	provider, settings, passwordFile := startMicrosoft(t, 0)
+	c := harness.Up(t, oneRelay)
+	c.Apply(connector(settings)).OK(t)
+	shows(t, c, "status", "!not tested yet", "!smart-host")
+
+	harness.WriteFile(t, passwordFile, "mistyped\n")
+	shows(t, c, "status", "smart-host-login SMTPConnector/internet", "!All is well")
+	for range 2 {
+		c.Kill("relay")
+		c.StartNode("relay")
+		shows(t, c, "status", "smart-host-login SMTPConnector/internet", "!All is well")
+	}
+	refused := 0
+	for _, n := range provider.Refusals() {
+		refused += n
+	}
+	if refused != 1 {
+		t.Errorf("the provider has refused %v, want one sign-in", provider.Refusals())
+	}
+
+	harness.WriteFile(t, passwordFile, "secret\n")
+	shows(t, c, "status", "!not tested yet", "!smart-host")
+	harness.Must(t, c.Send("relay", mailbox, "scan@example.test", "", "maria.hansen@partner.test"))
+	shows(t, c, "track find hansen", "maria.hansen@partner.test")
+}
