@@ -66,3 +66,5 @@ func TestSurveyIsShortAndOpensNoConnection(t *testing.T) {
 		t.Error("the check of the path has opened no connection")
 	}
 }
+
+func (fixedExaminer) Standing(context.Context) []*doctorv1.Finding { return nil }
