@@ -63,8 +63,8 @@ mail host, run "postroad init". To manage servers that are running, use the prog
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.AddCommand(initCommand(), joinCommand(), recoverCommand(), stewardCommand(), upCommand(), nodeCommand(), doctorCommand(), healthCommand(),
-		caCommand(), importCommand(), etcdCommand(), spoolCommand(), sendmailCommand(), localDeliveryCommand())
+	root.AddCommand(initCommand(), reconfigureCommand(), joinCommand(), recoverCommand(), stewardCommand(), upCommand(), nodeCommand(), doctorCommand(),
+		healthCommand(), caCommand(), importCommand(), etcdCommand(), spoolCommand(), sendmailCommand(), localDeliveryCommand())
 	root.AddCommand(&cobra.Command{Use: "version", Short: "Print the version", Args: cobra.NoArgs, Run: func(cmd *cobra.Command, _ []string) {
 		fmt.Fprintln(cmd.OutOrStdout(), "postroad version", root.Version)
 	}})

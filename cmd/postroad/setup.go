@@ -46,8 +46,9 @@ Without systemd, as in a container, add --foreground. The command then runs etcd
 SIGTERM or SIGINT. The same command starts them again later.
 
 Each flag can also come from the environment, such as --relay-networks from POSTROAD_RELAY_NETWORKS.
-A container follows changes of the provider, the sender, the secret, the smart host and the relay
-networks at its next start. A variable with a mistyped name is reported, also by doctor.`,
+A container follows changed variables at its next start, wholly or not at all, and a changed secret
+while it runs. A variable with a mistyped name is reported, also by doctor. Outside a container,
+"postroad reconfigure" changes a setting later.`,
 		Example: `  postroad init
   postroad init --domain example.com --hostname mail.example.com --admin ada
   postroad init --domain example.com --hostname mail.example.com --admin ada --channel slack --channel-url-file slack.url
@@ -67,25 +68,67 @@ networks at its next start. A variable with a mistyped name is reported, also by
 	f := cmd.Flags()
 	f.StringVar(&file, "file", "", "with --foreground, apply this file or folder at each start and when it changes, or none to end that "+
 		"(default in a container: /etc/postroad/organization.yaml, if it is mounted)")
-	f.StringVar(&a.Domain, "domain", "", "your mail domain")
+	changeableFlags(f, &a)
 	f.StringVar(&a.Hostname, "hostname", "", "full name of this host in DNS (default: the system's host name, in your mail domain if it has no dot)")
 	f.StringVar(&a.Address, "address", "", "IP address at which other nodes reach this host; needed only if its name does not resolve yet")
 	f.StringVar(&a.Type, "type", "", "internet for a host that has mailboxes and receives Internet mail, or relay for an inside relay (default internet, or relay with --provider)")
+	f.StringVar(&a.Organization, "organization", "", "name of the organisation (default: the first part of the domain)")
+	f.StringVar(&a.Server, "name", "", "name of this host's Server object (default: the first part of the host name)")
+	f.StringVar(&a.Group, "group", "", "name of this host's routing group, that is, its site (default office)")
+	return cmd
+}
+
+func reconfigureCommand() *cobra.Command {
+	var a setup.Answers
+	var overwrite bool
+	cmd := &cobra.Command{
+		Use:   "reconfigure",
+		Short: "Change the provider, its secret, or another setting of init",
+		Long: `Change settings that "postroad init" has made, while the node runs. Run the command as root.
+
+Give only the flags that change. A flag that you leave out keeps its value, and the value none removes
+a setting. With another --provider, the user, tenant, client ID, region and smart host of the old
+provider are removed.
+
+The command first signs in with the new provider or secret. If that fails, it changes nothing. It then
+makes the whole change at once, and lets waiting mail leave. If the node reaches the provider through
+a proxy, give this command the same HTTPS_PROXY.
+
+A field that somebody has changed with postroadctl or in the console keeps its value. If the flags
+change that same field, the command names both values and changes nothing, unless you add --overwrite.
+
+Run the command on the host on which init ran. It names the files that further hosts need. With only
+--provider-secret-file, it also works on those hosts. A container follows its variables instead.`,
+		Example: `  postroad reconfigure --provider-secret-file provider.secret
+  postroad reconfigure --provider amazon-ses --provider-region eu-west-1 --provider-user AKIAEXAMPLE \
+      --provider-secret-file provider.secret
+  postroad reconfigure --relay-networks 10.1.0.0/16,10.2.0.0/16`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return setup.Reconfigure(cmd.Context(), &setup.Host{Out: cmd.OutOrStdout(), Log: cmd.ErrOrStderr()}, a, overwrite)
+		},
+	}
+	f := cmd.Flags()
+	changeableFlags(f, &a)
+	f.Lookup("admin").Usage = "user name of the person who gets the postmaster's mail of a relay"
+	f.BoolVar(&overwrite, "overwrite", false, "give up changes by hand that conflict with the flags")
+	return cmd
+}
+
+// changeableFlags adds the flags that init and reconfigure share.
+func changeableFlags(f *pflag.FlagSet, a *setup.Answers) {
+	f.StringVar(&a.Domain, "domain", "", "your mail domain")
 	f.StringVar(&a.SmartHost, "smart-host", "", "HOST or HOST:PORT that takes all outbound mail; with --provider, it replaces the provider's usual host")
-	providerFlags(f, &a)
+	providerFlags(f, a)
 	f.StringVar(&a.RelayNetworks, "relay-networks", "", "addresses, networks and ranges that may relay without a password, separated by commas")
 	f.StringVar(&a.Admin, "admin", "", "user name of the first administrator, who also gets the postmaster's mail (default: the user who runs sudo)")
 	f.BoolFunc("acme-agree-to-terms",
 		"get a public certificate by ACME on port 80, and agree to the authority's terms of service (Let's Encrypt: https://letsencrypt.org/repository/)",
 		func(value string) error { a.ACME = value; return nil })
 	f.StringVar(&a.ACMEURL, "acme-url", "", "URL of the ACME directory of another authority than Let's Encrypt")
-	f.StringVar(&a.Organization, "organization", "", "name of the organisation (default: the first part of the domain)")
-	f.StringVar(&a.Server, "name", "", "name of this host's Server object (default: the first part of the host name)")
-	f.StringVar(&a.Group, "group", "", "name of this host's routing group, that is, its site (default office)")
 	f.StringVar(&a.Channel, "channel", "", "type of the channel that tells you of trouble: slack, teams, ntfy, webhook, mail or heartbeat")
-	f.StringVar(&a.ChannelURLFile, "channel-url-file", "", "file with the channel's URL, which the first run copies to /etc/postroad/channel.url")
+	f.StringVar(&a.ChannelURLFile, "channel-url-file", "", "file with the channel's URL, which the command copies for the node")
 	f.StringVar(&a.ChannelTo, "channel-to", "", "address that gets the notices of --channel mail")
-	return cmd
 }
 
 func providerFlags(f *pflag.FlagSet, a *setup.Answers) {

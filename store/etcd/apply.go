@@ -42,6 +42,13 @@ func (d *Directory) Apply(ctx context.Context, objs []*directoryv1.Object, dryRu
 	return d.apply(ctx, request{want: objs}, dryRun, &record{}, d.commit)
 }
 
+// ApplyAndDelete is Apply that deletes other objects in the same transaction. These must still have the revision at
+// which they were read, and must be no recipients.
+func (d *Directory) ApplyAndDelete(ctx context.Context, objs, unwanted []*directoryv1.Object, dryRun bool) ([]directory.Change, error) {
+	changes, _, _, err := d.apply(ctx, request{want: objs, unwanted: unwanted}, dryRun, &record{}, d.commit)
+	return changes, err
+}
+
 // ApplyLabelled is Apply for objects that get a label. With prune, all others that have it are
 // deleted.
 func (d *Directory) ApplyLabelled(ctx context.Context, objs []*directoryv1.Object, label string,

@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -47,6 +48,8 @@ type request struct {
 	want  []*directoryv1.Object
 	label string
 	prune bool
+	// unwanted are deleted, if they are still as they were read.
+	unwanted []*directoryv1.Object
 }
 
 // plan reads what the objects depend on, merges and validates.
@@ -68,8 +71,8 @@ func (d *Directory) plan(ctx context.Context, req request) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !req.prune {
-		stale = nil
+	if stale, err = p.deletions(req, stale); err != nil {
+		return nil, err
 	}
 	want = directory.PlaceConnectors(want, p.config, stale)
 	author, _ := ctx.Value(directory.AuthorKey{}).(directory.Author)
@@ -120,6 +123,21 @@ func (d *Directory) plan(ctx context.Context, req request) (*plan, error) {
 	err = d.complete(ctx, p, want)
 	p.warnings = slices.Concat(conflicts, p.warnings, directory.Reverted(p.changes), directory.KeptAPIKeys(p.changes))
 	return p, err
+}
+
+// deletions returns what a request deletes. stale are the deletions of the objects that have left its label.
+func (p *plan) deletions(req request, stale []directory.Change) ([]directory.Change, error) {
+	if !req.prune {
+		stale = nil
+	}
+	for _, o := range req.unwanted {
+		current := p.config[directory.KeyOf(o)]
+		if current == nil || current.GetMetadata().GetRevision() != o.GetMetadata().GetRevision() {
+			return nil, fmt.Errorf("%s: %w", directory.KeyOf(o), directory.ErrConflict)
+		}
+		stale = append(stale, directory.Change{Action: directoryv1.Action_ACTION_DELETED, Before: current})
+	}
+	return stale, nil
 }
 
 // address has the policies give their addresses: to all recipients if a policy is among the

@@ -38,8 +38,7 @@ func TestChangedFlagKeepsCompleteAddressesThatCameLater(t *testing.T) {
 	_, _, _, err = d.Apply(t.Context(), []*directoryv1.Object{mx}, false)
 	noError(t, err)
 
-	f.answers.RelayNetworks = "10.2.0.0/16"
-	noError(t, f.applyFlags(t.Context(), d))
+	f.restart(t, Answers{RelayNetworks: "10.2.0.0/16"})
 	d.relaysFor(t, "10.2.0.0/16")
 	if mx, err = d.Get(t.Context(), directory.KindVirtualServer, "mx"); err != nil || !mx.GetVirtualServer().GetCompleteAddresses() {
 		t.Errorf("mx is %v, %v", mx, err)

@@ -69,7 +69,7 @@ func renewContext(a Answers, now time.Time) (*contexts.Context, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := cmp.Or(file.Find(contexts.NameFor(trust.Name{Organization: a.Organization, Name: a.Admin})), file.Find(file.Current))
+	c := cmp.Or(file.Find(contexts.NameFor(trust.Name{Organization: a.Organization, Name: a.contextOwner()})), file.Find(file.Current))
 	if c == nil {
 		return nil, fmt.Errorf("%s has %w", path, errNoContext)
 	}

@@ -43,7 +43,7 @@ type Answers struct {
 	// Channel is the type of the first channel for notices, or empty.
 	Channel   string `json:"channel,omitempty"`
 	ChannelTo string `json:"channelTo,omitempty"`
-	// ChannelURLFile is read by the first run only. The URL is a secret, so it is not stored with the answers.
+	// ChannelURLFile is read and copied. The URL is a secret, so it is not stored with the answers.
 	ChannelURLFile string `json:"-"`
 	channelURL     string
 	// RepairsLineEnds is no flag. It is false on a host that was set up without that setting, so that
@@ -60,6 +60,13 @@ type Answers struct {
 	SparesSigned  bool `json:"sparesSigned,omitempty"`
 	// DistrustsOwnAddress is no flag either. It is false in an organisation that was founded without that setting.
 	DistrustsOwnAddress bool `json:"distrustsOwnAddress,omitempty"`
+	// RemovesOmitted is no flag either. It is false in a container whose relay networks, smart host, channel and ACME stay when their variables are left out.
+	RemovesOmitted bool `json:"removesOmitted,omitempty"`
+	// LaterIdentity and LaterChannel say that the sign-in or the channel has changed since the first run, and so has the name of its copy.
+	LaterIdentity bool `json:"laterIdentity,omitempty"`
+	LaterChannel  bool `json:"laterChannel,omitempty"`
+	// FirstAdmin is the Admin of the first run, if that has changed since.
+	FirstAdmin string `json:"firstAdmin,omitempty"`
 	// Typed says that the answers come from the dialogue, so that the flags of a later start do not describe the whole host.
 	Typed bool `json:"typed,omitempty"`
 
@@ -74,6 +81,8 @@ type Answers struct {
 	ProviderSecretFile string `json:"-"`
 	SecretKind         string `json:"secretKind,omitempty"`
 	providerSecret     string
+	// restatesProvider says that a person has given the secret for the provider of the flags, so the connector must lead there.
+	restatesProvider bool
 	// secretsInPlace says that the objects name ChannelURLFile and ProviderSecretFile, and not their copies.
 	secretsInPlace bool
 }
@@ -95,8 +104,6 @@ type question struct {
 	// usual gives the answer that Enter stands for.
 	usual    func() string
 	optional bool
-	// takesNone says that the flag, too, may have the value none.
-	takesNone bool
 	// asked says whether the earlier answers call for the question, and needed whether they make an optional answer necessary. Both may be nil.
 	asked, needed func() bool
 	// lacking says what a missing answer should have been, where the flag's name does not.
@@ -214,7 +221,7 @@ func (q question) take(answer string) (err error) {
 	if answer == "" && q.usual != nil {
 		answer = q.usual()
 	}
-	if answer == none && q.takesNone {
+	if answer == none && q.optional {
 		answer = ""
 	}
 	switch stray := syntax.Stray(answer); {
@@ -258,7 +265,8 @@ func (a Answers) agrees(earlier Answers) error {
 			return fmt.Errorf("--%s: %w", q.flag, err)
 		}
 		if *q.value != *before[i].value {
-			return fmt.Errorf("--%s %s: an earlier run has set this host up with %s, and nothing is overwritten; leave the flag out",
+			return fmt.Errorf("--%s %s: an earlier run has set this host up with %s, and nothing is overwritten; leave the flag out, "+
+				"and change the setting with 'postroad reconfigure' when the host runs",
 				q.flag, *q.value, cmp.Or(*before[i].value, "none"))
 		}
 	}

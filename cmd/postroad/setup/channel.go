@@ -45,14 +45,7 @@ func (p prompter) completeChannel(ctx context.Context, terminal *bufio.Scanner, 
 	case strings.Contains(a.ChannelURLFile, "://"):
 		return errors.New("--channel-url-file: the flag names a file, because every user of the host can read a command line; write the URL into a file")
 	case a.ChannelURLFile != "":
-		text, err := post.ReadSecret(a.ChannelURLFile)
-		if err == nil {
-			a.channelURL, err = checkChannelURL(text)
-		}
-		if err != nil {
-			return fmt.Errorf("--channel-url-file: %w", err)
-		}
-		return nil
+		return a.readChannelURL()
 	case needsURL && terminal == nil:
 		return errors.New("--channel-url-file: a file with the channel's URL is required")
 	case needsURL:
@@ -63,6 +56,20 @@ func (p prompter) completeChannel(ctx context.Context, terminal *bufio.Scanner, 
 		return errors.New("--channel-to: an address is required with --channel mail")
 	}
 	return p.ask(ctx, terminal, question{flag: "channel-to", value: &a.ChannelTo, text: "The address that gets the notices", check: a.checkChannelTo})
+}
+
+func (a *Answers) readChannelURL() error {
+	if _, err := readMounted(a.ChannelURLFile); errors.Is(err, errReplaced) {
+		return fmt.Errorf("--channel-url-file: %w", err)
+	}
+	text, err := post.ReadSecret(a.ChannelURLFile)
+	if err == nil {
+		a.channelURL, err = checkChannelURL(text)
+	}
+	if err != nil {
+		return fmt.Errorf("--channel-url-file: %w", err)
+	}
+	return nil
 }
 
 func checkChannelURL(s string) (string, error) {

@@ -184,7 +184,7 @@ func TestFileIsWatched(t *testing.T) {
 			reports(t, h, report)
 		}
 		putFile(t, h.File, groups("a"))
-		f := &follower{host: h, answers: relayAnswers(), open: func(context.Context) (store, error) { return r, nil }}
+		f := &follower{host: h, progress: progress{Init: new(relayAnswers())}, open: func(context.Context) (store, error) { return r, nil }}
 		go f.watch(t.Context())
 		after("", "a")
 		after("")
@@ -238,7 +238,7 @@ func newFollower(t *testing.T) (*follower, unclosed) {
 	_, _, _, err = d.Apply(t.Context(), objs, false)
 	noError(t, err)
 	open := func(context.Context) (store, error) { return unclosed{d}, nil }
-	return &follower{host: newContainer(t), progress: progress{Init: &a}, answers: a, open: open}, unclosed{d}
+	return &follower{host: newContainer(t), progress: progress{Init: &a}, open: open}, unclosed{d}
 }
 
 func (d unclosed) relaysFor(t *testing.T, want string) {
@@ -276,7 +276,7 @@ func TestObjectsLeaveTheFile(t *testing.T) {
 		}
 	}
 	f.progress.File, f.host.File = f.host.File, NoFile
-	f.run(t.Context())
+	f.adoptFile(t.Context())
 	reports(t, f.host, "")
 	noError(t, d.edit(t, ownMX))
 
@@ -319,30 +319,8 @@ func TestFlagThatTheFileOverrides(t *testing.T) {
 	f, d := newFollower(t)
 	putFile(t, f.host.File, ownMX)
 	noError(t, f.applyFile(t.Context(), d, snapshotOf(t, ownMX)))
-	f.answers.RelayNetworks = "10.1.1.0/24"
-	f.adopt(t.Context())
+	f.restart(t, Answers{RelayNetworks: "10.1.1.0/24"})
 	reports(t, f.host, "VirtualServer/mx comes from "+f.host.File)
-}
-
-func TestChangedFlags(t *testing.T) {
-	f, d := newFollower(t)
-	h := f.host
-	h.File = ""
-	restart := func(a Answers) {
-		f.answers = newFounder(h).takeFlags(a, *f.progress.Init)
-		f.run(t.Context())
-		var err error
-		f.progress, err = h.readProgress()
-		noError(t, err)
-	}
-	restart(Answers{RelayNetworks: "10.2.0.0/16", Hostname: "other.example.com"})
-	d.relaysFor(t, "10.2.0.0/16")
-	reports(t, h, `--hostname: it is other.example.com, but the first start has set this host up with "relay.example.com"`)
-
-	noError(t, d.edit(t, ownMX))
-	restart(Answers{RelayNetworks: "10.3.0.0/16", Hostname: "Relay.example.com"})
-	d.relaysFor(t, "10.9.0.0/16")
-	reports(t, h, "VirtualServer/mx has been changed since")
 }
 
 func TestNodeConfigFallsBack(t *testing.T) {
@@ -395,10 +373,10 @@ func TestLeavingTheFileAsksForAMovedContext(t *testing.T) {
 	h := newContainer(t)
 	a := relayAnswers()
 	t.Setenv(contexts.PathVariable, h.etc("contexts.yaml"))
-	f := &follower{host: h, progress: progress{Init: &a, File: h.File}, answers: a,
+	f := &follower{host: h, progress: progress{Init: &a, File: h.File},
 		open: func(ctx context.Context) (store, error) { return newFounder(h).openAsAdministrator(ctx, a) }}
 	h.File = NoFile
-	f.run(t.Context())
+	f.adoptFile(t.Context())
 	reports(t, h, "has no administrator's context")
 	if cure := h.unapplied[0].Cure; !strings.Contains(cure, "Put the context back") {
 		t.Errorf("the cure is %q, and does not ask for the context", cure)

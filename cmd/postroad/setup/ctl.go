@@ -5,6 +5,7 @@ import (
 	"os/exec"
 
 	"github.com/postroad/postroad/cmd/contexts"
+	"github.com/postroad/postroad/node/admin/doctor"
 )
 
 // ctlRunner runs postroadctl against the node of this host.
@@ -28,6 +29,15 @@ func (c *ctlRunner) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd.Stdout = c.host.Out
 	cmd.Stderr = c.host.Out
 	return cmd
+}
+
+// retryConnector has the node sign in anew and send the mail that has waited for a secret. If that fails, the node's own retries do the same later.
+func (c *ctlRunner) retryConnector(ctx context.Context) {
+	for _, args := range [][]string{{"doctor", "--one", "--check", doctor.SmartHostLogin}, {"queue", "retry", "--connector", connectorName}} {
+		cmd := c.command(ctx, args...)
+		cmd.Stdout, cmd.Stderr = nil, nil
+		_ = cmd.Run()
+	}
 }
 
 // doctor ends a setup. Its findings are no failure of the setup: the DNS records cannot be there yet.

@@ -16,6 +16,7 @@
 // the command's steps, so one command cannot call the steps of another:
 //
 //	founder          `postroad init` (init.go)
+//	reconfigurer     `postroad reconfigure` (reconfigure.go)
 //	joiner           `postroad join` (join.go)
 //	rescue           `postroad recover` (recover.go and recover_*.go)
 //	rootReplacement  `postroad recover --new-authority` and `--trust` (new_authority.go)
@@ -27,5 +28,12 @@
 //	ctlRunner        runs postroadctl (ctl.go)
 //	contextSaver     stores the administrator's context (context.go)
 //
-// In the foreground, the first host also runs a follower (follow.go), which applies changed flags and a mounted file.
+// In the foreground, the first host also runs a follower (follow.go), which applies changed flags, secrets and a mounted file.
+//
+// # Later changes
+//
+// The follower and the reconfigurer make a change in the same way (change.go). The new flags revise the stored answers
+// (revise.go). The objects of the old and of the new answers are compared with the stored objects, field by field
+// (merge.go), and the result is written in one transaction or refused. Each identity has its own copy of its secret
+// (copies.go), so a refused change leaves the secret in use alone.
 package setup

@@ -1,14 +1,18 @@
 package setup
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/postroad/postroad/internal/pace"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/directory/document"
 )
 
 const (
@@ -24,75 +28,155 @@ type store interface {
 	Read(ctx context.Context, kind string, revision int64, fn func(page []*directoryv1.Object, revision int64) error) (int64, error)
 	Apply(ctx context.Context, objs []*directoryv1.Object, dryRun bool) ([]directory.Change, int64, []directory.Problem, error)
 	ApplyLabelled(ctx context.Context, objs []*directoryv1.Object, label string, prune, dryRun bool) ([]directory.Change, int64, []directory.Problem, error)
-	Delete(ctx context.Context, kind, name string, revision int64, dryRun bool) (directory.Change, int64, error)
+	ApplyAndDelete(ctx context.Context, objs, unwanted []*directoryv1.Object, dryRun bool) ([]directory.Change, error)
 	Close() error
 }
 
-// follower keeps the configuration in step with the flags and the file of `postroad init --foreground`.
+// follower keeps the configuration in step with the flags, the secrets and the file of `postroad init --foreground`.
 type follower struct {
 	host *Host
-	// progress has the answers and the file that were applied last, and answers are those of this run.
+	// progress has the answers and the file that are in effect.
 	progress progress
-	answers  Answers
+	// given are the flags of this start. Only a container follows them.
+	given Answers
 	// open connects to etcd as the first administrator.
 	open func(context.Context) (store, error)
+	// afterRenewal runs when a secret was replaced under the running node. It may be nil.
+	afterRenewal func(context.Context)
 }
+
+// flagsSource names the flags in reports.
+const flagsSource = "The changed flags"
 
 // run returns when ctx ends.
 func (f *follower) run(ctx context.Context) {
-	if f.answers != *f.progress.Init || f.host.File != f.progress.File {
-		f.adopt(ctx)
-	}
-	if f.host.follows() {
-		f.watch(ctx)
-	}
+	f.adoptFile(ctx)
+	f.watch(ctx)
 }
 
-// adopt applies what this start was given differently from the last one.
-func (f *follower) adopt(ctx context.Context) {
+// adoptFile lets go of the file of the last start, if this start has another one.
+func (f *follower) adoptFile(ctx context.Context) {
 	h := f.host
-	if f.progress.File != "" && f.progress.File != NoFile && h.File != f.progress.File {
-		err := f.with(ctx, func(d store) error { return f.leaveFile(ctx, d) })
-		cure := "Restart the container when etcd works."
-		if errors.Is(err, errNoContext) {
-			cure = "Put the context back, and restart the container. With --file " + NoFile + ", you can take the context away again afterwards."
-		}
-		h.noteUnapplied("--file", err, cure)
-		if err != nil {
-			return
-		}
+	if h.File == f.progress.File {
+		return
 	}
-	f.progress.File = h.File
-	author := context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: f.answers.Admin, Command: "postroad init"})
-	err := f.with(ctx, func(d store) error { return f.applyFlags(author, d) })
+	var err error
+	if f.progress.File != "" && f.progress.File != NoFile {
+		err = f.with(ctx, func(d store) error { return f.leaveFile(ctx, d) })
+	}
 	if err == nil {
-		f.progress.Init = &f.answers
+		f.progress.File = h.File
+		err = h.writeProgress(f.progress)
 	}
-	h.noteUnapplied("The changed flags", errors.Join(err, h.writeProgress(f.progress)),
-		"Go back to the earlier flags, and make the change in the mounted file or with `postroadctl patch KIND NAME FIELD=VALUE`.")
+	cure := "Restart the container when etcd works."
+	if errors.Is(err, errNoContext) {
+		cure = "Put the context back, and restart the container. With --file " + NoFile + ", you can take the context away again afterwards."
+	}
+	h.noteUnapplied("--file", err, cure)
 }
 
-// watch applies the file or folder now, and after each change of it or of a secret that it names.
+// watch follows the flags now and after each change of a secret that they name, and the file or folder after each of its changes.
+// It repeats what has failed, so a conflict that a person resolves needs no restart.
 func (f *follower) watch(ctx context.Context) {
-	path := f.host.File
-	w := f.host.followed()
+	file := f.host.followed()
+	followed := f.lookAtSecrets()
+	last := followed
+	repeat := time.Now()
 	for first := true; first || pace.Sleep(ctx, lookEvery); first = false {
-		files := w.Settled(time.Now())
-		if files == nil {
-			continue
+		seen := f.lookAtSecrets()
+		due := seen != followed || !repeat.IsZero() && !time.Now().Before(repeat)
+		if f.host.inImage && due && seen == last { // A file that looks the same twice is no longer being written.
+			before := *f.progress.Init
+			followed = seen
+			repeat = time.Time{}
+			if !f.followFlags(ctx) {
+				repeat = time.Now().Add(retryEvery)
+			}
+			if !first && before != *f.progress.Init {
+				file.RepeatAt(time.Now())
+			}
 		}
-		err := files.Err
-		if err == nil {
-			err = f.with(ctx, func(d store) error { return f.applyFile(ctx, d, files) })
+		last = seen
+		if f.host.follows() {
+			f.followFile(ctx, file)
 		}
-		if ctx.Err() != nil {
-			return
-		}
-		if err != nil {
-			w.RepeatAt(time.Now().Add(retryEvery))
-		}
-		f.host.noteUnapplied(path, err, fmt.Sprintf("Correct the file, which is then applied by itself. To run without a file, start with --file %s.", NoFile))
 	}
+}
+
+// lookAtSecrets returns a value that changes when a mounted secret does.
+func (f *follower) lookAtSecrets() (sums [2][sha256.Size]byte) {
+	for i, path := range []string{f.given.ProviderSecretFile, f.given.ChannelURLFile} {
+		if path != "" {
+			text, err := readMounted(path)
+			sums[i] = sha256.Sum256(fmt.Append(text, err))
+		}
+	}
+	return sums
+}
+
+// followFlags makes the change that the flags ask for, or reports why not. It says whether the host follows them now.
+func (f *follower) followFlags(ctx context.Context) bool {
+	h := f.host
+	now := *f.progress.Init
+	renewed, err := h.renewCopies(now, f.given)
+	if renewed && err == nil {
+		h.say("Took the changed secret.")
+		if f.afterRenewal != nil {
+			f.afterRenewal(ctx)
+		}
+	}
+	next, refused := now.revised(f.given, h.describesAll(f.given, now))
+	err = cmp.Or(err, refused)
+	if err == nil && (next.withoutSecrets() != now || f.progress.Pending != nil) {
+		err = f.with(ctx, func(d store) error {
+			changes, err := (&change{host: h, store: d, progress: &f.progress, command: "postroad init"}).follow(ctx, f.given)
+			h.adviseOfCopies(ctx, d, newCopies(changes))
+			return err
+		})
+	}
+	if ctx.Err() == nil {
+		h.noteUnapplied(flagsSource, err, cureOfFlags(err))
+	}
+	return err == nil
+}
+
+// cureOfFlags says what ends the refusal of a container's flags.
+func cureOfFlags(err error) string {
+	const earlier = "start the container with the earlier variables"
+	if refusal, ok := errors.AsType[*conflictError](err); ok {
+		return "To keep the value that was set by hand, " + earlier + ". To give it up, run this in the container, " +
+			"which then follows its variables within a minute:\n" + strings.Join(refusal.waysOut, "\n")
+	}
+	switch {
+	case errors.Is(err, errOfFile):
+		return "Make the change in that file, and " + earlier + "."
+	case errors.Is(err, errReplaced):
+		return "Restart the container."
+	case errors.Is(err, errNoContext):
+		return "Put the context back, or " + earlier + " and make the change with `postroadctl patch`."
+	case errors.Is(err, directory.ErrUnavailable):
+		return "The container tries again by itself. `postroadctl doctor` says why etcd does not answer."
+	}
+	return "Correct the variable, and make a new container on the same volume. A corrected file is followed without that."
+}
+
+// followFile applies the file or folder if it has changed, or a secret that it names has.
+func (f *follower) followFile(ctx context.Context, w *document.Watch) {
+	files := w.Settled(time.Now())
+	if files == nil {
+		return
+	}
+	err := files.Err
+	if err == nil {
+		err = f.with(ctx, func(d store) error { return f.applyFile(ctx, d, files) })
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	if err != nil {
+		w.RepeatAt(time.Now().Add(retryEvery))
+	}
+	f.host.noteUnapplied(f.host.File, err, fmt.Sprintf("Correct the file, which is then applied by itself. To run without a file, start with --file %s.", NoFile))
 }
 
 // with connects only for one piece of work, so that a quiet host has no further connection, and a renewed certificate is used.

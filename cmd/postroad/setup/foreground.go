@@ -27,12 +27,17 @@ func (f *founder) chooseFile(p progress) (err error) {
 }
 
 // stay starts what a first host in the foreground does beside its services. It ends with them.
-func (f *founder) stay(ctx context.Context, l launcher, p progress, a Answers) {
+func (f *founder) stay(ctx context.Context, l launcher, p progress, given Answers) {
 	c, ok := l.services.(*children)
 	if !ok || !f.inImage && f.File == "" {
 		return
 	}
-	follow := &follower{host: f.Host, progress: p, answers: a, open: func(ctx context.Context) (store, error) { return f.openAsAdministrator(ctx, a) }}
+	a := *p.Init
+	follow := &follower{host: f.Host, progress: p, afterRenewal: f.ctl.retryConnector,
+		open: func(ctx context.Context) (store, error) { return f.openAsAdministrator(ctx, a) }}
+	if f.inImage {
+		follow.given = given
+	}
 	c.running.Go(func() { follow.run(ctx) })
 	c.running.Go(func() { f.keepContext(ctx, a) })
 }

@@ -46,6 +46,7 @@ func Init(ctx context.Context, h *Host, a Answers) error {
 	}
 	defer release()
 	f := newFounder(h)
+	given := a
 	p, err := h.readProgress()
 	if err == nil {
 		err = f.chooseFile(p)
@@ -61,12 +62,9 @@ func Init(ctx context.Context, h *Host, a Answers) error {
 	case p.Init == nil && p.Server != "":
 		return fmt.Errorf("this host has joined the organisation %s as %s; 'postroad join' starts it. %s", p.Organization, p.Server, h.anew())
 	case p.Init != nil && h.inImage:
-		a = f.takeFlags(a, *p.Init)
+		a = f.restartContainer(*p.Init, given)
 	case p.Init != nil:
-		if err := a.agrees(*p.Init); err != nil {
-			return fmt.Errorf("%w. %s", err, h.anew())
-		}
-		if err := f.renewSecret(*p.Init, a.ProviderSecretFile); err != nil {
+		if err := f.repeat(p, given); err != nil {
 			return err
 		}
 		a = *p.Init
@@ -89,6 +87,7 @@ func Init(ctx context.Context, h *Host, a Answers) error {
 	}
 	h.useOwnName(p)
 	h.reportStrays()
+	h.warnOfType(given, *p.Init)
 	f.warnOfGateways(a, container.Gateways())
 	return launch(ctx, h, func(ctx context.Context, l launcher) (err error) {
 		if p.Done {
@@ -98,10 +97,48 @@ func Init(ctx context.Context, h *Host, a Answers) error {
 		}
 		if err == nil {
 			p.Done = true
-			f.stay(ctx, l, p, a)
+			f.stay(ctx, l, p, given)
 		}
 		return err
 	})
+}
+
+// restartContainer gives the node its renewed secrets before it starts, and returns the answers that the flags ask for.
+// The follower makes the change and reports a refusal. A container that ended instead would take no mail at all.
+func (f *founder) restartContainer(now, given Answers) Answers {
+	_, _ = f.renewCopies(now, given)
+	next, err := now.revised(given, f.describesAll(given, now))
+	if err == nil {
+		f.tellOfOmissions(now, given, next)
+	}
+	return next
+}
+
+// repeat checks the flags of a further run outside a container, and takes a corrected secret. The original may have been
+// deleted since, or the copy may have been replaced, and then the copy stays.
+func (f *founder) repeat(p progress, given Answers) error {
+	now := *p.Init
+	if err := given.agrees(now); err != nil {
+		if p.First != nil && given.agrees(*p.First) == nil {
+			return nil
+		}
+		return fmt.Errorf("%w. %s", err, f.anew())
+	}
+	original, gone := os.Stat(given.ProviderSecretFile)
+	copied, noCopy := os.Stat(f.etc(now.secretFile()))
+	outdated := noCopy == nil && (gone != nil || !original.ModTime().After(copied.ModTime()))
+	if given.ProviderSecretFile == "" || outdated {
+		return nil
+	}
+	next, err := now.revised(Answers{ProviderSecretFile: given.ProviderSecretFile}, false)
+	if err == nil && next.identity() != now.identity() {
+		err = fmt.Errorf("--%s: an earlier run has set this host up with another kind of secret or with none, and nothing is overwritten; "+
+			"leave the flag out, and give it to 'postroad reconfigure' when the host runs", secretFlag)
+	}
+	if err == nil {
+		_, err = f.writeCopies(next.copies())
+	}
+	return err
 }
 
 // resumeAsFirst lets the command of a lost first host run the host that `postroad recover` has put in its
@@ -120,6 +157,11 @@ func (f *founder) resumeAsFirst(ctx context.Context, p *progress, a Answers) err
 		a.EveryHostSends = true
 		a.GroupListens = a.Type == TypeRelay
 	}
+	a.SparesSigned = a.Type == TypeRelay
+	// The restored objects name these copies if the lost host had changed its sign-in or its channel.
+	if _, err := f.writeCopies(a.asLater().copies()); err != nil {
+		return err
+	}
 	if err := f.writeSecrets(&a, *p); err != nil {
 		return err
 	}
@@ -129,14 +171,17 @@ func (f *founder) resumeAsFirst(ctx context.Context, p *progress, a Answers) err
 
 // writeSecrets stores the secrets before the answers, which do not hold them.
 func (f *founder) writeSecrets(a *Answers, p progress) error {
-	if err := f.writeChannel(*a, p); err != nil || a.providerSecret == "" {
+	read := *a
+	*a = a.withoutSecrets()
+	if err := f.writeChannel(read, p); err != nil || read.providerSecret == "" {
 		return err
 	}
 	// In a container, a folder with other files than setup.json would be taken for the user's own.
 	if err := f.writeProgress(p); err != nil {
 		return err
 	}
-	return f.copySecret(a)
+	_, err := f.writeCopies(read.copies())
+	return err
 }
 
 // FirstStart tells the user of a container that has no configuration what to do.
@@ -166,13 +211,7 @@ func (f *founder) plan(ctx context.Context, a *Answers) error {
 	if err := newPrompter(f.Host).complete(ctx, a); err != nil {
 		return err
 	}
-	a.RepairsLineEnds = true
-	a.EveryHostSends = true
-	a.DistrustsOwnAddress = true
-	a.GroupListens = a.Type == TypeRelay // each host on the Internet has a name and a certificate of its own
-	a.CompletesAddresses = a.Type == TypeRelay
-	a.ReservesQuota = a.Type == TypeRelay
-	a.SparesSigned = a.Type == TypeRelay
+	a.takeNewDefaults()
 	objs, err := f.firstObjects(*a)
 	if err != nil {
 		return err
@@ -181,6 +220,18 @@ func (f *founder) plan(ctx context.Context, a *Answers) error {
 		return err
 	}
 	return errors.Join(a.checkNames(ctx, f.inImage), a.checkACMEPort(), checkContexts())
+}
+
+// takeNewDefaults switches on the settings that only a new organisation gets.
+func (a *Answers) takeNewDefaults() {
+	a.RepairsLineEnds = true
+	a.EveryHostSends = true
+	a.DistrustsOwnAddress = true
+	a.RemovesOmitted = true
+	a.GroupListens = a.Type == TypeRelay // each host on the Internet has a name and a certificate of its own
+	a.CompletesAddresses = a.Type == TypeRelay
+	a.ReservesQuota = a.Type == TypeRelay
+	a.SparesSigned = a.Type == TypeRelay
 }
 
 // found takes the steps of a first run, or those that an earlier run has left.
@@ -418,5 +469,5 @@ func (f *founder) load(ctx context.Context, l launcher, a Answers, admin context
 	if err != nil {
 		return err
 	}
-	return (&follower{host: f.Host, answers: a}).claim(ctx, d, own)
+	return (&follower{host: f.Host, progress: progress{Init: &a}}).claim(ctx, d, own)
 }

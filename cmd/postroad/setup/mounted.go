@@ -26,6 +26,8 @@ const (
 	maxMounted = 4 << 20
 )
 
+var errReplaced = errors.New("was replaced outside the container, which still sees the old file; restart the container, and better mount the file's folder")
+
 // readMounted reads a file that a user has mounted or copied into a container.
 func readMounted(path string) ([]byte, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a named pipe must not block
@@ -43,8 +45,7 @@ func readMounted(path string) ([]byte, error) {
 	case info.Size() > maxMounted:
 		return nil, fmt.Errorf("%s is larger than %d MiB; load long lists of recipients with 'postroadctl import'", path, maxMounted>>20)
 	case info.Sys().(*syscall.Stat_t).Nlink == 0:
-		return nil, fmt.Errorf("%s was replaced outside the container, which still sees the old file; "+
-			"restart the container, and better mount the file's folder", path)
+		return nil, fmt.Errorf("%s %w", path, errReplaced)
 	}
 	return io.ReadAll(io.LimitReader(f, maxMounted))
 }
@@ -107,8 +108,8 @@ func (f *follower) applyFile(ctx context.Context, d store, files *document.Snaps
 	if err != nil {
 		return err
 	}
-	f.answers.keepOffDNS(want)
-	base, err := f.objectsOf(ctx, d, f.answers)
+	f.progress.Init.keepOffDNS(want)
+	base, err := h.objectsOf(ctx, d, *f.progress.Init)
 	if err != nil {
 		return err
 	}
@@ -128,9 +129,7 @@ func (f *follower) applyFile(ctx context.Context, d store, files *document.Snaps
 		return err
 	}
 	for _, c := range changes {
-		if c.Action != directoryv1.Action_ACTION_UNCHANGED {
-			h.say("%s %s", c.Key(), strings.ToLower(strings.TrimPrefix(c.Action.String(), "ACTION_")))
-		}
+		h.tellOfChange(c)
 		h.adviseOnKey(c.After)
 	}
 	for _, w := range warnings {
@@ -145,6 +144,12 @@ func (f *follower) applyFile(ctx context.Context, d store, files *document.Snaps
 		}
 	}
 	return err
+}
+
+func (h *Host) tellOfChange(c directory.Change) {
+	if c.Action != directoryv1.Action_ACTION_UNCHANGED {
+		h.say("%s %s", c.Key(), strings.ToLower(strings.TrimPrefix(c.Action.String(), "ACTION_")))
+	}
 }
 
 func copiesOfMounted(objs []*directoryv1.Object) (own []*directoryv1.Object) {
@@ -213,17 +218,10 @@ func (f *follower) leaveFile(ctx context.Context, d store) error {
 	if err != nil || len(objs) == 0 {
 		return err
 	}
-	author := directory.Author{Who: f.answers.Admin, Command: "apply", Reason: "--file " + NoFile, Apply: &directoryv1.ApplyRequest{Edited: true, Detach: true}}
+	author := directory.Author{Who: f.progress.Init.contextOwner(), Command: "apply", Reason: "--file " + NoFile,
+		Apply: &directoryv1.ApplyRequest{Edited: true, Detach: true}}
 	_, _, _, err = d.Apply(context.WithValue(ctx, directory.AuthorKey{}, author), objs, false)
 	return err
-}
-
-// fileObjects returns the objects of the file, or none if the file is bad. watch reports that.
-func (f *follower) fileObjects() []*directoryv1.Object {
-	if !f.host.follows() {
-		return nil
-	}
-	return f.host.followed().Read().Objects
 }
 
 func isMounted(o *directoryv1.Object) bool {
@@ -240,6 +238,6 @@ func find(ctx context.Context, d store, o *directoryv1.Object) (*directoryv1.Obj
 }
 
 func (f *follower) asMounted(ctx context.Context, path string, objects int) context.Context {
-	return context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: f.answers.Admin, Command: "apply", Reason: "the mounted file",
+	return context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: f.progress.Init.contextOwner(), Command: "apply", Reason: "the mounted file",
 		Apply: &directoryv1.ApplyRequest{Files: []*directoryv1.File{{Name: path, Objects: int32(objects), Mounted: true}}}})
 }

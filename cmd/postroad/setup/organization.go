@@ -33,7 +33,7 @@ func (a Answers) organization(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	channel := filepath.Join(filepath.Dir(path), channelFile)
+	channel := filepath.Join(filepath.Dir(path), a.channelCopy())
 	secret := filepath.Join(filepath.Dir(path), a.secretFile())
 	if a.secretsInPlace {
 		channel = strconv.Quote(a.ChannelURLFile)

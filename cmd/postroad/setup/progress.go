@@ -24,6 +24,10 @@ type progress struct {
 	Server       string `json:"server,omitempty"`
 	// Init is set on the first host.
 	Init *Answers `json:"init,omitempty"`
+	// Pending are the answers of a change that etcd may or may not have made.
+	Pending *Answers `json:"pending,omitempty"`
+	// First are the answers before `postroad reconfigure` first changed them. A supervisor goes on starting init with their flags.
+	First *Answers `json:"first,omitempty"`
 	// File is the organisation file that the first host follows, or NoFile.
 	File string `json:"file,omitempty"`
 	// Token is a hash, by which a later run recognises the token that was used.

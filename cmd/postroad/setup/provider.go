@@ -67,7 +67,6 @@ func (a *Answers) providerQuestions() []question {
 	}
 	for i := range all {
 		all[i].optional = true
-		all[i].takesNone = true
 	}
 	return all
 }
@@ -217,11 +216,12 @@ func (a Answers) destination() string {
 func (a Answers) withProviderOf(given Answers, whole bool) (Answers, error) {
 	next := a
 	next.ProviderSecretFile = given.ProviderSecretFile
+	next.restatesProvider = given.restatesProvider
 	otherProvider := given.Provider != "" && !strings.EqualFold(given.Provider, cmp.Or(a.Provider, none))
 	flags := given.providerQuestions()
 	for i, q := range next.providerQuestions() {
-		// A smart host without a provider has always kept its value.
-		kept := q.value == &next.SmartHost && a.Provider == "" && !otherProvider
+		// On an older host, a smart host without a provider has always kept its value.
+		kept := q.value == &next.SmartHost && a.Provider == "" && !otherProvider && !a.RemovesOmitted
 		removed := whole || otherProvider && q.value != &next.Sender
 		if *flags[i].value != "" || removed && !kept {
 			*q.value = *flags[i].value
@@ -234,7 +234,7 @@ func (a Answers) withProviderOf(given Answers, whole bool) (Answers, error) {
 		// Otherwise a host that is meant to replace the provider would get the provider's secret.
 		return a, fmt.Errorf("--smart-host: also give --provider %s if this is a host of that provider, or else --provider %s", a.Provider, none)
 	}
-	// The copy of a secret serves for as long as the same destination is signed in to in the same way.
+	// Without a new secret, the present one serves for as long as the same destination is signed in to in the same way.
 	sameSignIn := next.destination() == a.destination() && (next.ProviderTenant == "") == (a.ProviderTenant == "")
 	if !sameSignIn || whole && !next.needsSecret() {
 		next.SecretKind = ""

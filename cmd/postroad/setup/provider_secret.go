@@ -26,19 +26,6 @@ const (
 // maxSecret is far above a certificate with its chain and key.
 const maxSecret = 64 << 10
 
-// secretFile is the name of the copy that the node reads. Each destination and each way to sign in has a name of
-// its own, because the connector changes later than the copy, or not at all, and must never send another secret as its password.
-func (a Answers) secretFile() string {
-	name := strings.ReplaceAll(a.destination(), ":", "-")
-	switch {
-	case a.SecretKind == secretCertificate:
-		name += "-certificate"
-	case a.SecretKind == secretGoogleKey || a.ProviderTenant != "":
-		name += "-oauth"
-	}
-	return name + ".secret"
-}
-
 func (a *Answers) needsSecret() bool { return a.provider().NeedsCredentials() || a.ProviderUser != "" }
 
 // secretQuestion asks for the file, and reads it.
@@ -83,6 +70,8 @@ func (a *Answers) readSecret(path string) (string, error) {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return "", fmt.Errorf("cannot be read; let the user %d read the file and its folder", os.Geteuid())
+	case errors.Is(err, errReplaced):
+		return "", errReplaced
 	case isFolder(path):
 		return "", errors.New("is a folder; Docker makes one if the source of a mount does not exist")
 	case err != nil:
@@ -131,41 +120,6 @@ func (a *Answers) kindOf(text []byte) (string, error) {
 		return "", errors.New("must hold the secret on one line, and nothing else")
 	}
 	return secretPassword, nil
-}
-
-// copySecret puts the secret where the node can read it, and takes it out of the answers.
-func (f *founder) copySecret(a *Answers) error {
-	text := a.providerSecret
-	a.providerSecret = ""
-	a.ProviderSecretFile = ""
-	if old, _ := os.ReadFile(f.etc(a.secretFile())); text == "" || string(old) == text {
-		return nil
-	}
-	return f.write(a.secretFile(), []byte(text))
-}
-
-// renewSecret lets the same command run again with a corrected secret. The original may have been deleted
-// since, or the copy may have been changed in its place, and then the copy stays.
-func (f *founder) renewSecret(a Answers, file string) error {
-	if file == "" {
-		return nil
-	}
-	if a.SecretKind == "" {
-		return fmt.Errorf("--%s: an earlier run has set this host up without a secret, and nothing is overwritten; leave the flag out", secretFlag)
-	}
-	original, gone := os.Stat(file)
-	if copied, err := os.Stat(f.etc(a.secretFile())); err == nil && (gone != nil || !original.ModTime().After(copied.ModTime())) {
-		return nil
-	}
-	kind := a.SecretKind
-	a.ProviderSecretFile = file
-	if err := a.completeSecret(); err != nil {
-		return err
-	}
-	if a.SecretKind != kind {
-		return fmt.Errorf("--%s: an earlier run has set this host up with another kind of secret (%s); change the SMTPConnector internet instead", secretFlag, kind)
-	}
-	return f.copySecret(&a)
 }
 
 // looksLikePath says whether an error may repeat the answer to a question for a secret's file.

@@ -205,13 +205,7 @@ func TestContainerFollowsItsProvider(t *testing.T) {
 	h.File = ""
 	restart := func(a Answers, report, connector, sender string) {
 		t.Helper()
-		h.unapplied = nil
-		noError(t, h.forgetReports())
-		f.answers = newFounder(h).takeFlags(a, *f.progress.Init)
-		f.run(t.Context())
-		var err error
-		f.progress, err = h.readProgress()
-		noError(t, err)
+		f.restart(t, a)
 		reports(t, h, report)
 		want := objectOf(t, "SMTPConnector", "internet", `routingGroup: office, localBridgeheads: [relay], addressSpaces: ["SMTP:*"], `+connector)
 		got, err := find(t.Context(), d, want)
@@ -222,9 +216,10 @@ func TestContainerFollowsItsProvider(t *testing.T) {
 			t.Fatalf("the connector is %v, and the rule is %v", got, rule)
 		}
 	}
+	file := h.etc(gmailAnswers().asLater().secretFile())
 	copied := func(want string) {
 		t.Helper()
-		if got, _ := os.ReadFile(h.etc("gmail.secret")); string(got) != want {
+		if got, _ := os.ReadFile(file); string(got) != want {
 			t.Fatalf("the copy of the secret has %q, want %q", got, want)
 		}
 	}
@@ -232,7 +227,7 @@ func TestContainerFollowsItsProvider(t *testing.T) {
 	restart(onRelay(Answers{SmartHost: "192.0.2.1", Sender: devices}), "", smartHost, devices)
 	restart(onRelay(Answers{}), "", smartHost, "")
 
-	gmail := "preset: gmail, credentials: {user: " + devices + ", passwordFile: " + h.etc("gmail.secret") + "}"
+	gmail := "preset: gmail, credentials: {user: " + devices + ", passwordFile: " + file + "}"
 	restart(onRelay(Answers{Provider: "gmail", Sender: devices}), "--provider-secret-file: a value is required", smartHost, "")
 	for _, secret := range []string{"first", "second"} {
 		restart(onRelay(Answers{Provider: "gmail", Sender: devices, ProviderSecretFile: secretIn(t, secret)}), "", gmail, devices)
@@ -249,17 +244,17 @@ func TestContainerFollowsItsProvider(t *testing.T) {
 	restart(onRelay(Answers{}), "", "disabled: true", "")
 
 	noError(t, d.edit(t, "{kind: MailRule, name: one-sender, spec: {action: rewrite, addresses: [{to: own@example.com}]}}"))
-	restart(onRelay(Answers{Provider: "google-relay", Sender: devices}), "MailRule/one-sender has been changed since", "disabled: true", "own@example.com")
+	restart(onRelay(Answers{Provider: "google-relay", Sender: devices}), "MailRule/one-sender: addresses has been set to", "disabled: true", "own@example.com")
 }
 
 func TestSameCommandTakesACorrectedSecret(t *testing.T) {
 	f := newFounder(newContainer(t))
-	a := Answers{Provider: "gmail", Sender: devices, SecretKind: secretPassword}
+	a := gmailAnswers()
 	noError(t, f.write(a.secretFile(), []byte("copy")))
 	older, newer := secretIn(t, "older"), secretIn(t, "newer")
 	noError(t, os.Chtimes(older, time.Time{}, time.Now().Add(-time.Hour)), os.Chtimes(newer, time.Time{}, time.Now().Add(time.Hour)))
 	for _, step := range [][2]string{{older + ".deleted", "copy"}, {older, "copy"}, {newer, "newer"}} {
-		noError(t, f.renewSecret(a, step[0]))
+		noError(t, f.repeat(progress{Init: &a}, Answers{ProviderSecretFile: step[0]}))
 		if got, _ := os.ReadFile(f.etc(a.secretFile())); string(got) != step[1] {
 			t.Errorf("after %s, the copy has %q, want %q", step[0], got, step[1])
 		}

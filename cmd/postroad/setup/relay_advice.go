@@ -35,7 +35,7 @@ func (f *founder) adviseRelay(ctx context.Context, a Answers) error {
 	case a.AwaitsProvider() && f.inImage:
 		f.say("- Mail waits until the relay has a provider. Start the container with POSTROAD_PROVIDER or POSTROAD_SMART_HOST.")
 	case a.AwaitsProvider():
-		f.say("- Mail waits until you replace the disabled SMTPConnector internet with one for your provider. See %s.", f.manual("printers.md"))
+		f.say("- Mail waits until you give the SMTPConnector internet a provider with 'postroad reconfigure'. See %s.", f.manual("printers.md"))
 	case a.provider().OneSender && a.Sender == "":
 		f.say("- The provider may take only mail from %s, so give your devices that sender.", a.User())
 	}
@@ -120,9 +120,7 @@ func (f *founder) judgeSignIn(a Answers, findings []*doctorv1.Finding) (text str
 		ofSecret := a.SecretKind != "" && slices.ContainsFunc(findings, func(found *doctorv1.Finding) bool {
 			return found.GetCode() == doctor.SmartHostLogin && isFault(found)
 		})
-		if ofSecret && f.inImage {
-			text += "  To replace the secret, correct the mounted file, and restart the container.\n"
-		} else if ofSecret {
+		if ofSecret && !f.inImage {
 			text += "  The relay reads its secret from " + f.etc(a.secretFile()) + ".\n"
 		}
 		return fmt.Sprintf("WARNING: The relay cannot send through %s yet, so mail waits in its queue.\n%s  'postroadctl doctor' tries again.", name, text), false

@@ -2,7 +2,6 @@ package setup
 
 import (
 	"errors"
-	"os"
 	"strings"
 	"testing"
 
@@ -34,12 +33,13 @@ func TestAMistypedVariableRemovesNothing(t *testing.T) {
 	h := newContainer(t)
 	out := new(strings.Builder)
 	h.Out = out
+	earlier := gmailAnswers()
 	given := onRelay(Answers{Provider: "gmail", ProviderUser: devices})
-	if got := newFounder(h).takeFlags(given, gmailAnswers()); got.Sender != "" || !strings.Contains(out.String(), "no POSTROAD_SENDER") {
+	if got := newFounder(h).restartContainer(earlier, given); got.Sender != "" || !strings.Contains(out.String(), "no POSTROAD_SENDER") {
 		t.Errorf("without the variable, the sender is %q, and the log has %q", got.Sender, out)
 	}
 	h.Strays = []StrayVariable{{Name: "POSTROAD_SENDR", Meant: []string{"POSTROAD_SENDER"}}}
-	if got := newFounder(h).takeFlags(given, gmailAnswers()); got.Sender != devices {
+	if got := newFounder(h).restartContainer(earlier, given); got.Sender != devices {
 		t.Errorf("with a mistyped variable, the sender is %q", got.Sender)
 	}
 }
@@ -53,25 +53,16 @@ func TestNoProviderKeepsTheSmartHost(t *testing.T) {
 	}
 }
 
-func TestASecretStaysWithItsSignIn(t *testing.T) {
-	h := newContainer(t)
-	f := newFounder(h)
-	if got := f.takeFlags(Answers{SmartHost: "192.0.2.1"}, gmailAnswers()); got != gmailAnswers() {
-		t.Errorf("another host would get the password: %+v", got)
-	}
-	reports(t, h, "also give --provider gmail")
-
-	noError(t, f.write("gmail.secret", []byte("password")))
-	got := f.takeFlags(Answers{ProviderSecretFile: secretIn(t, `{"private_key": "key"}`)}, gmailAnswers())
-	if kept, _ := os.ReadFile(h.etc("gmail.secret")); got.SecretKind != secretGoogleKey || string(kept) != "password" {
-		t.Errorf("after a change to %q, the present connector would send %q as its password", got.SecretKind, kept)
+func TestASecretStaysWithItsProvider(t *testing.T) {
+	if _, err := gmailAnswers().revised(Answers{SmartHost: "192.0.2.1"}, false); err == nil || !strings.Contains(err.Error(), "also give --provider gmail") {
+		t.Errorf("another host would get the password: %v", err)
 	}
 }
 
 func TestFirstObjectsBelongToTheFileAtOnce(t *testing.T) {
 	f, d := newFollower(t)
 	putFile(t, f.host.File, "[{kind: RoutingGroup, name: annex}, {kind: DKIMKey, name: k, spec: {domain: example.com, selector: s, state: signing}}]")
-	objs, err := newFounder(f.host).firstObjects(f.answers)
+	objs, err := newFounder(f.host).firstObjects(*f.progress.Init)
 	noError(t, err)
 	own := copiesOfMounted(objs)
 	_, _, _, err = d.Apply(t.Context(), objs, false)

@@ -66,9 +66,7 @@ func TestChangedFlagKeepsTheDefaultsOfTheStoredObjects(t *testing.T) {
 		_, _, _, err = d.Apply(t.Context(), objs, false)
 		noError(t, err)
 
-		f.answers.Sender = "scans@example.com"
-		f.answers.SmartHost = "[192.0.2.9]:25"
-		noError(t, f.applyFlags(t.Context(), d))
+		f.restart(t, Answers{Sender: "scans@example.com", SmartHost: "192.0.2.9"})
 		rule, err := find(t.Context(), d, objectOf(t, "MailRule", senderRule, ""))
 		noError(t, err)
 		connector, err := find(t.Context(), d, objectOf(t, "SMTPConnector", "internet", ""))

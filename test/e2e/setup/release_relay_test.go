@@ -164,8 +164,8 @@ func (c *contained) releasesHeldMail(running *process) {
 	c.provided("Subject: returned late", "X-First-Client: device")
 }
 
-// followsVariables works only if this version makes the same objects of the earlier variables as the release did.
-// Otherwise the container takes the difference for somebody's change, and leaves those objects alone.
+// followsVariables works only if this version gives the changed fields the same earlier values as the release did.
+// Otherwise the container takes the difference for somebody's change, and refuses the variables.
 func (c *contained) followsVariables() {
 	c.runRelay("POSTROAD_SENDER=scans@example.test", "POSTROAD_RELAY_NETWORKS="+c.Addr.String()).says(folderApplied)
 	c.ctlSays("doctor --one --all --check config-not-applied", "!WARN", "!FAIL")

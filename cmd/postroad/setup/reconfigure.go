@@ -1,0 +1,250 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/postroad/postroad/node"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/safefile"
+)
+
+// trialLimit bounds the test of a sign-in. Providers delay their refusals by some seconds.
+const trialLimit = time.Minute
+
+// reconfigurer is one run of [Reconfigure].
+type reconfigurer struct {
+	*Host
+	progress progress
+	store    store
+	// renewed are the files that get a new secret under their old name.
+	renewed []string
+}
+
+// Reconfigure changes what the flags of `postroad init` have set up, while the node runs. A flag that is left out keeps its value.
+// It tests a new provider or secret first, and changes nothing if that fails.
+func Reconfigure(ctx context.Context, h *Host, given Answers, overwrite bool) error {
+	r := &reconfigurer{Host: h}
+	release, err := r.begin(given)
+	if err != nil {
+		return err
+	}
+	defer release()
+	onlySecret := given == Answers{ProviderSecretFile: given.ProviderSecretFile} && given.ProviderSecretFile != none
+	if onlySecret {
+		err = r.replaceSecret(ctx, given.ProviderSecretFile)
+	}
+	if !onlySecret || errors.Is(err, errOtherKind) && r.progress.Init != nil {
+		err = r.followFlags(ctx, given, overwrite)
+	}
+	if refusal, ok := errors.AsType[*conflictError](err); ok {
+		return fmt.Errorf("nothing was changed, because that would undo somebody's change:\n%w\nTo give that change up, add --overwrite", refusal)
+	}
+	return err
+}
+
+// begin finds a host that is set up, and keeps a second run out. It does not take the lock of init, which may run the services.
+func (r *reconfigurer) begin(given Answers) (release func(), err error) {
+	r.beside = true
+	if _, err := r.open(); err != nil {
+		return nil, err
+	}
+	if r.inImage {
+		return nil, errors.New("a container follows its variables and its mounted secret; change those, as containers.md in the manual describes")
+	}
+	if given == (Answers{}) {
+		return nil, errors.New("give the flags to change, such as --provider-secret-file FILE; 'postroad reconfigure --help' lists them")
+	}
+	lock, err := os.Open(r.etc("node.yaml"))
+	if err != nil {
+		return nil, fmt.Errorf("%w; run this command as root, on a host that 'postroad init' or 'postroad join' has set up", err)
+	}
+	if unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
+		err = errors.New("another 'postroad reconfigure' runs on this host; wait for its end")
+	} else if Made(r.etc()) {
+		r.progress, err = r.readProgress()
+	}
+	if err == nil && !r.progress.Done {
+		err = errors.New("neither 'postroad init' nor 'postroad join' has finished on this host; run that command first, or use 'postroadctl patch'")
+	}
+	if err != nil {
+		lock.Close()
+		return nil, err
+	}
+	r.File = r.progress.File
+	return func() { lock.Close() }, nil
+}
+
+// followFlags changes the objects, which takes the first host's answers and its administrator.
+func (r *reconfigurer) followFlags(ctx context.Context, given Answers, overwrite bool) (err error) {
+	if r.progress.Init == nil {
+		return errors.New("this host has no record of the flags of 'postroad init', so only --" + secretFlag + " works here; " +
+			"run the command on the first host, or use 'postroadctl patch'")
+	}
+	now := *r.progress.Init
+	if r.store, err = newFounder(r.Host).openAsAdministrator(ctx, now); errors.Is(err, errNoContext) {
+		return fmt.Errorf("%w; import one with 'postroadctl context import', or use 'postroadctl patch' where you have one", err)
+	} else if err != nil {
+		return err
+	}
+	defer r.store.Close()
+	if now.ACME == "" {
+		if agreed, _ := yesOrEmpty(given.ACME); agreed != "" {
+			if err := given.checkACMEPort(); err != nil {
+				return err
+			}
+		}
+	}
+	given.restatesProvider = given.ProviderSecretFile != ""
+	r.progress.First = cmp.Or(r.progress.First, &now)
+	c := change{host: r.Host, store: r.store, progress: &r.progress, command: "postroad reconfigure", overwrite: overwrite, test: r.test}
+	changes, err := c.follow(ctx, given)
+	if err != nil {
+		if r.progress.Pending != nil {
+			return fmt.Errorf("%w; the change is made wholly or not at all, so run the command again", err)
+		}
+		return err
+	}
+	r.say("The host follows the flags.")
+	if given.ChannelURLFile != "" {
+		r.renewed = append(r.renewed, r.etc(r.progress.Init.channelCopy()))
+	}
+	r.finish(ctx, newCopies(changes))
+	return nil
+}
+
+var errOtherKind = errors.New("the connector signs in with another kind of secret, or with none")
+
+// replaceSecret writes the file that the connector reads, whoever has set the connector up. It changes no object, so it
+// needs no administrator, and works on a host that has joined.
+func (r *reconfigurer) replaceSecret(ctx context.Context, file string) error {
+	d, err := (&joiner{Host: r.Host, progress: r.progress}).openEtcd(ctx)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	r.store = d
+	connector, err := d.Get(ctx, directory.KindSMTPConnector, connectorName)
+	if err != nil {
+		return fmt.Errorf("nothing was changed, because the connector cannot be read: %w; write the secret into the file that your connector names", err)
+	}
+	a := signInOf(connector)
+	kind := a.SecretKind
+	a.ProviderSecretFile = file
+	if kind != "" {
+		if err := takeAll(a.secretQuestion()); err != nil {
+			return err
+		}
+	}
+	if kind == "" || a.SecretKind != kind {
+		return fmt.Errorf("--%s: %w; run the command on the first host", secretFlag, errOtherKind)
+	}
+	path := secretOf(connector)
+	fields := secretFields(connector)
+	inTwoFiles := kind == secretCertificate && *fields[len(fields)-1] != path
+	// The configuration must not make root write anywhere else, or over a file of the node.
+	if filepath.Dir(path) != r.etc() || filepath.Ext(path) != ".secret" || inTwoFiles {
+		return fmt.Errorf("%s reads %s, and this command replaces only a single file that is in %s and ends in .secret; "+
+			"replace the file yourself, and run 'postroadctl doctor'", directory.KeyOf(connector), path, r.etc())
+	}
+	copies := map[string]string{filepath.Base(path): a.providerSecret}
+	if err := r.test(ctx, connector, copies); err != nil {
+		return err
+	}
+	if _, err := r.writeCopies(copies); err != nil {
+		return err
+	}
+	r.say("Replaced %s.", path)
+	r.finish(ctx, nil)
+	return nil
+}
+
+// signInOf returns as much of the answers as it takes to tell which secret fits a stored connector.
+func signInOf(connector *directoryv1.Object) Answers {
+	spec := connector.GetSmtpConnector()
+	oauth := spec.GetCredentials().GetOauth()
+	a := Answers{Provider: written(connector, "preset"), SmartHost: "[smart.host]:25", ProviderTenant: oauth.GetTenant()}
+	switch {
+	case oauth.GetServiceAccountFile() != "":
+		a.SecretKind = secretGoogleKey
+	case oauth.GetSecretFile() != "" || spec.GetCredentials().GetPasswordFile() != "":
+		a.SecretKind = secretPassword
+	case secretOf(connector) != "":
+		a.SecretKind = secretCertificate
+	}
+	return a
+}
+
+// test signs in as the node would with a connector. A new secret lies in a file of its own meanwhile, so the node goes on with the old one.
+func (r *reconfigurer) test(ctx context.Context, connector *directoryv1.Object, secrets map[string]string) error {
+	connector = proto.CloneOf(connector)
+	spec := connector.GetSmtpConnector()
+	if written(connector, "preset") == "" && len(spec.GetSmartHosts()) == 0 {
+		return nil
+	}
+	spec.Disabled = false
+	spec.Drain = directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED
+	path := secretOf(connector)
+	if text, isNew := secrets[filepath.Base(path)]; isNew {
+		trial := r.etc("trial.secret")
+		if err := safefile.Write(trial, []byte(text), 0o600); err != nil {
+			return err
+		}
+		defer os.Remove(trial)
+		for _, field := range secretFields(connector) {
+			if *field == path {
+				*field = trial
+			}
+		}
+		r.renewed = append(r.renewed, path)
+	}
+	conf, err := configurationWith(ctx, r.store, connector)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, trialLimit)
+	defer cancel()
+	name := cmp.Or(written(connector, "preset"), strings.Join(spec.GetSmartHosts(), ", "))
+	if err := node.TryConnector(ctx, conf, r.progress.Server, connectorName); err != nil {
+		return fmt.Errorf("nothing was changed, because the test of %s has failed:\n%s\n"+
+			"Correct the flags or the secret, and run the command again. If the node has HTTPS_PROXY, give this command that variable too",
+			name, strings.ReplaceAll(err.Error(), r.etc("trial.secret"), "the file of --"+secretFlag))
+	}
+	if user := spec.GetCredentials().GetUser(); user != "" {
+		r.say("Signed in to %s as %s. Only a test message shows whether that account may send.", name, user)
+	} else {
+		r.say("Connected to %s. Only a message to an address outside your domain shows whether it relays for this host.", name)
+	}
+	return nil
+}
+
+// configurationWith returns the stored configuration with one object replaced.
+func configurationWith(ctx context.Context, d store, o *directoryv1.Object) (*directory.Configuration, error) {
+	var objs []*directoryv1.Object
+	for _, kind := range slices.DeleteFunc(directory.Kinds(), func(k string) bool { return k == directory.KindRecipient }) {
+		if _, err := d.Read(ctx, kind, 0, func(page []*directoryv1.Object, _ int64) error {
+			objs = append(objs, page...)
+			return nil
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return directory.NewConfiguration(0, overlay(objs, []*directoryv1.Object{o}))
+}
+
+// finish lets waiting mail leave, and says what the other hosts need.
+func (r *reconfigurer) finish(ctx context.Context, copies []string) {
+	newCtlRunner(r.Host).retryConnector(ctx)
+	r.adviseOfCopies(ctx, r.store, slices.Compact(slices.Sorted(slices.Values(append(copies, r.renewed...)))))
+}
