@@ -203,9 +203,12 @@ func (l *life) drawVariable() {
 func (l *life) drawPatch() {
 	p := strings.SplitN(l.pick(
 		"VirtualServer mx relay.networks+=10.9.0.0/16", "VirtualServer mx completeAddresses=false", "VirtualServer submission connectorsOnly=true",
-		"SMTPConnector internet reserveQuota=false", "SMTPConnector internet description=ours", "Organization example postmaster=it@example.com",
+		"SMTPConnector internet reserveQuota=false", "SMTPConnector internet limits.maxRecipientsPerMessage=50",
+		"Organization example postmaster=it@example.com",
 		"MailRule one-sender reportsTo=it@example.com", "MailRule one-sender match=connector = internet and sender != @example.com",
 	), " ", 3)
+	_, err := document.ParsePatch(p[0], p[2], nil)
+	noError(l.t, err)
 	before := l.stored.relay(false)
 	if l.stored.patch(p[0], p[1], p[2]) == nil && l.stored.relay(false) != before {
 		l.patches = append(l.patches, p)

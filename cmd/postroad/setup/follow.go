@@ -142,7 +142,7 @@ func (f *follower) followFlags(ctx context.Context) bool {
 
 // cureOfFlags says what ends the refusal of a container's flags.
 func cureOfFlags(err error) string {
-	const earlier = "start the container with the earlier variables"
+	const earlier = "start the container with the earlier variables and their secret"
 	if refusal, ok := errors.AsType[*conflictError](err); ok {
 		return "To keep the value that was set by hand, " + earlier + ". To give it up, run this in the container, " +
 			"which then follows its variables within a minute:\n" + strings.Join(refusal.waysOut, "\n")

@@ -30,7 +30,7 @@ func TestReconfigure(t *testing.T) {
 		provider = secret + " --provider microsoft365-submission --provider-tenant " + standin.Tenant + " --provider-client-id " + standin.ClientID
 	)
 	connector := s.prints(t, "postroadctl get SMTPConnector internet -o yaml")
-	s.run(t, "postroadctl patch SMTPConnector internet description=ours").OK(t)
+	s.run(t, "postroadctl patch SMTPConnector internet credentials.expires=2099-06-30").OK(t)
 	before := connector()
 
 	t.Log("a wrong secret changes nothing, for the old provider or a new one")
@@ -50,7 +50,7 @@ func TestReconfigure(t *testing.T) {
 	said := s.run(t, provider+" --overwrite").OK(t).Stdout
 	harness.Has(t, said, "Signed in to microsoft365-submission as "+devices, "Each further host needs the new /etc/postroad/microsoft365-submission-oauth-")
 	harness.Shows(t, time.Minute, s.prints(t, explain("10.1.0.40")), microsoft.Host)
-	harness.Has(t, connector(), "description: ours", "reserveQuota: true", "!gmail")
+	harness.Has(t, connector(), "2099-06-30", "reserveQuota: true", "!gmail")
 	s.run(t, scan(t, pat)).OK(t)
 	microsoft.takes(t, pat)
 
