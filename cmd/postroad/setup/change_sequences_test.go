@@ -275,7 +275,8 @@ func (l *life) step() (refused bool) {
 		l.drawVariable()
 	}
 	l.newSecrets()
-	switch given := l.given; l.random.IntN(8) {
+	given := l.given
+	switch l.random.IntN(8) {
 	case 0:
 		given.Hostname = "other.example.net"
 		if l.start(given) == "" {

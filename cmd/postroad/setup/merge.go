@@ -43,8 +43,8 @@ func (m *merge) result() *directoryv1.Object {
 		m.conflicts = append(m.conflicts, setFields("", specLike(merged, merged))...)
 		return nil
 	}
-	if c := merged.GetSmtpConnector(); m.was.GetSmtpConnector().GetCredentials() != nil && m.next.GetSmtpConnector().GetCredentials() == nil {
-		c.Credentials = nil // A note such as the day of expiry goes with its sign-in.
+	if m.was.GetSmtpConnector().GetCredentials() != nil && m.next.GetSmtpConnector().GetCredentials() == nil {
+		merged.GetSmtpConnector().Credentials = nil // A note such as the day of expiry goes with its sign-in.
 	}
 	return merged
 }
