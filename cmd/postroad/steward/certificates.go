@@ -93,8 +93,11 @@ func (h holder) rekey(ca *trust.Authority, now time.Time) error {
 	}
 	cert, errCert := ca.Sign(h.name, key.Public(), h.hosts, now, certificateLife)
 	text, errKey := trust.EncodeKey(key)
+	if err := errors.Join(errCert, errKey); err != nil {
+		return err
+	}
 	// The old certificate goes first, so that a crash never leaves it beside the new key.
-	if err := errors.Join(errCert, errKey, os.RemoveAll(h.files.Cert)); err != nil {
+	if err := os.RemoveAll(h.files.Cert); err != nil {
 		return err
 	}
 	if err := safefile.Write(h.files.Key, text, 0o600); err != nil {

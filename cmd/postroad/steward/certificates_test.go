@@ -1,6 +1,7 @@
 package steward
 
 import (
+	"crypto/tls"
 	"slices"
 	"testing"
 	"time"
@@ -44,5 +45,23 @@ func TestCertificatesRenewThemselves(t *testing.T) {
 	}
 	if trust.KeyOf(last) != trust.KeyOf(first) || !trust.FirstIssuedAt(last).Equal(trust.IssuedAt(first)) {
 		t.Error("a renewal escapes a withdrawal of the first certificate")
+	}
+}
+
+func TestCertificateStaysIfItsSuccessorCannotBeSigned(t *testing.T) {
+	now := time.Now()
+	ca, err := trust.OpenAuthority(t.TempDir(), "example", now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := holder{trust.Name{Organization: "example", Role: trust.RoleServer, Name: "relay-0"}, []string{"relay"}, filesIn(t.TempDir(), "node")}
+	if err := h.certify(ca, now); err != nil {
+		t.Fatal(err)
+	}
+	if err := h.rekey(ca, ca.Certificate().NotAfter.Add(time.Hour)); err == nil {
+		t.Fatal("a CA that has expired has signed")
+	}
+	if _, err := tls.LoadX509KeyPair(h.files.Cert, h.files.Key); err != nil {
+		t.Errorf("the old certificate and its key are no longer usable: %v", err)
 	}
 }
