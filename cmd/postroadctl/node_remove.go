@@ -39,9 +39,10 @@ func nodeRemove(c *cli) *cobra.Command {
 		Use:   "remove NODE",
 		Short: "Take a host out of the organisation for good",
 		Long: `Take a host out of the organisation for good. The command drains the node, which hands its waiting
-mail to a node of its routing group that stays. Frozen and held mail stays so there. Without such a
-node, it must deliver the mail itself. The command waits until the queues are empty and the second
-copies that the node keeps have moved. Until then, 'node undrain' calls the removal off. The
+and failed mail to a node of its routing group that stays. Frozen and held mail stays so there.
+Without such a node, it must deliver the waiting mail itself. The command waits until the queues are
+empty and the second copies that the node keeps have moved, and asks before it gives up failed mail
+that no other node has taken. Until then, 'node undrain' calls the removal off. The
 command then stops the virtual servers, removes the host's etcd member, withdraws every certificate
 of the host, and deletes the Server with its own virtual servers. If the command is interrupted or
 --timeout passes, run it again.
@@ -61,7 +62,7 @@ left after --timeout.`,
 	r.editing.flags(cmd)
 	r.forceFlag(cmd)
 	cmd.Flags().BoolVar(&r.lost, "lost", false, "the host is gone or has never joined, so do not wait for its mail")
-	cmd.Flags().BoolVar(&r.yes, "yes", false, "do not ask before mail is given up: with --lost, or if the node keeps failed mail")
+	cmd.Flags().BoolVar(&r.yes, "yes", false, "do not ask before mail is given up: with --lost, or if no other node takes the failed mail")
 	cmd.Flags().StringVar(&r.memberName, "member", "", "name of the host's etcd member, if it has neither the name nor the address of the Server")
 	return cmd
 }

@@ -2,9 +2,12 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
@@ -27,9 +30,6 @@ func (r *removal) empty(ctx context.Context, server *directory.Object) error {
 			return err
 		}
 	}
-	if err := r.giveUpFailedMail(ctx); err != nil {
-		return err
-	}
 	m, err := r.drainHard(ctx, directory.ReasonLeaving, false)
 	if err != nil {
 		return err
@@ -48,6 +48,10 @@ func (r *removal) empty(ctx context.Context, server *directory.Object) error {
 	if err := queues.follow(); err != nil {
 		return err
 	}
+	givenUp, err := r.settleFailedMail(ctx)
+	if err != nil {
+		return err
+	}
 	// A drain refuses new messages, but a client may still be sending one that it began before.
 	if err := r.endSessions(ctx); err != nil {
 		return err
@@ -55,28 +59,62 @@ func (r *removal) empty(ctx context.Context, server *directory.Object) error {
 	if err := queues.follow(); err != nil {
 		return err
 	}
+	if !givenUp { // the last messages may have failed
+		if _, err := r.settleFailedMail(ctx); err != nil {
+			return err
+		}
+	}
 	_, err = r.drainHard(ctx, directory.ReasonEmptied, false)
 	return err
 }
 
-// giveUpFailedMail asks, or with --yes warns, before the node takes with it the failed mail that it keeps.
-func (r *removal) giveUpFailedMail(ctx context.Context) error {
-	if !r.answers {
-		return nil
+// failedMailPatience is how long the node's failed mail may stand still before the command takes it that no other node takes it.
+const failedMailPatience = 15 * time.Second
+
+// settleFailedMail waits while the node hands its failed mail over. It asks, or with --yes warns, before the rest is given up.
+func (r *removal) settleFailedMail(ctx context.Context) (givenUp bool, err error) {
+	var last []string
+	for moved := time.Now(); time.Since(moved) < failedMailPatience; {
+		ids, known := r.someFailedMail(ctx)
+		if known && len(ids) == 0 {
+			return false, nil
+		}
+		if known && !slices.Equal(ids, last) {
+			if last == nil {
+				fmt.Fprintf(r.w, "%s hands its failed mail over\n", r.name)
+			}
+			last = ids
+			moved = time.Now()
+		}
+		if !pace.Sleep(ctx, sampled) {
+			return false, errors.New("interrupted; run the command again to finish")
+		}
 	}
+	left := r.name + " keeps failed mail that no other node has taken"
+	if last == nil {
+		left = r.name + " does not say whether it keeps failed mail"
+	}
+	left += "; such mail stays on its disk, and cannot be sent again after the removal"
+	if r.yes {
+		r.warn([]string{left})
+		return true, nil
+	}
+	if err := r.confirm(fmt.Sprintf("%s; 'postroadctl queue messages failed --node %[2]s' lists it\nremove %[2]s", left, r.name)); err != nil {
+		r.warn([]string{fmt.Sprintf("%[1]s stays drained; 'postroadctl node undrain %[1]s' calls the removal off", r.name)})
+		return false, err
+	}
+	return true, nil
+}
+
+// someFailedMail returns the IDs of the node's oldest failed mail, which it hands over first.
+func (r *removal) someFailedMail(ctx context.Context) (ids []string, known bool) {
 	ctx, cancel := context.WithTimeout(ctx, questionWithin)
 	defer cancel()
-	// A node of an older version answers with an error, and keeps none.
-	m, _ := queuev1.NewQueueServiceClient(r.conn).Messages(ctx, &queuev1.MessagesRequest{Queue: mail.QueueFailed, Node: r.name, Limit: 1})
-	if len(m.GetMessages()) == 0 {
-		return nil
+	m, err := queuev1.NewQueueServiceClient(r.conn).Messages(ctx, &queuev1.MessagesRequest{Queue: mail.QueueFailed, Node: r.name})
+	for _, message := range m.GetMessages() {
+		ids = append(ids, message.GetQueueId())
 	}
-	if r.yes {
-		r.warn([]string{r.name + " keeps failed mail, which is not handed over and cannot be sent again after the removal"})
-		return nil
-	}
-	return r.confirm(fmt.Sprintf(
-		"%[1]s keeps failed mail, which nobody can send again afterwards; 'postroadctl queue messages failed --node %[1]s' lists it\nremove %[1]s", r.name))
+	return ids, err == nil && len(m.GetMissing()) == 0
 }
 
 // endSessions stops the virtual servers, and waits until their last connection has ended.

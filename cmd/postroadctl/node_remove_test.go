@@ -50,24 +50,40 @@ func TestRemovalOutlastsAnElection(t *testing.T) {
 	}
 }
 
-// keepingFailedMail is a node that lists one message.
-type keepingFailedMail struct{ grpc.ClientConnInterface }
+// keepingFailedMail is a node that lists one failed message, and another each second until a given time. It then keeps the last, or none.
+type keepingFailedMail struct {
+	grpc.ClientConnInterface
+	until     time.Time
+	keepsLast bool
+}
 
-func (keepingFailedMail) Invoke(_ context.Context, _ string, _, reply any, _ ...grpc.CallOption) error {
-	if m, ok := reply.(*queuev1.MessagesResponse); ok {
-		m.Messages = []*queuev1.Message{{}}
+func (k keepingFailedMail) Invoke(_ context.Context, _ string, _, reply any, _ ...grpc.CallOption) error {
+	if left := max(time.Until(k.until), 0); left > 0 || k.keepsLast {
+		reply.(*queuev1.MessagesResponse).Messages = []*queuev1.Message{{QueueId: left.String()}}
 	}
 	return nil
 }
 
-func TestRemovalAsksAboutFailedMail(t *testing.T) {
-	var asked strings.Builder
-	c := &cli{cmd: &cobra.Command{}}
-	c.conn = keepingFailedMail{}
-	c.stderr = &asked
-	r := &removal{cli: c, name: "paris-1", answers: true, w: io.Discard}
-	r.cmd.SetIn(strings.NewReader("n\n"))
-	if err := r.empty(t.Context(), nil); err == nil || !strings.Contains(asked.String(), "paris-1 keeps failed mail") {
-		t.Errorf("%v after %q", err, asked.String())
-	}
+func TestRemovalAsksOnlyAboutFailedMailThatStays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		inAnHour := time.Now().Add(time.Hour)
+		for _, c := range []struct {
+			node grpc.ClientConnInterface
+			want string
+		}{
+			{keepingFailedMail{until: inAnHour}, ""},
+			{keepingFailedMail{until: inAnHour, keepsLast: true}, "paris-1 keeps failed mail that no other node has taken"},
+			{refusing{code: codes.Unavailable, until: inAnHour.Add(time.Hour)}, "paris-1 does not say whether it keeps failed mail"},
+		} {
+			var asked strings.Builder
+			r := &removal{cli: &cli{cmd: &cobra.Command{}}, name: "paris-1", w: io.Discard}
+			r.conn = c.node
+			r.stderr = &asked
+			r.cmd.SetIn(strings.NewReader("n\n"))
+			_, err := r.settleFailedMail(t.Context())
+			if (err == nil) != (c.want == "") || !strings.Contains(asked.String(), c.want) {
+				t.Errorf("%v after %q, want %q", err, asked.String(), c.want)
+			}
+		}
+	})
 }

@@ -177,6 +177,8 @@ func New(c Config) (*Pipeline, error) {
 	p.tokens = signin.NewTokens(nil, c.Logger.Named("deliver"))
 	p.tokens.Place = container.Here()
 	p.Rollbacks = rollback.Open(c.Spool, c.Logger.Named("spool"))
+	limits := func() failed.Limits { return failed.LimitsOf(c.Catalog.Config(), c.Self.Name, c.Data) }
+	p.Failed = failed.New(filepath.Join(c.Data, "failed"), limits, c.Logger.Named("reports"))
 	p.wireCopies()
 	p.API = p.newAPI()
 	p.wireWebhooks()
@@ -345,8 +347,6 @@ func (p *Pipeline) wireOut() {
 	})
 	p.precheck = &precheck.Check{Category: p.Category, Routes: p.Table.Route, Full: files.Full, Quota: owners.Quota, Announced: p.AnnouncedSize, Log: c.Logger}
 	p.Dequeuer = newDequeuer(p)
-	limits := func() failed.Limits { return failed.LimitsOf(c.Catalog.Config(), c.Self.Name, c.Data) }
-	p.Failed = failed.New(filepath.Join(c.Data, "failed"), limits, c.Logger.Named("reports"))
 	p.Reports = report.New(report.Config{
 		Submitter: p.submit, Directory: c.Catalog.Config, Postmaster: categorize.Postmaster, Genuine: p.Category.Genuine,
 		Hostname: c.Self.Spec.GetFqdn(), Server: c.Self.Name, Badmail: filepath.Join(c.Data, "badmail"), Counts: filepath.Join(c.Data, "reports"),

@@ -31,6 +31,8 @@ func (p *Pipeline) wireCopies() {
 		Relinquish:    func(ctx context.Context, ids []mail.ID, to string) error { return p.Queues.Relinquish(ctx, ids, to) },
 		Park:          func(ctx context.Context, id mail.ID) bool { return p.Queues.Park(ctx, id) },
 		Unpark:        func(id mail.ID) { p.Queues.Unpark(id) },
+		GiveFailed:    p.Failed.HandOver,
+		TakeFailed:    p.Failed.Inherit,
 		RestoreOrders: func(record []byte) error { return p.Queues.RestoreOrders(record) },
 		Saved:         p.Rollbacks.TakenOver,
 		Logger:        p.Logger.Named("secondcopy"),

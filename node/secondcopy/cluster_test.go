@@ -82,6 +82,7 @@ type host struct {
 	cedeFrom time.Time
 
 	parked sync.Map // by mail.ID
+	failed sync.Map // the content of failed mail, by its record
 
 	pressed, full, cutOff atomic.Bool
 	delay                 atomic.Int64 // of each answer
@@ -236,7 +237,7 @@ func (h *host) config() Config {
 			return h.pressed.Load()
 		},
 		Progress: func(st spool.Stored) ([]byte, error) { return st.Plan, nil },
-		Adopt:    h.adopt, Relinquish: h.relinquish,
+		Adopt:    h.adopt, Relinquish: h.relinquish, GiveFailed: h.giveFailed, TakeFailed: h.takeFailed,
 		Park:          func(_ context.Context, id mail.ID) bool { h.parked.Store(id, true); return true },
 		Unpark:        func(id mail.ID) { h.parked.Delete(id) },
 		RestoreOrders: func(record []byte) error { return h.Store().SetControl(record) },

@@ -16,7 +16,7 @@
 //	        moving.go tells a slow line from a silent peer
 //	owner   store.go intercepts writes to the spool, settings.go reads the settings, owner.go tracks the keepers,
 //	        call.go keeps a stream open to each keeper, request.go builds the requests,
-//	        handover.go gives the mail of a node that leaves to its keepers
+//	        handover.go gives the mail of a node that leaves to its keepers, and failed.go its failed mail
 //	keeper  serve.go answers requests, keeper.go stores the copies in a separate copy spool,
 //	        takeover.go turns copies into messages, orphans.go finds mail of absent owners for administrators
 //

@@ -23,7 +23,8 @@ type owner struct {
 	orders       atomic.Int64 // counts changes of the orders
 	modesChanged chan struct{}
 	newPeer      chan struct{}
-	leaves       chan struct{}
+	leaves       chan struct{} // This wakes the handover of waiting mail.
+	leavesFailed chan struct{} // This wakes the handover of failed mail.
 
 	acceptedWithout, refused atomic.Int64
 
@@ -68,7 +69,7 @@ func (o *owner) pausesDelivery(p *peer) bool {
 
 func openOwner(c *Config) *owner {
 	o := &owner{
-		c: c, modesChanged: make(chan struct{}, 1), newPeer: make(chan struct{}, 1), leaves: make(chan struct{}, 1),
+		c: c, modesChanged: make(chan struct{}, 1), newPeer: make(chan struct{}, 1), leaves: make(chan struct{}, 1), leavesFailed: make(chan struct{}, 1),
 		core: custody.NewOwner(), peers: map[mail.GUID]*peer{}, waiting: map[mail.ID]*awaited{},
 	}
 	// An error is harmless: a keeper whose note is unreadable calls Remind.

@@ -54,6 +54,10 @@ type Config struct {
 	// if the message cannot be handed over before ctx ends.
 	Park   func(ctx context.Context, id mail.ID) bool
 	Unpark func(id mail.ID)
+	// GiveFailed passes each message of this node's failed mail to take, and deletes it once take has succeeded.
+	// TakeFailed stores such a message of another node.
+	GiveFailed func(ctx context.Context, take TakeFailed) (given int, err error)
+	TakeFailed TakeFailed
 	// RestoreOrders is called with a keeper's copy of the orders (the control record) if it is newer than Spool, which
 	// was therefore replaced or rolled back.
 	RestoreOrders func(record []byte) error
@@ -104,6 +108,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	all.Go(func() { r.owner.run(ctx) })
 	all.Go(func() { r.owner.followSettings(ctx) })
 	all.Go(func() { r.owner.handOverWhileLeaving(ctx) })
+	all.Go(func() { r.owner.handFailedMailOverWhileLeaving(ctx) })
 	all.Go(func() { r.keeper.run(ctx) })
 	all.Wait()
 	return nil

@@ -96,6 +96,7 @@ func (o *owner) Configure(conf *directory.Configuration) {
 		}
 		if s.leaving {
 			pace.Wake(o.leaves)
+			pace.Wake(o.leavesFailed)
 		}
 		if old == nil || !slices.Equal(old.keepers, s.keepers) {
 			for _, k := range s.keepers {

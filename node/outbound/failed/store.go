@@ -104,7 +104,15 @@ func (s *Store) Keep(env *mail.Envelope, targets []mail.Target, outcomes []mail.
 			zap.String("cure", "free disk space, or raise failedMail.maxDiskPercent of the Organization"))
 		return nil
 	}
+	return s.add(env, targets, outcomes, content, time.Now())
+}
+
+// add stores recipients that have failed at some time. It reads the content only if the message is new.
+func (s *Store) add(env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, content mail.Content, at time.Time) error {
 	defer s.lock(env.ID)()
+	s.mu.Lock()
+	_, known := s.find(env.ID)
+	s.mu.Unlock()
 	m, err := s.Load(env.ID)
 	first := err != nil // a damaged record must not keep the other recipients out
 	if first {
@@ -116,7 +124,7 @@ func (s *Store) Keep(env *mail.Envelope, targets []mail.Target, outcomes []mail.
 	m = m.without(targets) // they fail a second time if the node stops before the spool has their outcome
 	m.Targets = append(m.Targets, targets...)
 	m.Outcomes = append(m.Outcomes, outcomes...)
-	m.Failed = time.Now()
+	m.Failed = at
 	if err = s.writeRecord(m); err != nil && first && !known {
 		_ = s.remove(env.ID) // no limit counts content that is not in the index
 	}

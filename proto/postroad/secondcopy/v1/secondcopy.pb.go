@@ -24,6 +24,114 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// The first request describes the message, and the others have its content.
+type KeepFailedRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The envelope and the recipients that failed, as the folder of failed mail stores them.
+	Record []byte `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
+	// The time of the latest failure, in milliseconds since 1970.
+	FailedUnixMs int64 `protobuf:"varint,2,opt,name=failed_unix_ms,json=failedUnixMs,proto3" json:"failed_unix_ms,omitempty"`
+	// The size of the whole content in bytes.
+	Size          int64  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	Content       []byte `protobuf:"bytes,4,opt,name=content,proto3" json:"content,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeepFailedRequest) Reset() {
+	*x = KeepFailedRequest{}
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepFailedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepFailedRequest) ProtoMessage() {}
+
+func (x *KeepFailedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepFailedRequest.ProtoReflect.Descriptor instead.
+func (*KeepFailedRequest) Descriptor() ([]byte, []int) {
+	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *KeepFailedRequest) GetRecord() []byte {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *KeepFailedRequest) GetFailedUnixMs() int64 {
+	if x != nil {
+		return x.FailedUnixMs
+	}
+	return 0
+}
+
+func (x *KeepFailedRequest) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *KeepFailedRequest) GetContent() []byte {
+	if x != nil {
+		return x.Content
+	}
+	return nil
+}
+
+type KeepFailedResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeepFailedResponse) Reset() {
+	*x = KeepFailedResponse{}
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepFailedResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepFailedResponse) ProtoMessage() {}
+
+func (x *KeepFailedResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepFailedResponse.ProtoReflect.Descriptor instead.
+func (*KeepFailedResponse) Descriptor() ([]byte, []int) {
+	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{1}
+}
+
 type RemindRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -32,7 +140,7 @@ type RemindRequest struct {
 
 func (x *RemindRequest) Reset() {
 	*x = RemindRequest{}
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[0]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -44,7 +152,7 @@ func (x *RemindRequest) String() string {
 func (*RemindRequest) ProtoMessage() {}
 
 func (x *RemindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[0]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -57,7 +165,7 @@ func (x *RemindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemindRequest.ProtoReflect.Descriptor instead.
 func (*RemindRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{0}
+	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{2}
 }
 
 type RemindResponse struct {
@@ -68,7 +176,7 @@ type RemindResponse struct {
 
 func (x *RemindResponse) Reset() {
 	*x = RemindResponse{}
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[1]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -80,7 +188,7 @@ func (x *RemindResponse) String() string {
 func (*RemindResponse) ProtoMessage() {}
 
 func (x *RemindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[1]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -93,7 +201,7 @@ func (x *RemindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemindResponse.ProtoReflect.Descriptor instead.
 func (*RemindResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{1}
+	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{3}
 }
 
 // An empty one is a sign of life.
@@ -123,7 +231,7 @@ type KeepRequest struct {
 
 func (x *KeepRequest) Reset() {
 	*x = KeepRequest{}
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[2]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -135,7 +243,7 @@ func (x *KeepRequest) String() string {
 func (*KeepRequest) ProtoMessage() {}
 
 func (x *KeepRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[2]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -148,7 +256,7 @@ func (x *KeepRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepRequest.ProtoReflect.Descriptor instead.
 func (*KeepRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{2}
+	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *KeepRequest) GetHello() *Hello {
@@ -233,7 +341,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[3]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -245,7 +353,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[3]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -258,7 +366,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{3}
+	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Hello) GetVersion() uint32 {
@@ -285,7 +393,7 @@ type Mark struct {
 
 func (x *Mark) Reset() {
 	*x = Mark{}
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[4]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -297,7 +405,7 @@ func (x *Mark) String() string {
 func (*Mark) ProtoMessage() {}
 
 func (x *Mark) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[4]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -310,7 +418,7 @@ func (x *Mark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mark.ProtoReflect.Descriptor instead.
 func (*Mark) Descriptor() ([]byte, []int) {
-	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{4}
+	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Mark) GetRun() uint64 {
@@ -344,7 +452,7 @@ type Piece struct {
 
 func (x *Piece) Reset() {
 	*x = Piece{}
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[5]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -356,7 +464,7 @@ func (x *Piece) String() string {
 func (*Piece) ProtoMessage() {}
 
 func (x *Piece) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[5]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -369,7 +477,7 @@ func (x *Piece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Piece.ProtoReflect.Descriptor instead.
 func (*Piece) Descriptor() ([]byte, []int) {
-	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{5}
+	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Piece) GetId() []byte {
@@ -427,7 +535,7 @@ type Update struct {
 
 func (x *Update) Reset() {
 	*x = Update{}
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[6]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -439,7 +547,7 @@ func (x *Update) String() string {
 func (*Update) ProtoMessage() {}
 
 func (x *Update) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[6]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -452,7 +560,7 @@ func (x *Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Update.ProtoReflect.Descriptor instead.
 func (*Update) Descriptor() ([]byte, []int) {
-	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{6}
+	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Update) GetId() []byte {
@@ -487,7 +595,7 @@ type Orders struct {
 
 func (x *Orders) Reset() {
 	*x = Orders{}
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[7]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -499,7 +607,7 @@ func (x *Orders) String() string {
 func (*Orders) ProtoMessage() {}
 
 func (x *Orders) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[7]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -512,7 +620,7 @@ func (x *Orders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Orders.ProtoReflect.Descriptor instead.
 func (*Orders) Descriptor() ([]byte, []int) {
-	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{7}
+	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Orders) GetRecord() []byte {
@@ -549,7 +657,7 @@ type KeepResponse struct {
 
 func (x *KeepResponse) Reset() {
 	*x = KeepResponse{}
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[8]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -561,7 +669,7 @@ func (x *KeepResponse) String() string {
 func (*KeepResponse) ProtoMessage() {}
 
 func (x *KeepResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[8]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -574,7 +682,7 @@ func (x *KeepResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepResponse.ProtoReflect.Descriptor instead.
 func (*KeepResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{8}
+	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *KeepResponse) GetHeld() []*Held {
@@ -632,7 +740,7 @@ type Held struct {
 
 func (x *Held) Reset() {
 	*x = Held{}
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[9]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -644,7 +752,7 @@ func (x *Held) String() string {
 func (*Held) ProtoMessage() {}
 
 func (x *Held) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[9]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -657,7 +765,7 @@ func (x *Held) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Held.ProtoReflect.Descriptor instead.
 func (*Held) Descriptor() ([]byte, []int) {
-	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{9}
+	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Held) GetId() []byte {
@@ -695,7 +803,7 @@ type Copy struct {
 
 func (x *Copy) Reset() {
 	*x = Copy{}
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[10]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -707,7 +815,7 @@ func (x *Copy) String() string {
 func (*Copy) ProtoMessage() {}
 
 func (x *Copy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[10]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -720,7 +828,7 @@ func (x *Copy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copy.ProtoReflect.Descriptor instead.
 func (*Copy) Descriptor() ([]byte, []int) {
-	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{10}
+	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Copy) GetOwner() []byte {
@@ -770,7 +878,7 @@ type Taken struct {
 
 func (x *Taken) Reset() {
 	*x = Taken{}
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[11]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -782,7 +890,7 @@ func (x *Taken) String() string {
 func (*Taken) ProtoMessage() {}
 
 func (x *Taken) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[11]
+	mi := &file_postroad_secondcopy_v1_secondcopy_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -795,7 +903,7 @@ func (x *Taken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Taken.ProtoReflect.Descriptor instead.
 func (*Taken) Descriptor() ([]byte, []int) {
-	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{11}
+	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Taken) GetOwner() []byte {
@@ -823,7 +931,13 @@ var File_postroad_secondcopy_v1_secondcopy_proto protoreflect.FileDescriptor
 
 const file_postroad_secondcopy_v1_secondcopy_proto_rawDesc = "" +
 	"\n" +
-	"'postroad/secondcopy/v1/secondcopy.proto\x12\x16postroad.secondcopy.v1\"\x0f\n" +
+	"'postroad/secondcopy/v1/secondcopy.proto\x12\x16postroad.secondcopy.v1\"\x7f\n" +
+	"\x11KeepFailedRequest\x12\x16\n" +
+	"\x06record\x18\x01 \x01(\fR\x06record\x12$\n" +
+	"\x0efailed_unix_ms\x18\x02 \x01(\x03R\ffailedUnixMs\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\x12\x18\n" +
+	"\acontent\x18\x04 \x01(\fR\acontent\"\x14\n" +
+	"\x12KeepFailedResponse\"\x0f\n" +
 	"\rRemindRequest\"\x10\n" +
 	"\x0eRemindResponse\"\x96\x03\n" +
 	"\vKeepRequest\x123\n" +
@@ -880,10 +994,12 @@ const file_postroad_secondcopy_v1_secondcopy_proto_rawDesc = "" +
 	"\x05owner\x18\x01 \x01(\fR\x05owner\x12\x14\n" +
 	"\x05spool\x18\x02 \x01(\fR\x05spool\x12\x1c\n" +
 	"\n" +
-	"at_unix_ms\x18\x03 \x01(\x03R\batUnixMs2\xc3\x01\n" +
+	"at_unix_ms\x18\x03 \x01(\x03R\batUnixMs2\xaa\x02\n" +
 	"\x11SecondCopyService\x12U\n" +
 	"\x04Keep\x12#.postroad.secondcopy.v1.KeepRequest\x1a$.postroad.secondcopy.v1.KeepResponse(\x010\x01\x12W\n" +
-	"\x06Remind\x12%.postroad.secondcopy.v1.RemindRequest\x1a&.postroad.secondcopy.v1.RemindResponseBHZFgithub.com/postroad/postroad/proto/postroad/secondcopy/v1;secondcopyv1b\x06proto3"
+	"\x06Remind\x12%.postroad.secondcopy.v1.RemindRequest\x1a&.postroad.secondcopy.v1.RemindResponse\x12e\n" +
+	"\n" +
+	"KeepFailed\x12).postroad.secondcopy.v1.KeepFailedRequest\x1a*.postroad.secondcopy.v1.KeepFailedResponse(\x01BHZFgithub.com/postroad/postroad/proto/postroad/secondcopy/v1;secondcopyv1b\x06proto3"
 
 var (
 	file_postroad_secondcopy_v1_secondcopy_proto_rawDescOnce sync.Once
@@ -897,39 +1013,43 @@ func file_postroad_secondcopy_v1_secondcopy_proto_rawDescGZIP() []byte {
 	return file_postroad_secondcopy_v1_secondcopy_proto_rawDescData
 }
 
-var file_postroad_secondcopy_v1_secondcopy_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_postroad_secondcopy_v1_secondcopy_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_postroad_secondcopy_v1_secondcopy_proto_goTypes = []any{
-	(*RemindRequest)(nil),  // 0: postroad.secondcopy.v1.RemindRequest
-	(*RemindResponse)(nil), // 1: postroad.secondcopy.v1.RemindResponse
-	(*KeepRequest)(nil),    // 2: postroad.secondcopy.v1.KeepRequest
-	(*Hello)(nil),          // 3: postroad.secondcopy.v1.Hello
-	(*Mark)(nil),           // 4: postroad.secondcopy.v1.Mark
-	(*Piece)(nil),          // 5: postroad.secondcopy.v1.Piece
-	(*Update)(nil),         // 6: postroad.secondcopy.v1.Update
-	(*Orders)(nil),         // 7: postroad.secondcopy.v1.Orders
-	(*KeepResponse)(nil),   // 8: postroad.secondcopy.v1.KeepResponse
-	(*Held)(nil),           // 9: postroad.secondcopy.v1.Held
-	(*Copy)(nil),           // 10: postroad.secondcopy.v1.Copy
-	(*Taken)(nil),          // 11: postroad.secondcopy.v1.Taken
+	(*KeepFailedRequest)(nil),  // 0: postroad.secondcopy.v1.KeepFailedRequest
+	(*KeepFailedResponse)(nil), // 1: postroad.secondcopy.v1.KeepFailedResponse
+	(*RemindRequest)(nil),      // 2: postroad.secondcopy.v1.RemindRequest
+	(*RemindResponse)(nil),     // 3: postroad.secondcopy.v1.RemindResponse
+	(*KeepRequest)(nil),        // 4: postroad.secondcopy.v1.KeepRequest
+	(*Hello)(nil),              // 5: postroad.secondcopy.v1.Hello
+	(*Mark)(nil),               // 6: postroad.secondcopy.v1.Mark
+	(*Piece)(nil),              // 7: postroad.secondcopy.v1.Piece
+	(*Update)(nil),             // 8: postroad.secondcopy.v1.Update
+	(*Orders)(nil),             // 9: postroad.secondcopy.v1.Orders
+	(*KeepResponse)(nil),       // 10: postroad.secondcopy.v1.KeepResponse
+	(*Held)(nil),               // 11: postroad.secondcopy.v1.Held
+	(*Copy)(nil),               // 12: postroad.secondcopy.v1.Copy
+	(*Taken)(nil),              // 13: postroad.secondcopy.v1.Taken
 }
 var file_postroad_secondcopy_v1_secondcopy_proto_depIdxs = []int32{
-	3,  // 0: postroad.secondcopy.v1.KeepRequest.hello:type_name -> postroad.secondcopy.v1.Hello
-	4,  // 1: postroad.secondcopy.v1.KeepRequest.mark:type_name -> postroad.secondcopy.v1.Mark
-	5,  // 2: postroad.secondcopy.v1.KeepRequest.pieces:type_name -> postroad.secondcopy.v1.Piece
-	6,  // 3: postroad.secondcopy.v1.KeepRequest.updates:type_name -> postroad.secondcopy.v1.Update
-	7,  // 4: postroad.secondcopy.v1.KeepRequest.orders:type_name -> postroad.secondcopy.v1.Orders
-	4,  // 5: postroad.secondcopy.v1.Update.mark:type_name -> postroad.secondcopy.v1.Mark
-	4,  // 6: postroad.secondcopy.v1.Orders.mark:type_name -> postroad.secondcopy.v1.Mark
-	9,  // 7: postroad.secondcopy.v1.KeepResponse.held:type_name -> postroad.secondcopy.v1.Held
-	7,  // 8: postroad.secondcopy.v1.KeepResponse.orders:type_name -> postroad.secondcopy.v1.Orders
-	4,  // 9: postroad.secondcopy.v1.Held.mark:type_name -> postroad.secondcopy.v1.Mark
-	4,  // 10: postroad.secondcopy.v1.Copy.mark:type_name -> postroad.secondcopy.v1.Mark
-	2,  // 11: postroad.secondcopy.v1.SecondCopyService.Keep:input_type -> postroad.secondcopy.v1.KeepRequest
-	0,  // 12: postroad.secondcopy.v1.SecondCopyService.Remind:input_type -> postroad.secondcopy.v1.RemindRequest
-	8,  // 13: postroad.secondcopy.v1.SecondCopyService.Keep:output_type -> postroad.secondcopy.v1.KeepResponse
-	1,  // 14: postroad.secondcopy.v1.SecondCopyService.Remind:output_type -> postroad.secondcopy.v1.RemindResponse
-	13, // [13:15] is the sub-list for method output_type
-	11, // [11:13] is the sub-list for method input_type
+	5,  // 0: postroad.secondcopy.v1.KeepRequest.hello:type_name -> postroad.secondcopy.v1.Hello
+	6,  // 1: postroad.secondcopy.v1.KeepRequest.mark:type_name -> postroad.secondcopy.v1.Mark
+	7,  // 2: postroad.secondcopy.v1.KeepRequest.pieces:type_name -> postroad.secondcopy.v1.Piece
+	8,  // 3: postroad.secondcopy.v1.KeepRequest.updates:type_name -> postroad.secondcopy.v1.Update
+	9,  // 4: postroad.secondcopy.v1.KeepRequest.orders:type_name -> postroad.secondcopy.v1.Orders
+	6,  // 5: postroad.secondcopy.v1.Update.mark:type_name -> postroad.secondcopy.v1.Mark
+	6,  // 6: postroad.secondcopy.v1.Orders.mark:type_name -> postroad.secondcopy.v1.Mark
+	11, // 7: postroad.secondcopy.v1.KeepResponse.held:type_name -> postroad.secondcopy.v1.Held
+	9,  // 8: postroad.secondcopy.v1.KeepResponse.orders:type_name -> postroad.secondcopy.v1.Orders
+	6,  // 9: postroad.secondcopy.v1.Held.mark:type_name -> postroad.secondcopy.v1.Mark
+	6,  // 10: postroad.secondcopy.v1.Copy.mark:type_name -> postroad.secondcopy.v1.Mark
+	4,  // 11: postroad.secondcopy.v1.SecondCopyService.Keep:input_type -> postroad.secondcopy.v1.KeepRequest
+	2,  // 12: postroad.secondcopy.v1.SecondCopyService.Remind:input_type -> postroad.secondcopy.v1.RemindRequest
+	0,  // 13: postroad.secondcopy.v1.SecondCopyService.KeepFailed:input_type -> postroad.secondcopy.v1.KeepFailedRequest
+	10, // 14: postroad.secondcopy.v1.SecondCopyService.Keep:output_type -> postroad.secondcopy.v1.KeepResponse
+	3,  // 15: postroad.secondcopy.v1.SecondCopyService.Remind:output_type -> postroad.secondcopy.v1.RemindResponse
+	1,  // 16: postroad.secondcopy.v1.SecondCopyService.KeepFailed:output_type -> postroad.secondcopy.v1.KeepFailedResponse
+	14, // [14:17] is the sub-list for method output_type
+	11, // [11:14] is the sub-list for method input_type
 	11, // [11:11] is the sub-list for extension type_name
 	11, // [11:11] is the sub-list for extension extendee
 	0,  // [0:11] is the sub-list for field type_name
@@ -946,7 +1066,7 @@ func file_postroad_secondcopy_v1_secondcopy_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_secondcopy_v1_secondcopy_proto_rawDesc), len(file_postroad_secondcopy_v1_secondcopy_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

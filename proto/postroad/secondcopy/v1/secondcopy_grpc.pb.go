@@ -22,8 +22,9 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	SecondCopyService_Keep_FullMethodName   = "/postroad.secondcopy.v1.SecondCopyService/Keep"
-	SecondCopyService_Remind_FullMethodName = "/postroad.secondcopy.v1.SecondCopyService/Remind"
+	SecondCopyService_Keep_FullMethodName       = "/postroad.secondcopy.v1.SecondCopyService/Keep"
+	SecondCopyService_Remind_FullMethodName     = "/postroad.secondcopy.v1.SecondCopyService/Remind"
+	SecondCopyService_KeepFailed_FullMethodName = "/postroad.secondcopy.v1.SecondCopyService/KeepFailed"
 )
 
 // SecondCopyServiceClient is the client API for SecondCopyService service.
@@ -36,6 +37,9 @@ type SecondCopyServiceClient interface {
 	Keep(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[KeepRequest, KeepResponse], error)
 	// A keeper that has something of the called node, and no stream, asks for one.
 	Remind(ctx context.Context, in *RemindRequest, opts ...grpc.CallOption) (*RemindResponse, error)
+	// A node that leaves the organisation gives the called node one message of its failed mail. The
+	// response says that the message is on disk.
+	KeepFailed(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[KeepFailedRequest, KeepFailedResponse], error)
 }
 
 type secondCopyServiceClient struct {
@@ -69,6 +73,19 @@ func (c *secondCopyServiceClient) Remind(ctx context.Context, in *RemindRequest,
 	return out, nil
 }
 
+func (c *secondCopyServiceClient) KeepFailed(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[KeepFailedRequest, KeepFailedResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &SecondCopyService_ServiceDesc.Streams[1], SecondCopyService_KeepFailed_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[KeepFailedRequest, KeepFailedResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type SecondCopyService_KeepFailedClient = grpc.ClientStreamingClient[KeepFailedRequest, KeepFailedResponse]
+
 // SecondCopyServiceServer is the server API for SecondCopyService service.
 // All implementations must embed UnimplementedSecondCopyServiceServer
 // for forward compatibility.
@@ -79,6 +96,9 @@ type SecondCopyServiceServer interface {
 	Keep(grpc.BidiStreamingServer[KeepRequest, KeepResponse]) error
 	// A keeper that has something of the called node, and no stream, asks for one.
 	Remind(context.Context, *RemindRequest) (*RemindResponse, error)
+	// A node that leaves the organisation gives the called node one message of its failed mail. The
+	// response says that the message is on disk.
+	KeepFailed(grpc.ClientStreamingServer[KeepFailedRequest, KeepFailedResponse]) error
 	mustEmbedUnimplementedSecondCopyServiceServer()
 }
 
@@ -94,6 +114,9 @@ func (UnimplementedSecondCopyServiceServer) Keep(grpc.BidiStreamingServer[KeepRe
 }
 func (UnimplementedSecondCopyServiceServer) Remind(context.Context, *RemindRequest) (*RemindResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Remind not implemented")
+}
+func (UnimplementedSecondCopyServiceServer) KeepFailed(grpc.ClientStreamingServer[KeepFailedRequest, KeepFailedResponse]) error {
+	return status.Error(codes.Unimplemented, "method KeepFailed not implemented")
 }
 func (UnimplementedSecondCopyServiceServer) mustEmbedUnimplementedSecondCopyServiceServer() {}
 func (UnimplementedSecondCopyServiceServer) testEmbeddedByValue()                           {}
@@ -141,6 +164,13 @@ func _SecondCopyService_Remind_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _SecondCopyService_KeepFailed_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(SecondCopyServiceServer).KeepFailed(&grpc.GenericServerStream[KeepFailedRequest, KeepFailedResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type SecondCopyService_KeepFailedServer = grpc.ClientStreamingServer[KeepFailedRequest, KeepFailedResponse]
+
 // SecondCopyService_ServiceDesc is the grpc.ServiceDesc for SecondCopyService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -158,6 +188,11 @@ var SecondCopyService_ServiceDesc = grpc.ServiceDesc{
 			StreamName:    "Keep",
 			Handler:       _SecondCopyService_Keep_Handler,
 			ServerStreams: true,
+			ClientStreams: true,
+		},
+		{
+			StreamName:    "KeepFailed",
+			Handler:       _SecondCopyService_KeepFailed_Handler,
 			ClientStreams: true,
 		},
 	},
