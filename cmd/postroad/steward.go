@@ -20,7 +20,8 @@ of each pod, and it works nowhere else.
 The steward founds the organisation or joins it, signs the certificates of its pod, runs the pod's
 member of etcd, applies the chart's values, and copies the newest backup into a Secret. After SIGTERM
 it lets the node serve on for ten seconds. If the StatefulSet no longer has the pod, the steward then
-has the node hand its mail to a pod that stays, and takes it out of the organisation.
+has the node hand its mail to a pod that stays, and takes it out of the organisation. Any other pod
+runs on while its waiting mail gets second copies. Both end 100 seconds after SIGTERM at the latest.
 
 With --settled, the command only checks that all pods have joined or left, take mail and have the
 present values. Otherwise it says what is left, and the exit code is 1.`,

@@ -20,7 +20,7 @@ const (
 type Trouble struct {
 	Text string `json:"text"`
 	Cure string `json:"cure"`
-	// Past says that nothing is wrong any more.
+	// Past says that the text tells of an event, and that the steward fails at nothing. Doctor then only warns.
 	Past bool `json:"past,omitempty"`
 }
 

@@ -37,7 +37,7 @@ func (s *steward) recall(ctx context.Context, ordinal int) error {
 		return err
 	}
 	if pod != nil {
-		return fmt.Errorf("the surplus pod %s has not left yet", s.pod(ordinal))
+		return errors.New(s.withRemains("the surplus pod "+s.pod(ordinal)+" has not left yet.", ordinal))
 	}
 	claim, err := s.kube.Claim(ctx, s.claim(ordinal))
 	if err != nil {
@@ -52,8 +52,9 @@ func (s *steward) recall(ctx context.Context, ordinal int) error {
 		err = s.kube.CreatePod(ctx, recalled)
 	}
 	if err != nil && !errors.Is(err, kube.ErrConflict) {
-		return fmt.Errorf("%s has stopped before it had left, and mail may wait on its volume; raise replicas to %d until all pods are ready, "+
-			"because it cannot be started once more: %w", s.pod(ordinal), ordinal+1, err)
+		text := fmt.Sprintf("%s has stopped before it had left, so any mail on the volume %s waits until replicas is at least %d.",
+			s.pod(ordinal), s.claim(ordinal), ordinal+1)
+		return fmt.Errorf("%s The pod cannot be started once more: %w", s.withRemains(text, ordinal), err)
 	}
 	return fmt.Errorf("the surplus pod %s has not left yet, and is started once more", s.pod(ordinal))
 }
@@ -131,10 +132,11 @@ func (s *steward) removeLost(ctx context.Context, d *etcd.Directory) error {
 		if r.Seats[n].Volume == "" {
 			delete(r.Seats, n)
 			r.noteLoss(s.deletedTooEarly(n), time.Now())
+			delete(r.Remains, n)
 		}
 	})
 }
 
-func (r release) deletedTooEarly(ordinal int) string {
-	return "The volume of " + r.pod(ordinal) + " was gone before the pod had left. Any mail there that had no second copy is lost."
+func (s *steward) deletedTooEarly(ordinal int) string {
+	return s.withRemains("The volume of "+s.pod(ordinal)+" was gone before the pod had left. Any mail there that had no second copy is lost.", ordinal)
 }

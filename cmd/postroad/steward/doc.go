@@ -12,7 +12,7 @@
 //	steward.go       the rounds, and the stop
 //	release.go       the names and the paths that the chart gives
 //	roster.go        the shared state and the decisions on it, without I/O
-//	secret.go        the Secret with the CA and the roster
+//	secret.go        the Secret with the CA and the roster, and the ConfigMap with ca.crt
 //	found.go         the first CA, and a new etcd with the first configuration or a backup
 //	volume.go        what a pod notes on its own volume
 //	certificates.go  the keys, the certificates and node.yaml
@@ -21,6 +21,7 @@
 //	values.go        the chart's values as objects; follow.go applies them
 //	leave.go         `postroadctl node remove` for a surplus pod
 //	absent.go        surplus pods that have stopped before they had left
+//	remains.go       the mail that a stopping pod leaves on its volume
 //	backups.go       the newest backup in a Secret
 //	report.go        troubles, for the log and for doctor
 //	node.go          the start and the stop of the node in the other container

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -78,6 +79,7 @@ func (s *steward) endRemoval() {
 
 // leave takes this surplus pod out of the organisation. server is nil if etcd has none.
 func (s *steward) leave(ctx context.Context, d *etcd.Directory, server *directoryv1.Object) error {
+	s.takeStock(ctx)
 	if server != nil {
 		s.emptied = server.GetServer().GetDrainNote().GetReason() == directory.ReasonEmptied
 		return s.remove(s.self)
@@ -100,6 +102,9 @@ func (s *steward) leave(ctx context.Context, d *etcd.Directory, server *director
 	v := s.volume
 	v.Departures++
 	if err := errors.Join(s.member.erase(), s.saveVolume(v)); err != nil {
+		return err
+	}
+	if err := s.noteRemains(ctx, remains{Failed: s.stock.Failed, At: time.Now().UTC()}); err != nil {
 		return err
 	}
 	s.say("The pod %s has left the organisation.", s.pod(s.self))

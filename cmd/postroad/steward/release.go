@@ -67,6 +67,7 @@ func (r release) ordinal(pod string) (int, bool) {
 
 func (r release) claim(ordinal int) string   { return "data-" + r.pod(ordinal) }
 func (r release) organizationSecret() string { return r.name + "-organization" }
+func (r release) caConfigMap() string        { return r.name + "-ca" }
 func (r release) backupSecret() string       { return r.name + "-backup" }
 
 // qualified returns the full name of a Service, or of a pod below a Service.

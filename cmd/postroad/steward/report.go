@@ -36,6 +36,16 @@ func taskBackups() task { return task{"copying the backup into its Secret", time
 func taskValues() task {
 	return task{"applying the values", 10 * time.Second, "Correct the values of the chart, which are then applied by themselves. The earlier configuration stays in use."}
 }
+func taskRoots() task {
+	return task{"publishing ca.crt", 3 * time.Minute, "Run `helm upgrade` with the chart of this version, which makes the ConfigMap and the right to fill it. Mail flows meanwhile."}
+}
+
+// taskRecall takes the place of taskLeave while Kubernetes forbids a step. It has little patience, because waiting does not help.
+func taskRecall() task {
+	return task{"starting or deleting a surplus pod", 10 * time.Second, "Keep the pod's volume. Set the value rbac.createPods to true, and check that the quotas " +
+		"and policies of the namespace admit the pod. Or raise replicas as the finding says, and lower it again when `postroad steward --settled` succeeds. " +
+		"If the finding says that a pod cannot be deleted, delete it with `kubectl delete pod`."}
+}
 func taskLeave() task {
 	return task{"removing surplus pods", 3 * time.Minute, "Run `kubectl describe pod` for the surplus pod, and read the log of its container steward. " +
 		"Mail may wait on its volume, so delete its claim only if that volume is gone for good."}
@@ -113,11 +123,12 @@ func (s *steward) note(t task, err error) bool {
 
 // report tells the node's doctor of the failures of this round.
 func (s *steward) report() {
-	var losses []loss
+	var all roster
 	if s.charter != nil {
-		losses = s.charter.Losses
+		all = s.charter.roster
 	}
-	text, _ := json.Marshal(s.failures.troubles(losses, time.Now())) // it has only strings
+	now := time.Now()
+	text, _ := json.Marshal(append(s.failures.troubles(all.Losses, now), s.warnOfRemains(all, s.replicas, now)...)) // it has only strings
 	if err := writeChanged(filepath.Join(nodeFolder, container.TroublesFile), text); err != nil {
 		s.say("Doctor cannot be told of the steward's state: %v", err)
 	}

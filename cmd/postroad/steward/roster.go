@@ -20,6 +20,8 @@ type roster struct {
 	Turn    turn   `json:"turn,omitzero"`
 	// Losses are the latest ones, the oldest first.
 	Losses []loss `json:"losses,omitempty"`
+	// Remains has the mail on the volumes of pods that have stopped or have left, by their ordinals.
+	Remains map[int]remains `json:"remains,omitempty"`
 }
 
 // seat is the place of one pod in the organisation.
@@ -75,6 +77,7 @@ func (r *roster) enrol(ordinal int, volume string, hasData bool, replicas int) {
 	if _, seated := r.Seats[ordinal]; !seated && !wanted {
 		return
 	}
+	delete(r.Remains, ordinal)
 	r.change(ordinal, func(s *seat) {
 		s.moveTo(volume)
 		if s.Vote == voting && !hasData {

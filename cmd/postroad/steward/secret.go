@@ -79,6 +79,7 @@ func (s *steward) update(ctx context.Context, edit func(*roster)) error {
 	for range maxConflicts {
 		next := s.charter.roster
 		next.Seats = maps.Clone(next.Seats)
+		next.Remains = maps.Clone(next.Remains)
 		edit(&next)
 		if bytes.Equal(next.encode(), s.charter.encode()) {
 			return nil
@@ -132,6 +133,22 @@ func (s *steward) readCharter(ctx context.Context) error {
 		return err
 	}
 	return s.adopt(secret)
+}
+
+// publishRoots keeps ca.crt in a ConfigMap, which applications can read without access to any key. The chart makes
+// that ConfigMap, because the right to create one could not be limited to its name.
+func (s *steward) publishRoots(ctx context.Context) error {
+	roots := string(s.charter.roots())
+	m, err := s.kube.ConfigMap(ctx, s.caConfigMap())
+	switch {
+	case err != nil:
+		return err
+	case m == nil:
+		return fmt.Errorf("the ConfigMap %s does not exist", s.caConfigMap())
+	case m.Data[trust.AuthorityCert] == roots:
+		return nil
+	}
+	return s.kube.PatchConfigMap(ctx, s.caConfigMap(), kube.ConfigMap{Data: map[string]string{trust.AuthorityCert: roots}})
 }
 
 // secretMetadata has neither an owner nor the label of an instance, so that neither Helm nor Argo CD deletes the Secret.

@@ -23,7 +23,8 @@ const (
 	idlePause = 5 * time.Second
 	// lingerFor is how long a stopping pod serves on, until Services and load balancers send it no more clients.
 	lingerFor = 10 * time.Second
-	// leaveWithin is how long a stopping pod tries to leave. The rest of the chart's grace period is for the node's stop.
+	// leaveWithin is how long a stopping pod tries to leave, or to get second copies for its mail. The rest of the chart's
+	// grace period is for the node's stop.
 	leaveWithin = 100 * time.Second
 )
 
@@ -50,6 +51,7 @@ type steward struct {
 	removals int
 	attempt  attempt
 	shipped  shipment
+	stock    stock
 	// emptied says that the removal of this pod has seen its node without mail.
 	emptied bool
 
@@ -95,7 +97,7 @@ func Run(ctx context.Context, log io.Writer) error {
 		return err
 	}
 	work := context.WithoutCancel(ctx)
-	for s.round(work); !s.mayStop(time.Now()); s.round(work) {
+	for s.round(work); !s.finished(work); s.round(work) {
 		if s.stopping.IsZero() && !pace.Sleep(ctx, s.pause()) {
 			s.stopping = time.Now()
 			s.say("Stopping in %v, when no more clients come.", lingerFor)
@@ -105,6 +107,11 @@ func Run(ctx context.Context, log io.Writer) error {
 		}
 	}
 	s.endRemoval()
+	if s.seated() {
+		if err := s.noteRemains(work, s.stock.remains); err != nil {
+			s.say("The other pods cannot be told of that mail: %v", err)
+		}
+	}
 	err = releaseNode()
 	s.member.end()
 	return err
@@ -127,6 +134,15 @@ func (s *steward) stays() bool { return s.wanted() && s.stopping.IsZero() && !s.
 // founds reports whether this pod is to begin a new etcd.
 func (s *steward) founds() bool { return s.self == 0 && s.wanted() && !s.charter.Founded }
 
+// seated reports whether this pod has begun to join, and has not finished leaving.
+func (s *steward) seated() bool {
+	if s.charter == nil {
+		return false
+	}
+	_, seated := s.charter.Seats[s.self]
+	return seated
+}
+
 // leaving reports whether this pod is surplus and still has a seat.
 func (s *steward) leaving() bool {
 	return s.charter != nil && slices.Contains(s.charter.surplus(s.replicas), s.self)
@@ -137,11 +153,23 @@ func (s *steward) unvisited(now time.Time) bool {
 	return s.recalled || !s.stopping.IsZero() && now.Sub(s.stopping) >= lingerFor
 }
 
+// finished reports whether the pod may stop. It looks at the pod's mail first, once no more clients come.
+func (s *steward) finished(ctx context.Context) bool {
+	if s.stopping.IsZero() || !s.unvisited(time.Now()) {
+		return false
+	}
+	if s.seated() {
+		s.takeStock(ctx)
+	}
+	return s.mayStop(time.Now())
+}
+
 func (s *steward) mayStop(now time.Time) bool {
 	if s.stopping.IsZero() || !s.unvisited(now) {
 		return false
 	}
-	return !s.leaving() || now.Sub(s.stopping) >= leaveWithin
+	busy := s.leaving() || s.seated() && s.awaitsCopies(now)
+	return !busy || now.Sub(s.stopping) >= leaveWithin
 }
 
 // round takes the steps that are due.
@@ -157,7 +185,13 @@ func (s *steward) round(ctx context.Context) {
 		return
 	}
 	departures := s.dismissRecalled(ctx)
-	defer func() { s.note(taskLeave(), departures) }()
+	defer func() {
+		if errors.Is(departures, kube.ErrForbidden) {
+			s.note(taskRecall(), departures)
+		} else {
+			s.note(taskLeave(), departures)
+		}
+	}()
 	if s.removal.ordinal == s.self && !s.leaving() {
 		s.endRemoval()
 	}
@@ -170,6 +204,7 @@ func (s *steward) round(ctx context.Context) {
 	s.note(taskMember(), s.runMember(ctx))
 	s.note(taskBackups(), s.shipBackup(ctx))
 	if s.wanted() {
+		s.note(taskRoots(), s.publishRoots(ctx))
 		departures = errors.Join(departures, s.recallAbsent(ctx))
 	}
 	departures = errors.Join(departures, s.withEtcd(ctx))

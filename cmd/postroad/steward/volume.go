@@ -77,8 +77,13 @@ func (s *steward) enrol(ctx context.Context) error {
 	// The log of a member is read only before its start, which keeps the rounds cheap.
 	hasData := s.member.process.runs() && known.Vote == voting || member.HasData(memberFolder)
 	return s.update(ctx, func(r *roster) {
-		if earlier := r.Seats[s.self].Volume; s.leaving() && earlier != "" && earlier != v.ID {
+		earlier := r.Seats[s.self].Volume
+		switch {
+		case earlier == "" || earlier == v.ID:
+		case s.leaving():
 			r.noteLoss(s.deletedTooEarly(s.self), time.Now())
+		case r.Remains[s.self].Uncopied > 0:
+			r.noteLoss(s.describe(s.self, r.Remains[s.self])+" That volume is gone, so the mail without a second copy is lost.", time.Now())
 		}
 		r.enrol(s.self, v.ID, hasData, s.replicas)
 	})

@@ -115,6 +115,11 @@ tolerations: []
 # The default prefers another Kubernetes node and another zone for each pod. A value here replaces it.
 affinity: {}
 
+rbac:
+  # The right to create and delete pods in the namespace. With it, a surplus pod that has stopped before it had handed
+  # over its mail is started once more. Without it, that mail waits on the pod's volume until you raise `replicas`.
+  createPods: true
+
 # An Ingress for the web console.
 ingress:
   # The console's host name. Without it there is no Ingress. A change restarts the pods.

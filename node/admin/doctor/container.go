@@ -22,7 +22,8 @@ var containerChecks = []Check{
 	{Code: Steward, Area: Host, Limit: localLimit, Cheap: true, Passed: "No steward of a pod is in trouble.",
 		Impact: Endangers, Title: "the steward of a pod is in trouble",
 		Explanation: "In Kubernetes, the steward of a pod does not run, or keeps failing at a task: it cannot join, apply the chart's values, " +
-			"remove a surplus pod or copy a backup into its Secret. The check also warns for a day after mail may have been lost with a volume."},
+			"remove a surplus pod, publish ca.crt or copy a backup into its Secret. The check also warns for a day after mail may have been lost " +
+			"with a volume, and when a pod has left mail on its volume that no other pod has."},
 }
 
 // NotApplied returns the finding for a file or a flag that the configuration does not follow.

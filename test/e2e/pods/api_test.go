@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 // object is a resource of Kubernetes, as JSON has it.
@@ -29,6 +30,8 @@ type apiServer struct {
 	mu      sync.Mutex
 	objects map[string]object // by a path such as secrets/NAME
 	version int
+	// noPods takes away what the value rbac.createPods gives.
+	noPods atomic.Bool
 }
 
 const token = "token-of-the-service-account"
@@ -85,7 +88,13 @@ func (a *apiServer) answer(r *http.Request, body object) (int, object) {
 	}
 	call := fmt.Sprint(r.Method, " ", group, " ", kind)
 	allowed := []string{"GET /apis/apps/v1 statefulsets", "GET /api/v1 configmaps", "GET /api/v1 persistentvolumeclaims",
-		"GET /api/v1 secrets", "POST /api/v1 secrets", "PUT /api/v1 secrets", "GET /api/v1 pods", "POST /api/v1 pods", "DELETE /api/v1 pods"}
+		"GET /api/v1 secrets", "POST /api/v1 secrets", "PUT /api/v1 secrets", "GET /api/v1 pods"}
+	if !a.noPods.Load() {
+		allowed = append(allowed, "POST /api/v1 pods", "DELETE /api/v1 pods")
+	}
+	if name == caConfigMap {
+		allowed = append(allowed, "PATCH /api/v1 configmaps")
+	}
 	stored := a.objects[name]
 	switch {
 	case r.Header.Get("Authorization") != "Bearer "+token || !slices.Contains(allowed, call):
@@ -101,6 +110,9 @@ func (a *apiServer) answer(r *http.Request, body object) (int, object) {
 		return refuse(http.StatusConflict, "Conflict")
 	case r.Method == http.MethodDelete:
 		field[object](stored, "metadata")["deletionTimestamp"] = "2030-01-01T00:00:00Z"
+	case r.Method == http.MethodPatch:
+		stored["data"] = body["data"]
+		a.store(name, stored)
 	case r.Method != http.MethodGet:
 		a.store(name, body)
 	}

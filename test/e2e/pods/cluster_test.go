@@ -4,6 +4,7 @@ package pods
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
@@ -33,6 +34,7 @@ const (
 	recipient = "pat@example.net"
 
 	organizationSecret = "secrets/" + release + "-organization"
+	caConfigMap        = "configmaps/" + release + "-ca"
 	backupSecret       = "secrets/" + release + "-backup"
 )
 
@@ -52,7 +54,9 @@ type cluster struct {
 
 	smartHost     *harness.Outside
 	smartHostDown atomic.Bool
-	accepted      []string
+	// smartHostRefuses makes mail to the recipient fail.
+	smartHostRefuses atomic.Bool
+	accepted         []string
 }
 
 type pod struct {
@@ -81,13 +85,17 @@ func newCluster(t *testing.T) *cluster {
 	c.write("account/namespace", namespace)
 	c.write("secrets/shop/password", "Correct-Horse-7")
 	c.serveAPI()
-	c.smartHost = (&harness.Outside{Rcpt: func(string) error {
+	c.smartHost = (&harness.Outside{Rcpt: func(to string) error {
+		if c.smartHostRefuses.Load() && to == recipient {
+			return &smtp.SMTPError{Code: 550, EnhancedCode: smtp.EnhancedCode{5, 1, 1}, Message: "no such user"}
+		}
 		if c.smartHostDown.Load() {
 			return &smtp.SMTPError{Code: 421, Message: "come back later"}
 		}
 		return nil
 	}}).Serve(t, c.listen(25))
 	c.setValues(nil)
+	c.api.put(caConfigMap, object{})
 	return c
 }
 
@@ -335,6 +343,18 @@ func (c *cluster) deliverAll() {
 			} else if n == 0 {
 				return fmt.Errorf("%s has not arrived", id)
 			}
+		}
+		return nil
+	})
+}
+
+// awaitPublishedCA waits until the ConfigMap for applications has the CA of the organisation, and nothing else.
+func (c *cluster) awaitPublishedCA() {
+	c.t.Helper()
+	c.await(func() error {
+		data := field[object](c.api.get(caConfigMap), "data")
+		if len(data) != 1 || base64.StdEncoding.EncodeToString([]byte(field[string](data, "ca.crt"))) != c.authority() {
+			return fmt.Errorf("the ConfigMap has %v", data)
 		}
 		return nil
 	})

@@ -96,13 +96,7 @@ func TestPodsThatStoppedWithoutLeavingAreRecalled(t *testing.T) {
 	c.settle()
 	c.fillQueues()
 
-	c.scale(0)
-	c.await(func() error {
-		if c.pods != [maxPods]*pod{} {
-			return errors.New("pods still run")
-		}
-		return nil
-	})
+	c.pause()
 	c.scale(1)
 	c.settle()
 	if c.recalled < 2 {
@@ -158,7 +152,9 @@ func TestOrganisationComesBackFromItsBackup(t *testing.T) {
 	awaitBackupAfter(earlier)
 	restored := func() {
 		t.Helper()
+		c.api.put(caConfigMap, object{"data": object{"ca.crt": "the CA of an earlier organisation"}})
 		c.settle()
+		c.awaitPublishedCA()
 		if c.authority() != founded {
 			t.Fatal("a second organisation was founded")
 		}

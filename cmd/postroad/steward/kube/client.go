@@ -34,6 +34,8 @@ var (
 	ErrNotFound = errors.New("not found")
 	// ErrConflict says that the object exists already, or has changed since it was read.
 	ErrConflict = errors.New("conflict")
+	// ErrForbidden says that the Role, a quota or a policy of the cluster does not allow the call.
+	ErrForbidden = errors.New("it is not allowed")
 )
 
 // Client is safe for many goroutines.
@@ -116,6 +118,9 @@ func (c *Client) request(ctx context.Context, method, resource string, body any)
 	req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
 	req.Header.Set("Accept", "application/json")
 	req.Header.Set("Content-Type", "application/json")
+	if method == http.MethodPatch {
+		req.Header.Set("Content-Type", "application/merge-patch+json")
+	}
 	req.Header.Set("User-Agent", "postroad")
 	return req, nil
 }
@@ -129,6 +134,8 @@ func refusal(resp *http.Response, text []byte) error {
 		return ErrNotFound
 	case "AlreadyExists", "Conflict":
 		return ErrConflict
+	case "Forbidden":
+		return fmt.Errorf("%w: %s", ErrForbidden, status.Message)
 	}
 	return errors.New(cmp.Or(status.Message, resp.Status))
 }

@@ -114,6 +114,11 @@ func (c *Client) PutSecret(ctx context.Context, s Secret) (*Secret, error) {
 	return stored, c.call(ctx, http.MethodPut, "secrets/"+s.Metadata.Name, s, stored)
 }
 
+// PatchConfigMap sets the keys that m has, and leaves the rest of the ConfigMap alone.
+func (c *Client) PatchConfigMap(ctx context.Context, name string, m ConfigMap) error {
+	return c.call(ctx, http.MethodPatch, "configmaps/"+name, m, nil)
+}
+
 // CreatePod fails with [ErrConflict] if the name is taken.
 func (c *Client) CreatePod(ctx context.Context, p Pod) error {
 	return c.call(ctx, http.MethodPost, "pods", p, nil)

@@ -25,6 +25,10 @@ rules:
     resourceNames: [{{ $name }}]
     verbs: [get]
   - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [{{ $name }}-ca]
+    verbs: [get, patch]
+  - apiGroups: [""]
     resources: [secrets]
     resourceNames: [{{ $name }}-organization, {{ $name }}-backup]
     verbs: [get, update]
@@ -38,7 +42,8 @@ rules:
     verbs: [get]
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, create, delete]
+    {{- /* After `helm upgrade --reuse-values` from 0.6.0, the values lack rbac. */}}
+    verbs: [get, list{{ if dig "createPods" true (.Values.rbac | default dict) }}, create, delete{{ end }}]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
