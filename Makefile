@@ -113,8 +113,23 @@ test-docker: image peers ## the container image, Compose and the guides that use
 
 # RUNS divides the random steps among namespaces. docs/contributing/kubernetes.md says what the cluster needs.
 RUNS ?= 2
-test-kubernetes: $(TOOLS)/helm ## the chart in the cluster that KUBECONFIG names, which has IMAGE and reaches this machine at ADDRESS
+PREVIOUS_IMAGE ?= postroad:previous
+PREVIOUS_DEPLOY := $(BIN)/_deploy-$(PREVIOUS)
+$(PREVIOUS_DEPLOY):
+	$(NEED_PREVIOUS)
+	rm -rf $@.tmp && mkdir -p $@.tmp
+	git archive $(PREVIOUS) deploy | tar -x -C $@.tmp && mv $@.tmp $@
+
+.PHONY: previous-image
+previous-image: previous $(PREVIOUS_DEPLOY) ## the container image of the previous release, as PREVIOUS_IMAGE; needs a container engine
+	install -D -t $(BIN)/previous-image $(BIN)/previous/postroad $(BIN)/previous/postroadctl
+	install -d $(BIN)/previous-image/empty
+	install -m 644 $(ROOTS) $(BIN)/previous-image/ca-certificates.crt
+	docker build -f $(PREVIOUS_DEPLOY)/deploy/docker/Dockerfile -t $(PREVIOUS_IMAGE) $(BIN)/previous-image
+
+test-kubernetes: $(TOOLS)/helm $(PREVIOUS_DEPLOY) ## the chart in the cluster that KUBECONFIG names, which has IMAGE and PREVIOUS_IMAGE, and reaches this machine at ADDRESS
 	$(LONG) -tags cluster ./test/e2e/kubernetes -v -parallel $(RUNS) -image '$(IMAGE)' -address '$(ADDRESS)' \
+		-previous-image '$(PREVIOUS_IMAGE)' -previous-chart '$(abspath $(PREVIOUS_DEPLOY))/deploy/helm/postroad' \
 		-seeds $(RUNS) -steps $$(((200 + $(RUNS) - 1) / $(RUNS))) $(KUBERNETES)
 
 lint: $(TOOLS)/staticcheck proto-check packages-check module-check ## gofmt, vet, staticcheck, schemas, Go packages for others, docs/reference

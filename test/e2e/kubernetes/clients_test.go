@@ -123,7 +123,7 @@ func TestClients(t *testing.T) {
 	r.runNotes("sendmail")
 	r.receives("Hello from Postroad")
 
-	authority := r.secret(name+"-organization", "ca.crt")
+	authority := r.publishedCA()
 	for _, service := range []string{name, name + "." + r.name, name + "." + r.name + ".svc", name + "." + r.name + ".svc.cluster.local"} {
 		r.checkPorts(trusting(t, authority, service))
 	}

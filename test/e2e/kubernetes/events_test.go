@@ -135,3 +135,28 @@ func (r *release) uids() map[string]string {
 	}
 	return uids
 }
+
+func TestWithoutTheRightToCreatePods(t *testing.T) {
+	t.Parallel()
+	r := newRelease(t)
+	r.values["rbac"] = map[string]bool{"createPods": false}
+	r.install(2)
+	subjects := r.holdMail()
+	r.scale(0)
+	r.settle()
+	if len(r.publishedCA()) == 0 {
+		t.Error("`helm upgrade` has emptied the ConfigMap with the CA")
+	}
+
+	r.scale(1)
+	r.await(func() error {
+		return r.ctl(podName(0), "doctor", "--check", "steward", "-o", "json").Says(1,
+			"the volume data-postroad-1 waits until replicas is at least 2", "rbac.createPods")
+	})
+	for _, replicas := range []int{2, 1} { // the cure
+		r.scale(replicas)
+		r.settle()
+	}
+	r.releaseMail(subjects)
+	r.checkOrganization()
+}

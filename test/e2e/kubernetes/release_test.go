@@ -30,6 +30,7 @@ type release struct {
 	*namespace
 	watcher   *watcher
 	smartHost *smartHost
+	chart     string
 	values    map[string]any
 	replicas  int
 	updates   int
@@ -41,9 +42,7 @@ type release struct {
 func newRelease(t *testing.T) *release {
 	n := newNamespace(t)
 	r := &release{namespace: n, watcher: watch(n), smartHost: newSmartHost(t)}
-	colon := strings.LastIndex(*image, ":")
 	r.values = map[string]any{
-		"image":         map[string]string{"repository": (*image)[:colon], "tag": (*image)[colon+1:]},
 		"domain":        "example.test",
 		"hostname":      "relay.example.test",
 		"admin":         "ada",
@@ -53,8 +52,24 @@ func newRelease(t *testing.T) *release {
 	if *testImage != "" {
 		r.values["testImage"] = *testImage
 	}
+	r.use(filepath.Join(harness.Root(t), "deploy/helm/postroad"), *image)
 	r.changePodTemplate()
 	return r
+}
+
+// use chooses the chart and the image of the next upgrade.
+func (r *release) use(chart, image string) {
+	colon := strings.LastIndex(image, ":")
+	r.chart = chart
+	r.values["image"] = map[string]string{"repository": image[:colon], "tag": image[colon+1:]}
+}
+
+// publishedCA returns ca.crt as applications get it.
+func (r *release) publishedCA() []byte {
+	r.Helper()
+	var m struct{ Data map[string]string }
+	harness.Must(r, r.get("configmaps/"+name+"-ca", &m))
+	return []byte(m.Data["ca.crt"])
 }
 
 // install returns when the pods have formed their organisation.
@@ -72,8 +87,7 @@ func (r *release) upgrade() {
 	r.Helper()
 	values, err := json.Marshal(r.values)
 	harness.Must(r, err)
-	chart := filepath.Join(harness.Root(r), "deploy/helm/postroad")
-	r.notes = r.helm("upgrade", "--install", name, chart, "--values", harness.TempFile(r, string(values))).OK(r).Stdout
+	r.notes = r.helm("upgrade", "--install", name, r.chart, "--values", harness.TempFile(r, string(values))).OK(r).Stdout
 }
 
 func (r *release) scale(replicas int) {
@@ -164,9 +178,10 @@ func (r *release) loseVolume(pod string, flags ...string) {
 }
 
 type node struct {
-	Name   string
-	Queued json.Number
-	Copies struct {
+	Name    string
+	Version string
+	Queued  json.Number
+	Copies  struct {
 		Without   json.Number
 		Available bool
 	} `json:"second_copy"`
@@ -232,6 +247,9 @@ func (r *release) checkOrganization() {
 			return err
 		})
 	}
+	r.await(func() error {
+		return harness.Contains(string(r.publishedCA()), string(r.secret(name+"-organization", "ca.crt")))
+	})
 	// doctor rightly fails a node that was killed again and again, until that node has run for ten minutes.
 	r.awaitFor(10*time.Minute+patience, func() error { return r.ctl(podName(0), "doctor").Err() })
 	r.ctl(podName(0), "node", "ledger").OK(r)
