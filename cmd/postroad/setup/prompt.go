@@ -38,7 +38,7 @@ func (p prompter) ask(ctx context.Context, terminal *bufio.Scanner, q question) 
 	for {
 		fmt.Fprintf(p.out, "%s%s: ", q.text, hint)
 		answer, err := readLine(ctx, terminal, q)
-		if err == nil && q.flag == "provider" && q.takesNone {
+		if err == nil && q.flag == "provider" && q.optional {
 			answer, err = p.choosePreset(ctx, terminal, answer)
 		}
 		if err != nil {

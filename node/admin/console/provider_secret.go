@@ -8,6 +8,7 @@ import (
 	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/admin/doctor"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // providerSecret says how a connector signs in, and how its secret is replaced. A session may not name a file, so the page only has the steps.
@@ -62,10 +63,19 @@ func secretOf(r *request, o *directoryv1.Object) providerSecret {
 	s.End = state{idle, "The date is in the certificate, and the health checks warn before it."}
 	if credentials != nil {
 		s.End = secretEnd(credentials.GetExpires(), r.now)
-		s.Steps = append(s.Steps, secretStep{"If the new secret expires, note its last day, so that the health checks warn you 30 days ahead.",
-			[]string{ctlIn(at, r.cfg.Node) + " patch SMTPConnector " + o.GetMetadata().GetName() + " credentials.expires=YYYY-MM-DD"}})
+		s.Steps = append(s.Steps, noteEndStep(at, r.cfg.Node, o))
 	}
 	return s
+}
+
+// noteEndStep offers no patch for a connector from a mounted file or the chart, because that would be refused.
+func noteEndStep(at container.Place, node string, o *directoryv1.Object) secretStep {
+	const why = "If the new secret expires, note its last day, so that the health checks warn you 30 days ahead."
+	if o.GetMetadata().GetLabel() == directory.MountedLabel {
+		secret := doctor.Secret{Object: directory.KeyOf(o).String(), Mounted: true}
+		return newSecretStep(why + " For that, " + secret.NoteEnd(at, "credentials.expires") + ".")
+	}
+	return secretStep{why, []string{ctlIn(at, node) + " patch SMTPConnector " + o.GetMetadata().GetName() + " credentials.expires=YYYY-MM-DD"}}
 }
 
 // newSecretStep takes the commands, which stand between backticks, out of a sentence.
@@ -86,7 +96,7 @@ func secretEnd(expires string, now time.Time) state {
 	if err != nil {
 		return state{idle, "Nobody has noted the date, so nothing warns you before the secret ends."}
 	}
-	switch found := doctor.Secrets([]doctor.Secret{{LastDay: day}}, now); {
+	switch found := doctor.Secrets(doctor.Place{}, []doctor.Secret{{LastDay: day}}, now); {
 	case len(found) == 0:
 		return state{good, expires}
 	case found[0].Result == doctor.Fail:

@@ -30,7 +30,7 @@ func Secrets(at Place, secrets []Secret, now time.Time) (found []Finding) {
 	for _, s := range secrets {
 		field := cmp.Or(s.Field, "credentials.expires")
 		f := Finding{Code: SecretExpiring, Result: Warn, Object: s.Object, Ends: s.LastDay,
-			Cure: "Get a new secret. " + ReplaceSecret(at, s.File) + " Then " + s.noteEnd(at, field) + "."}
+			Cure: "Get a new secret. " + ReplaceSecret(at, s.File) + " Then " + s.NoteEnd(at, field) + "."}
 		verb := "expires"
 		switch {
 		case !now.Before(s.LastDay.Add(day)):
@@ -46,8 +46,8 @@ func Secrets(at Place, secrets []Secret, now time.Time) (found []Finding) {
 	return found
 }
 
-// noteEnd returns the steps that write the end of the new secret into a field.
-func (s Secret) noteEnd(at Place, field string) string {
+// NoteEnd returns the steps that write the end of the new secret into a field.
+func (s Secret) NoteEnd(at Place, field string) string {
 	switch {
 	case !s.Mounted:
 		return "set " + field + " to its end with `" + patchCommand(s.Object, field+"=YYYY-MM-DD") + "`"
