@@ -32,15 +32,17 @@ func TestAnotherSignInNeedsAnotherFile(t *testing.T) {
 	for _, c := range []struct{ before, old, new, changes string }{
 		{host, "smtp.example.net", "smtp.example.net:587", ""},
 		{host, "smtp.example.net", "smtp.example.org", "the smart host"},
-		{host, "providerUser: a", "providerUser: b", "the user"},
+		{host, "providerUser: a", "providerUser: b", ""},
 		{host, host, ses, "the provider"},
 		{host, host, graph, "the provider"},
-		{ses, "eu-west-1", "eu-west-2", "the region"},
+		{ses, "eu-west-1", "eu-west-2", ""},
 		{ses, ses, ses + "\nsender: b@example.com", ""},
 		{graph, "a@example.com", "b@example.com", ""},
 		{graph, "graph", "submission", ""},
-		{graph, "one.example", "two.example", "the tenant"},
-		{graph, "11111111", "99999999", "the client ID"},
+		{graph, "one.example", "two.example", ""},
+		{graph, "11111111", "99999999", ""},
+		{"provider: microsoft365-submission\nsender: a@example.com", "provider: microsoft365-submission\nsender: a@example.com",
+			strings.Replace(graph, "graph", "submission", 1), "the way to sign in"},
 		{graph, graph, host, "the provider"},
 	} {
 		stored, err := after(t, nil, c.before+first, "")

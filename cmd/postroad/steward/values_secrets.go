@@ -67,7 +67,7 @@ func (v values) absentKeys(folder string) (err error) {
 	return err
 }
 
-// checkSignIns refuses a connector that signs in elsewhere, or as somebody else, with the file that it used before.
+// checkSignIns refuses a connector that signs in elsewhere, or in another way, with the file that it used before.
 // Kubernetes brings a Secret to each pod at another time than the values, so one of the two providers would get the
 // other's secret. The name of a new file is part of the connector, and so changes at the same moment as the rest.
 func checkSignIns(next, stored []*directoryv1.Object) (err error) {
@@ -92,24 +92,17 @@ func signInFiles(c *directoryv1.SMTPConnector) []string {
 	return []string{c.GetCredentials().GetPasswordFile(), o.GetSecretFile(), o.GetKeyFile(), o.GetServiceAccountFile(), c.GetClientCertificate().GetKeyFile()}
 }
 
-// changedSignIn names a difference that goes with another secret, or returns "".
+// changedSignIn names a difference by which another party would see the secret, or returns "". Another user, tenant or client ID
+// is none, because the correction of a mistyped one must keep its secret.
 func changedSignIn(before, after *directoryv1.SMTPConnector) string {
 	was, is := before.GetCredentials(), after.GetCredentials()
 	switch {
 	case before.GetPreset() != after.GetPreset() && (was.GetOauth() == nil || is.GetOauth() == nil): // a client secret goes only to Entra
 		return "the provider"
-	case !strings.EqualFold(was.GetOauth().GetTenant(), is.GetOauth().GetTenant()):
-		return "the tenant"
-	case !strings.EqualFold(was.GetOauth().GetClientId(), is.GetOauth().GetClientId()):
-		return "the client ID"
-	case was.GetOauth() != nil:
-		return ""
-	case before.GetRegion() != after.GetRegion():
-		return "the region"
-	case !shareHost(before.GetSmartHosts(), after.GetSmartHosts()):
+	case (was.GetOauth() == nil) != (is.GetOauth() == nil):
+		return "the way to sign in"
+	case was.GetOauth() == nil && !shareHost(before.GetSmartHosts(), after.GetSmartHosts()):
 		return "the smart host"
-	case !strings.EqualFold(was.GetUser(), is.GetUser()):
-		return "the user"
 	}
 	return ""
 }

@@ -67,10 +67,10 @@ func TestHelmFailsWithTheReasonOfThePods(t *testing.T) {
 	r.await(func() error { return r.try(nil).Err() })
 	r.settle()
 
-	t.Log("another user needs another file")
-	credentials := r.values["objects"].([]any)[1].(map[string]any)["spec"].(map[string]any)["credentials"].(map[string]any)
-	credentials["user"] = "b"
-	r.refuses(nil, "the user changes")
+	t.Log("another smart host needs another file")
+	partner := r.values["objects"].([]any)[1].(map[string]any)["spec"].(map[string]any)
+	partner["smartHosts"] = []any{"smtp.other.test:587"}
+	r.refuses(nil, "the smart host changes")
 
 	t.Log("a new password is taken while values that have bypassed the hook are refused")
 	r.try(misspelt, "--no-hooks").OK(t)
