@@ -1,6 +1,7 @@
 package providers
 
 import (
+	"syscall"
 	"testing"
 
 	"github.com/postroad/postroad/test/e2e/harness"
@@ -15,9 +16,10 @@ func TestStatusFollowsTheSecretWithoutMail(t *testing.T) {
 
 	harness.WriteFile(t, passwordFile, "mistyped\n")
 	shows(t, c, "status", "smart-host-login SMTPConnector/internet", "!All is well")
+	pid := c.Node("relay").PID
 	for range 2 {
-		c.Kill("relay")
-		c.StartNode("relay")
+		c.Signal(pid, syscall.SIGKILL)
+		pid = c.StartNodeWith(harness.Binary(t, "postroad"), "relay")
 		shows(t, c, "status", "smart-host-login SMTPConnector/internet", "!All is well")
 	}
 	refused := 0
