@@ -113,8 +113,15 @@ type content struct {
 	damage atomic.Pointer[error]
 }
 
+// Open reads the first chunk at once. Damage that shows only in the middle of a transaction costs the connection, and the
+// messages whose replies are outstanding on it would be sent twice.
 func (c *content) Open() (io.ReadCloser, error) {
 	b, err := c.store.OpenBody(c.id)
+	if err == nil {
+		if err = b.ReadAhead(); err != nil {
+			_ = b.Close() // it was only read
+		}
+	}
 	w := watched{b, &c.damage, func() {}}
 	if err != nil {
 		w.note(err)

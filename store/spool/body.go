@@ -184,6 +184,14 @@ func (s *Spool) OpenBody(id ID) (*BodyReader, error) {
 // Size is the length of the whole body in octets.
 func (r *BodyReader) Size() int64 { return r.body.size }
 
+// ReadAhead fetches the chunk that the next read needs. Most bodies have only one, so their damage shows here.
+func (r *BodyReader) ReadAhead() error {
+	if err := r.fill(); err != io.EOF {
+		return err
+	}
+	return nil
+}
+
 // Read implements io.Reader. Errors: ErrNotFound, ErrCorrupt, ErrClosed.
 func (r *BodyReader) Read(p []byte) (int, error) {
 	if len(p) == 0 {

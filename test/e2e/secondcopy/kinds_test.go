@@ -143,7 +143,9 @@ func TestDamageIsMended(t *testing.T) {
 	for name, c := range map[string]struct {
 		files string
 		size  int
-	}{"body file": {"bodies/*", 2 << 20}, "table block": {"*/*.sst", 1000}} {
+		// A small body is read before its commands are sent, so its damage costs no connection.
+		small bool
+	}{"body file": {"bodies/*", 2 << 20, false}, "table block": {"*/*.sst", 1000, true}} {
 		t.Run(name, func(t *testing.T) {
 			s := up(t, "mode: require", two())
 			s.send("wait.test")
@@ -160,6 +162,10 @@ func TestDamageIsMended(t *testing.T) {
 			s.start("a")
 			s.account()
 			s.takenOver(to)
+			lost := harness.With(strings.Split(harness.ReadFile(t, s.Node("a").Log), "\n"), `"event":"connection_lost"`)
+			if c.small && len(lost) > 0 {
+				t.Errorf("a connection was given up: %s", lost)
+			}
 		})
 	}
 }
