@@ -55,6 +55,7 @@ func regexpOf(t interface{ Fatal(...any) }, text string) Compare {
 	return c
 }
 
+// Bound on any search by a filter: an expression sees only text that has its fixed words. The verdict stays the same.
 func TestCluesChangeNoVerdict(t *testing.T) {
 	pattern := rapid.StringOfN(rapid.RuneFrom([]rune("abÄk**?")), 0, 5, -1)
 	rapid.Check(t, func(t *rapid.T) {
@@ -170,6 +171,7 @@ func TestFilterWithinALimit(t *testing.T) {
 	}
 }
 
+// Bound on the filter of a list of queues or messages: five seconds for a page. Beyond the bound, the call fails.
 func TestPageLimit(t *testing.T) {
 	var now time.Time
 	limit := PageLimit(func() time.Time { now = now.Add(time.Second); return now })

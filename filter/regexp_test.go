@@ -69,6 +69,8 @@ func TestRegexpErrors(t *testing.T) {
 	}
 }
 
+// Bound on a regular expression in a filter: 10,000 steps, which are estimated before it is compiled. Beyond the bound, the
+// filter is refused.
 func TestHugeExpressionIsNotCompiled(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

@@ -18,6 +18,7 @@ import (
 	"github.com/postroad/postroad/node/authority/trust"
 )
 
+// Bound on requests for metrics and health: no body, and 8 scrapes at once. Beyond the bound, the answer is 503.
 func TestNoRouteOfTheMetricsPortReadsALargeBody(t *testing.T) {
 	o := &observatory{node: &Node{cfg: Config{Pprof: true}}, registry: prometheus.NewRegistry()}
 	ended, end := context.WithCancel(t.Context()) // a profile would take its time
@@ -36,6 +37,10 @@ func TestNoRouteOfTheMetricsPortReadsALargeBody(t *testing.T) {
 
 // Every method that the program knows is called on both gRPC ports of a node whose budget is used up.
 // A port either has no such method, or refuses the request before it is inflated and decoded.
+//
+// Bound on a message of the admin API, of gossip or of second copies, inflated and decoded: it claims twice its decoded
+// size, which is at most a quarter of the memory. The messages of a stream of the admin API add up. Beyond the bound, the
+// answer is UNAVAILABLE or RESOURCE_EXHAUSTED.
 func TestEveryMethodClaimsItsMemory(t *testing.T) {
 	c := startCluster(t)
 	names := c.names()

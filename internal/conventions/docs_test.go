@@ -25,7 +25,6 @@ import (
 //	           `dsn.writer.choose`            a method of a type
 //	Setting    `outbound.port`                a field of some kind of object
 var proven = map[string]int{
-	"bounds.md":          40,
 	"delivery.md":        50,
 	"exchange-faults.md": 23,
 	"queues.md":          50,

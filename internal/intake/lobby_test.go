@@ -22,6 +22,8 @@ func (c *fakeConn) RemoteAddr() net.Addr {
 	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.from, 1))
 }
 
+// Bound on connections before a sign-in, on all ports but that of ACME: an estimated 64 MiB for each server. A byte of a
+// header counts as 20. Beyond the bound, the client that costs most loses its oldest connection.
 func TestTheCostliestClientLosesItsConnections(t *testing.T) {
 	const maxHeader = 64 << 10
 	for name, c := range map[string]struct{ connections, octets, mostOpen int }{
@@ -65,6 +67,8 @@ func TestTheCostliestClientLosesItsConnections(t *testing.T) {
 	}
 }
 
+// Bound on the header of an HTTP request: 256 fields. 64 KiB at the console and the submission API, 16 KiB for metrics, and
+// 256 KiB at a member of etcd. Beyond the bound, the answer is 431.
 func TestAGuardedServerRefusesManyFields(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

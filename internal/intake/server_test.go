@@ -145,6 +145,8 @@ func TestRequestsAreBoundedByWhatTheyBecome(t *testing.T) {
 	})
 }
 
+// Bound on a message of the admin API, of gossip or of second copies, while it arrives: 64 MiB on the admin port, and 256
+// MiB on the gossip port. The connection claims what exceeds its window. Beyond the bound, the connection ends.
 func TestAMessageCountsWhileItArrives(t *testing.T) {
 	withRig(t, true, func(t *testing.T, r *rig) {
 		closed, hangUp := context.WithCancel(t.Context())
@@ -177,6 +179,8 @@ func TestAStreamCountsWhatItsHandlerKeeps(t *testing.T) {
 	}
 }
 
+// Bound on calls of one certificate: 256 on the admin port and 16 on the gossip port, each with 256 KiB of metadata. Beyond
+// the bound, the answer is UNAVAILABLE.
 func TestAHolderHasOnlySoManyCalls(t *testing.T) {
 	withRig(t, true, func(t *testing.T, r *rig) {
 		ctx, end := context.WithCancel(t.Context())
@@ -196,6 +200,8 @@ func (*rig) Get(_ context.Context, req *directoryv1.GetRequest) (*directoryv1.Ge
 	return &directoryv1.GetResponse{Objects: make([]*directoryv1.Object, len(req.GetName()))}, nil
 }
 
+// Bound on an answer of another node, decoded: a quarter of the memory for the admin API, 64 MiB for gossip, and 256 MiB for
+// second copies. Beyond the bound, the call fails.
 func TestAnswersAreBoundedByWhatTheyBecome(t *testing.T) {
 	withRig(t, true, func(t *testing.T, r *rig) {
 		client := directoryv1.NewDirectoryServiceClient(r.dialUntil(t.Context(), 1<<30, BoundAnswers(mib/4, mib)))

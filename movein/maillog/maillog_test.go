@@ -256,6 +256,9 @@ func TestBadFiles(t *testing.T) {
 }
 
 // Messages that never end are handed over while the log is read, not kept until its end.
+//
+// Bound on logs for replay: they stream, in lines of 1 MiB and through tables of a fixed size. Beyond the bound, the oldest
+// entries of a table are given up.
 func TestTablesAreBounded(t *testing.T) {
 	handed := 0
 	r := newReader(func(*Message) { handed++ })

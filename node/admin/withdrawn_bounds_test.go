@@ -13,6 +13,7 @@ import (
 	"github.com/postroad/postroad/internal/intake/intaketest"
 )
 
+// Bound on the socket of a withdrawn node: 64 KiB for a request. Beyond the bound, the call fails.
 func TestNoMethodOfAWithdrawnNodeTakesALargeRequest(t *testing.T) {
 	w := newWorld(t)
 	socket := filepath.Join(w.dir, "withdrawn.sock")

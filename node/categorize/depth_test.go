@@ -17,6 +17,8 @@ func nestedBook(t *testing.T, depth int) *categorize.Categorizer {
 	return categorize.New(newBook(t, people(lines+fmt.Sprintf("g%d group: {members: [alice]}", depth-1))), paris1)
 }
 
+// Bound on distribution groups and forwarding: 255 levels, and the sender's limit of recipients. Beyond the bound, the mail
+// bounces.
 func TestDeepNesting(t *testing.T) {
 	if got := fate(t, nestedBook(t, 255), message(t, "bob g0")); got != "alice" {
 		t.Errorf("255 groups deep: %s", got)

@@ -34,6 +34,8 @@ func send(t *testing.T, c *Client, base string) *Error {
 	return e
 }
 
+// Bound on the answers to webhooks and channels: 64 KiB of header, and the first 16 KiB of the body. Beyond the bound, the
+// rest of the body is not read.
 func TestAnswers(t *testing.T) {
 	for name, c := range map[string]struct {
 		status           int

@@ -20,6 +20,8 @@ type sameBody struct {
 
 func (s sameBody) OpenBody(spool.ID) (*spool.BodyReader, error) { return s.from.OpenBody(s.id) }
 
+// Bound on mail rules on accepted mail: the header has 2 MiB at most. The search always runs to its end, but only one long
+// search at a time. Beyond the bound, the message waits behind other slow ones.
 func TestSlowMessagesHoldUpNoOthers(t *testing.T) {
 	padded, env := paddedHeader(t, "x")
 	var many []string

@@ -24,6 +24,8 @@ type answering struct {
 
 func (a answering) Read(p []byte) (int, error) { return a.answer.Read(p) }
 
+// Bound on the answers of LDAP for a sign-in: 32 MiB of memory for an answer, 8 MiB for an entry, and 16 sign-ins at a time.
+// Beyond the bound, the server has failed.
 func TestAnswersAreBoundedByWhatTheyBecome(t *testing.T) {
 	nested := []byte{4, 0}
 	for range maxNesting + 1 {
@@ -48,6 +50,8 @@ func TestAnswersAreBoundedByWhatTheyBecome(t *testing.T) {
 	}
 }
 
+// Bound on the answers of LDAP for an import: 1 GiB of memory for an answer, 256 MiB for an entry, and 5 million entries. An
+// import is outside the budget, and needs memory of its own. Beyond the bound, the import fails and changes nothing.
 func TestEachRequestHasItsOwnBound(t *testing.T) {
 	s := newServer(t, 4*pageSize)
 	for limit, fits := range map[int64]bool{1 << 20: true, 64 << 10: false} {

@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+// Bound on a password, key or certificate file that an object names: 4 MiB or less. Beyond the bound, the file counts as
+// unreadable.
 func TestReadFileIsBounded(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "password")
 	for size, fits := range map[int]bool{maxFile: true, maxFile + 1: false} {

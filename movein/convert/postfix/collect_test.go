@@ -90,6 +90,7 @@ func TestOnlyForwardsThatPostfixObeysAreCollected(t *testing.T) {
 	}
 }
 
+// Bound on the archive of a Postfix host: 64 MiB for a file, and 1 GiB in all. Beyond the bound, convert fails.
 func FuzzArchive(f *testing.F) {
 	file, err := (&Archive{files: map[string][]byte{"/etc/postfix/main.cf": []byte(usual)}}).Bytes()
 	must(f, err)

@@ -20,6 +20,8 @@ import (
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
+// Bound on the body of a request to the console: 16 KiB without a session and 4 MiB with one, and never multipart. A large
+// form claims four times its size. Beyond the bound, the answer is 400, 415 or 503.
 func TestEveryRouteBoundsItsBody(t *testing.T) {
 	temporary := t.TempDir()
 	t.Setenv("TMPDIR", temporary)
@@ -67,6 +69,8 @@ func TestALargeFormNeedsMemory(t *testing.T) {
 	})
 }
 
+// Bound on YAML and the original object in the console's editor: they claim an estimate of their decoded size, up to a
+// quarter of the memory. Beyond the bound, the page refuses the text.
 func TestTheEditorWeighsItsFormBeforeItDecodes(t *testing.T) {
 	r := newRig(t, newFake())
 	r.console.cfg.Memory = budget.New(128 << 20)

@@ -12,6 +12,8 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
+// Bound on a change that a node proposes to a member: it claims twice its decoded size from a budget of the member's own,
+// and is at most a quarter of the memory. Beyond the bound, the change fails.
 func TestAProposalIsBoundedByWhatItBecomes(t *testing.T) {
 	memory := budget.New(64 << 20)
 	receive := func(p *changev1.Proposal) (*budget.Claim, error) {

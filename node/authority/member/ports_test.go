@@ -11,6 +11,8 @@ import (
 	"github.com/postroad/postroad/node/authority/trust"
 )
 
+// Bound on a client whom a member of etcd refuses: 64 KiB of each request, without compression. Beyond the bound, the call
+// fails.
 func TestNoMethodExpandsTheRequestOfARefusedClient(t *testing.T) {
 	const size = 4 << 20
 	o := newOrganization(t, Config{})

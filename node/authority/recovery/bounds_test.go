@@ -10,6 +10,8 @@ import (
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
+// Bound on the manifest of an automatic backup: 8 MiB, or 20 times the backup's size. The configuration is parsed only after
+// its signature is verified. Beyond the bound, the backup counts as damaged.
 func TestManifestThatWouldExplodeIsNotParsed(t *testing.T) {
 	ca := newAuthority(t)
 	key := must(NewKey())(t)
@@ -22,6 +24,7 @@ func TestManifestThatWouldExplodeIsNotParsed(t *testing.T) {
 	}
 }
 
+// Bound on a backup that postroadctl fetches from a node: 1 GiB. Beyond the bound, the command fails.
 func TestEndlessBackupIsNotReceived(t *testing.T) {
 	parts := [][]byte{{1}, make([]byte, maxTransfer)} // its pages are never touched
 	_, _, err := Receive(func() (*directoryv1.NewestBackupResponse, error) {
@@ -34,6 +37,7 @@ func TestEndlessBackupIsNotReceived(t *testing.T) {
 	}
 }
 
+// Bound on the output of the command that copies backups: the last 1,000 bytes. Beyond the bound, the rest is dropped.
 func TestOnlyTheEndOfACommandsOutputIsKept(t *testing.T) {
 	var said ending
 	for range 1000 {

@@ -8,6 +8,8 @@ import (
 	"github.com/postroad/postroad/internal/intake/intaketest"
 )
 
+// Bound on ACME challenges: 128 connections of five seconds, a header of 8 KiB, and no body. Beyond the bound, further
+// clients wait.
 func TestTheChallengePortReadsNoBody(t *testing.T) {
 	for _, path := range []string{"/", challengePath + "x"} {
 		for _, body := range intaketest.Bodies(40 << 20) {

@@ -116,6 +116,8 @@ func TestAnySignedMessagePasses(t *testing.T) {
 	})
 }
 
+// Bound on DKIM signatures: 50 are read and 5 verified, each of 16 KiB and with a key of 8,192 bits. The body is hashed as a
+// stream. ARC fields are not verified. Beyond the bound, the others are ignored.
 func TestManySignatures(t *testing.T) {
 	plain := letter("ada@a.test")
 	own := strings.TrimSuffix(sign(t, "a.test", plain), plain)

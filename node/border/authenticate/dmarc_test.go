@@ -96,6 +96,7 @@ func TestSilentDNSOfAForger(t *testing.T) {
 	})
 }
 
+// Bound on DMARC: 8 KiB of From, 5 domains, and 7 parents of each. Beyond the bound, no further lookup is made.
 func TestWalkQuestions(t *testing.T) {
 	for domain, want := range map[string]string{
 		"a.test":                 "a.test",

@@ -16,6 +16,8 @@ func spfZone(terms string) *zone {
 		strings.Repeat("ten.test MX other.test\n", 10), strings.Repeat("eleven.test MX other.test\n", 11))
 }
 
+// Bound on SPF: 10 lookups, terms of 512 bytes, and names of 253 bytes after their macros. Beyond the bound, the result is
+// permerror.
 func TestSPF(t *testing.T) {
 	for want, records := range map[Result][]string{
 		Pass: {

@@ -212,6 +212,7 @@ func TestOneSignatureForAllHostsAndAttempts(t *testing.T) {
 	}
 }
 
+// Bound on the cache of our DKIM signatures: 32,768 signatures, each of the size of the key.
 func TestMemoryIsBounded(t *testing.T) {
 	d := newDomain(t)
 	for i := range 5 * remembered {

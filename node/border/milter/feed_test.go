@@ -80,6 +80,8 @@ func TestOutboundOutcomes(t *testing.T) {
 	}
 }
 
+// Bound on content that outbound milters judge: 256 KiB of the body and a header of 2 MiB, which claims nothing. Beyond the
+// bound, the rest of the body is in a file.
 func TestOutboundChangesACopy(t *testing.T) {
 	run(t, script{"E": {"qagain|", "b" + strings.Repeat("é", 600), "eo@x.test|", "a"}}, func(r *rig) {
 		tx := r.transaction()

@@ -157,6 +157,8 @@ func TestNextFilterSeesChanges(t *testing.T) {
 	})
 }
 
+// Bound on the answers of a milter: packets of 1 MiB, and 16 MiB for an answer. A new body goes to a file of twice the
+// message and 64 MiB. Beyond the bound, the milter has failed.
 func TestFailures(t *testing.T) {
 	for _, c := range []struct {
 		script script

@@ -172,6 +172,8 @@ func TestCacheIsBounded(t *testing.T) {
 
 // RFC 8461 section 3.3. The certificate of httptest is for *.example.com; site leads each name
 // to loopback.
+//
+// Bound on policies of MTA-STS: 64 KiB for a policy, and 32 MiB for the cache. Beyond the bound, the fetch has failed.
 func TestFetch(t *testing.T) {
 	t.Setenv("HTTPS_PROXY", "http://proxy.test")
 	for _, c := range []struct {

@@ -170,6 +170,8 @@ func FuzzPipe(f *testing.F) {
 	})
 }
 
+// Bound on a frame of link state that comes by SMTP: 4 MiB, and 64 MiB when it is decoded. Beyond the bound, the connection
+// ends.
 func TestAFrameIsBoundedByWhatItBecomes(t *testing.T) {
 	request := intaketest.Heavy(t, linkstatev1.GossipService_Exchange_FullMethodName, maxFrame-100)
 	_, _, tag := protowire.ConsumeTag(request)

@@ -142,6 +142,7 @@ func TestPartsThatDoNotFitAreDropped(t *testing.T) {
 	}
 }
 
+// Bound on the parts of broken transfers from other nodes: 256 parts, for messages of 1 GiB together.
 func TestPartsAreBounded(t *testing.T) {
 	for name, push := range map[string]func(*Store){
 		"time": func(*Store) { time.Sleep(keptFor + time.Second) },

@@ -44,6 +44,8 @@ func (r *rig) useUpMemory() (release func()) {
 	}
 }
 
+// Bound on the body of a request to the submission API: it is read only after the sign-in, into a file. 64 MiB after
+// decompression, which is also the sum for an account. Beyond the bound, the answer is 413 or 503.
 func TestNoRouteReadsTheBodyOfAStranger(t *testing.T) {
 	routes := New(nil, nil, nil, nil, nil, "").routes(Binding{})
 	for _, route := range intaketest.Routes(t, routes) {
@@ -58,6 +60,11 @@ func TestNoRouteReadsTheBodyOfAStranger(t *testing.T) {
 	}
 }
 
+// Bound on what a submission becomes: 20,000 values. It claims four times its size and 1 KiB for each value, until the
+// message is composed in a file. Beyond the bound, the answer is 413 or 503.
+//
+// Bound on other gRPC calls of the submission API: 256 KiB, before and after decompression. Beyond the bound, the call
+// fails.
 func TestNoRouteOrMethodTakesMemoryWithoutAClaim(t *testing.T) {
 	const size, most = 24 << 20, 20 << 20 // the client and the transport allocate too
 	withRig(t, func(t *testing.T, r *rig) {

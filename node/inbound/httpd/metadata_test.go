@@ -9,6 +9,8 @@ import (
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
+// Bound on the metadata of a submission: 512 bytes as JSON, which fit into the longest passport. Beyond the bound, the
+// answer is 400.
 func TestMetadataIsBounded(t *testing.T) {
 	room := mail.MaxMetadata - len(`{"a":""}`)
 	for metadata, want := range map[string]string{

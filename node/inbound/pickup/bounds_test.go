@@ -12,6 +12,8 @@ import (
 	"github.com/postroad/postroad/node/mail/codec"
 )
 
+// Bound on a pickup file, and on the input of sendmail: a header of 4 MiB and 100,000 addresses, also in X-Envelope. The
+// body streams. Beyond the bound, the file goes to the folder "bad", and sendmail fails.
 func TestEndlessLineIsNotHeld(t *testing.T) {
 	for _, start := range []string{"Subject: ", "To: a@b.test\nno field "} {
 		line := strings.NewReader(strings.Repeat("x", 3*maxHeader))
@@ -30,6 +32,8 @@ func TestProgramMayPrintOneLongLine(t *testing.T) {
 	}
 }
 
+// Bound on an envelope file in the replay folder: 16 MiB and 100,000 recipients. Beyond the bound, the pair goes to the
+// folder "bad".
 func TestAddressesOfAFileAreCounted(t *testing.T) {
 	one := codec.EncodeEnvelope(&mail.Envelope{Recipients: make([]mail.Recipient, 1)})
 	for _, header := range []string{

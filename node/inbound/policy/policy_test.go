@@ -90,6 +90,7 @@ func TestValuesCannotAddAttributes(t *testing.T) {
 	}
 }
 
+// Bound on the answers of a policy service: 100 lines of 8 KiB. Beyond the bound, the service has failed.
 func FuzzReply(f *testing.F) {
 	for _, action := range []string{"DUNNO", "550", "450 4.2.0 later", "REJECT 2.0.0 a\rb", "PREPEND X-A: b", "PREPEND : b", "BCC a@b.test", "defer_if_permit"} {
 		f.Add([]byte("action=" + action + "\n\n"))

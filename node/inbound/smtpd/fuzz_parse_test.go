@@ -78,6 +78,8 @@ func FuzzData(f *testing.F) {
 
 // FuzzCommand takes lines apart: a verb never has blanks or small letters, and
 // nothing is lost but the blanks at the end.
+//
+// Bound on an SMTP command: 2 KiB; 12 KiB for AUTH. Beyond the bound, the command is refused.
 func FuzzCommand(f *testing.F) {
 	for _, s := range []string{"", "NOOP", "mail from:<a@b>", "RCPT  TO:<a@b> \t", " EHLO x", "bdat 10 last", "ſend", "HELO\tx"} {
 		f.Add(s)
@@ -102,6 +104,8 @@ func FuzzCommand(f *testing.F) {
 
 // FuzzProxyHeader: what is accepted is exactly as long as it says, more octets
 // behind it change nothing, and fewer make it incomplete.
+//
+// Bound on a PROXY header: 107 bytes, or 2 KiB in version 2. Beyond the bound, the connection ends.
 func FuzzProxyHeader(f *testing.F) {
 	f.Add([]byte("PROXY TCP4 192.0.2.1 198.51.100.7 56324 25\r\nEHLO x\r\n"))
 	f.Add([]byte("PROXY TCP6 2001:db8::1 2001:db8::2 56324 25\r\n"))

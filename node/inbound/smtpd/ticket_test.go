@@ -27,6 +27,8 @@ func (s ticketSession) Next(response []byte) ([]byte, bool, error) {
 	return nil, response != nil, nil
 }
 
+// Bound on Kerberos and NTLM tokens: a line of 64 KiB. A ticket's authorisation data is not decoded. Beyond the bound, the
+// sign-in fails.
 func TestLargestTicketOfWindows(t *testing.T) {
 	ticket := strings.Repeat("S-1-5-21-7", 4800)
 	line := base64.StdEncoding.EncodeToString([]byte(ticket)) + "\r\n"

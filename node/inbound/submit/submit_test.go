@@ -266,6 +266,8 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
+// Bound on content that nothing judges: it streams to the spool, up to maxMessageSize, with a header of 1 MiB. Beyond the
+// bound, the answer is 552.
 func TestExactlyAtTheLimits(t *testing.T) {
 	d := newDesk(t)
 	s := submission()

@@ -151,6 +151,8 @@ func TestConnectionRate(t *testing.T) {
 	s.open().expect("421 4.7.0 Rate limit exceeded: this client may open 2 connections in 1h")
 }
 
+// Bound on the MIME structure for checks: 100 levels, 100,000 parts, 1 MiB of the parts' header fields, and 8 MiB of body
+// lines, of which a few KiB are held at a time. Beyond the bound, the answer is 554 5.6.0.
 func TestChecksOfAttachments(t *testing.T) {
 	p := newSite(t, `, checks: [{stage: end, match: 'mime-header =~ "name=.*exe"', action: REJECT}]`, "").connect()
 	p.say("EHLO good.test", "250")

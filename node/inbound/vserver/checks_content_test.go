@@ -41,6 +41,8 @@ func TestManyChecksOfBodyLines(t *testing.T) {
 	}
 }
 
+// Bound on checks of body-line and mime-header: five seconds for a message. After 20 ms the searches of a node take turns,
+// for a minute at most. Beyond the bound, the answer is 451 4.3.2.
 func TestCheckThatRunsOutOfTimePassesNoMail(t *testing.T) {
 	const pills = `{stage: end, match: 'body-line =~ pills', action: REJECT`
 	for checks, want := range map[string]string{

@@ -138,6 +138,7 @@ func TestDovecotProtocol(t *testing.T) {
 	}
 }
 
+// Bound on the answers of Dovecot: lines of 16 KiB. Beyond the bound, the sign-in fails temporarily.
 func FuzzDovecotAnswer(f *testing.F) {
 	f.Add("OK\t1\tuser=x\n")
 	f.Add("FAIL\t1\ttemp\n\n")

@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// Bound on mail rules and rewrite rules, on mail from SMTP: 100 million steps for the fields of one name, but at least 32
+// KiB of them. Beyond the bound, the answer is 552.
 func TestFieldsThatRulesCannotSearchAreRefused(t *testing.T) {
 	field := func(name string, kB int) string {
 		return name + ": x\r\n" + strings.Repeat(" "+strings.Repeat("x", 897)+"\r\n", kB*10/9)

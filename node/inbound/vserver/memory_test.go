@@ -23,6 +23,8 @@ func crowdedSite(t *testing.T, virtualServer string) (_ *typist, other *budget.C
 	return p, other
 }
 
+// Bound on content that checks, rules or milters judge: 256 KiB of the body are in memory, and the rest is in a file. A
+// header above 64 KiB claims 16 times its size from the client's share. Beyond the bound, the answer is 452 4.3.1.
 func TestLargeHeaderThatIsHeldDrawsOnTheBudget(t *testing.T) {
 	t.Parallel() // it waits for memory
 	p, other := crowdedSite(t, ", checks: [{stage: end, action: WARN}]")
@@ -41,6 +43,8 @@ func TestLargeHeaderThatIsHeldDrawsOnTheBudget(t *testing.T) {
 	send(large, "250") // the one before has given its memory back
 }
 
+// Bound on the recipients of a transaction: maxRecipients. Each 256 after the first 256 claim 256 KiB from the client's
+// share, in the name of its account or address. Beyond the bound, the answer is 452 4.5.3.
 func TestManyRecipientsDrawOnTheBudget(t *testing.T) {
 	p, other := crowdedSite(t, "")
 	p.say("MAIL FROM:<a@good.test>", "250")

@@ -40,6 +40,8 @@ func cases() map[string][2]string {
 	}
 }
 
+// Bound on the preview of a held message: 100 parts, 10 levels, 1 MiB of text and 1 MiB of the parts' headers. It claims 32
+// MiB from the share of clients that have signed in. Beyond the bound, a note says what is left out.
 func TestPreview(t *testing.T) {
 	for name, c := range cases() {
 		m, err := Of(strings.NewReader(strings.ReplaceAll(c[0], "\n", "\r\n")))

@@ -302,6 +302,9 @@ func fits(t *rapid.T, b []byte, form Form) {
 
 // Neither a hostile structure nor a cut stream upsets it, and it never says a
 // size that is not so.
+//
+// Bound on conversion to 7 or 8 bits: it streams, with 100 levels, 100,000 parts and 1 MiB for a part's header. Beyond the
+// bound, the mail bounces with 5.6.3.
 func FuzzConvert(f *testing.F) {
 	f.Add("MIME-Version: 1.0\r\nContent-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\n\xe9\r\n--b--\r\n", true)
 	f.Add("Content-Type: message/rfc822\r\nContent-Transfer-Encoding: binary\r\n\r\n\x00: \r\n\t\r\n\r\n\xff", false)

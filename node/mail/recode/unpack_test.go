@@ -46,6 +46,8 @@ func unpacked(t *testing.T, in string) (*Unpacked, string) {
 	return u, string(out)
 }
 
+// Bound on what winmail.dat becomes: 100 parts of a message, 1,000 files in each, and 32 MiB of files in all. Beyond the
+// bound, the part is delivered unchanged.
 func TestUnpack(t *testing.T) {
 	letter := winmail(dat.Letter())
 	files := fmt.Sprintf("message.rtf=%s;Invoice 2026-04.pdf=%%PDF-1.4\n\x00\xff\r\n;notes.txt=one\r\ntwo;", dat.RTF)
@@ -100,6 +102,9 @@ func TestUnpack(t *testing.T) {
 }
 
 // All that is ever allocated is counted, which is more than what is held at a time.
+//
+// Bound on the memory for winmail.dat: the stream, without its transfer encoding. Above 128 KiB it is claimed from the share
+// for accepted mail. Beyond the bound, the mail waits for memory.
 func TestUnpackingTakesTheMemoryThatItReserves(t *testing.T) {
 	var unused []byte
 	for id := range uint32(0x3000) {

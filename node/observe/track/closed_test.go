@@ -271,6 +271,7 @@ func TestIndexIsUsed(t *testing.T) {
 	}
 }
 
+// Bound on compressed tracking files: 64 MiB for a block. Beyond the bound, the block counts as damaged.
 func TestDamageCostsOneBlock(t *testing.T) {
 	const all = 3 * blockEvents
 	var lines []byte

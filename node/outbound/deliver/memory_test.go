@@ -10,6 +10,8 @@ import (
 	"github.com/postroad/postroad/node/mail/header"
 )
 
+// Bound on a header that is rewritten, converted or signed for a host: 2 MiB. Above 64 KiB it claims 16 times its size from
+// the share for accepted mail. Beyond the bound, the mail waits for memory.
 func TestLargeHeaderWaitsForMemoryOnlyIfItIsRead(t *testing.T) {
 	large := strings.Repeat("X-Padding: x\r\n", 10_000) + body
 	for _, c := range []struct {

@@ -55,6 +55,8 @@ func TestReply(t *testing.T) {
 	}
 }
 
+// Bound on the reply of an SMTP or LMTP server: 128 lines of 4 KiB, of which the first 4 KiB are kept. Beyond the bound, the
+// connection ends, and the mail waits.
 func TestBadReply(t *testing.T) {
 	for _, in := range []string{
 		"\r\n", "25\r\n", "150 x\r\n", "650 x\r\n", "25x y\r\n", "250_x\r\n", "250x\n", "250\tx\r\n", "\n", "250 a\rb\r\n", "250 a\x00b\r\n",

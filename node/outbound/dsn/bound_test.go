@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
+// Bound on the counts of reports: one address for each report of the last two hours.
 func TestBound(t *testing.T) {
 	l := Limits{PerSender: 2, PerSource: 3, Total: 5}
 	now := accepted

@@ -291,6 +291,7 @@ func TestWhoGetsNone(t *testing.T) {
 	}
 }
 
+// Bound on the original in a bounce: 256 KiB. Beyond the bound, only its header is returned.
 func TestLargeMessageReturnsItsHeader(t *testing.T) {
 	in := input(Failure, to(bob, refused()))
 	in.Original = append([]byte(original), bytes.Repeat([]byte("x\r\n"), MaxReturn/3)...)

@@ -37,6 +37,8 @@ func TestVirtualMailboxes(t *testing.T) {
 	}
 }
 
+// Bound on mail in postroad-local: 100 sessions and 1,000 recipients. The message is in a file of maxMessageSize, and 200
+// bytes of a program's output are kept. Beyond the bound, the mail waits.
 func TestLimits(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", socket)

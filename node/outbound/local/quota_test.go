@@ -301,6 +301,8 @@ func TestUsageThatIsNoFile(t *testing.T) {
 
 // Whatever stands in the file, it is summed up within bounds or counted anew, and a quota
 // that is read means the same when it is written.
+//
+// Bound on the file maildirsize of a mailbox: 5,120 bytes. Beyond the bound, the mailbox is counted again.
 func FuzzUsage(f *testing.F) {
 	for _, s := range []string{"1000S,10C\n5 1\n-5 -1\n", "1000S\n9223372036854775807 1\n9223372036854775807 1\n", "S,C\n", "\n\n", "1S\n1\n", "10C\n1 1 1\n"} {
 		f.Add([]byte(s))

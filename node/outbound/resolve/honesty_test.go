@@ -239,6 +239,8 @@ func TestManyHosts(t *testing.T) {
 
 // An answer of thousands of records is used, and not kept; whether the server says that
 // it does not fit into a datagram, or sends one that is too large.
+//
+// Bound on the answers of DNS: 64 KiB for an answer, and 16 MiB for the cache. Beyond the bound, the answer is not cached.
 func TestHugeAnswer(t *testing.T) {
 	var records []string
 	for i := range 2000 {

@@ -239,6 +239,8 @@ func TestCacheIsBounded(t *testing.T) {
 }
 
 // An empty string is one octet in DNS and a string's header in memory; an odd octet is escaped.
+//
+// Bound on the cache of DNS: 16 MiB for each set of resolver settings.
 func TestLargeAnswersCannotFillMemory(t *testing.T) {
 	heap := func() int64 {
 		var m runtime.MemStats

@@ -6,6 +6,7 @@ import (
 	"testing"
 )
 
+// Bound on YAML and JSON of objects: 32 levels, and a bound on what aliases become. Beyond the bound, the file is refused.
 func TestTextsThatWouldExplodeAreRefused(t *testing.T) {
 	repeat := strings.Repeat
 	laughs := "a0: &a0 [x, x, x, x]\n"

@@ -10,6 +10,8 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
+// Bound on the compressed objects with which a change is undone: 256 KiB, and 32 MiB or 100,000 objects when unpacked.
+// Beyond the bound, the change cannot be undone.
 func TestChangesThatWouldExplodeAreNotKept(t *testing.T) {
 	for _, size := range []int{maxUnpacked + 1, maxChanges + 1} {
 		var packed bytes.Buffer

@@ -68,6 +68,8 @@ const entrances = `
 {kind: Account, name: shop, spec: {password: ` + password + `, sendAs: [shop@example.com]}}
 `
 
+// Bound on forms, submissions, winmail.dat and checks at once: a node with 1 GB stays below three quarters of it, and
+// relays.
 func TestANodeWithOneGigabyteSurvives(t *testing.T) {
 	outside := harness.StartOutside(t)
 	c := harness.Up(t, fmt.Sprintf(organization, outside.Host), "--console", "relay")
