@@ -9,6 +9,6 @@
 // reach each other. Up, Apply, Edit, Change and StartNode call it. A test that is about the time in between
 // says so with [Cluster.WithoutSettling]. Nodes that are no Cluster are checked with [Settled].
 //
-// A missing program fails the test with the command that installs it; no test
-// is skipped.
+// A missing program fails the test with the command that installs it. A test that needs Docker, a flag for long runs or
+// another processor skips itself and says why, and test/verdict lists it at the end of `make test`.
 package harness
