@@ -9,10 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"google.golang.org/protobuf/reflect/protoreflect"
-
-	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
 // proven are the pages whose tables name what is in the code, and how many rows each has at least.
@@ -23,16 +19,12 @@ import (
 //	           `smtpd/order.txt`              a file in the package's testdata
 //	Where      `dsn.Report`                   a declaration
 //	           `dsn.writer.choose`            a method of a type
-//	Setting    `outbound.port`                a field of some kind of object
 var proven = map[string]int{
-	"delivery.md":        50,
-	"exchange-faults.md": 23,
-	"queues.md":          50,
-	"rfc-status.md":      150,
-	"status-codes.md":    30,
+	"README.md":     5,
+	"rfc-status.md": 150,
 }
 
-// Every row names at least one test, and code where there is a column for it, unless its State is "no".
+// Every row has a name in each of these columns, unless its State is "no".
 func TestTablesNameWhatExists(t *testing.T) {
 	tests := testSources(t)
 	code := goFiles(t)
@@ -40,12 +32,12 @@ func TestTablesNameWhatExists(t *testing.T) {
 		page = "docs/contributing/" + page
 		rows := provenRows(t, page)
 		if len(rows) < least {
-			t.Errorf("%s has %d rows that name tests, not %d", page, len(rows), least)
+			t.Errorf("%s has %d rows that name tests or code, not %d", page, len(rows), least)
 		}
 		for _, r := range rows {
 			check := func(column string, find func(string) error) {
 				names := quoted.FindAllStringSubmatch(r.cells[column], -1)
-				if _, is := r.cells[column]; is && len(names) == 0 && column != "Setting" && !strings.HasPrefix(r.cells["State"], "no") {
+				if _, is := r.cells[column]; is && len(names) == 0 && !strings.HasPrefix(r.cells["State"], "no") {
 					t.Errorf("%s:%d: nothing in column %q", page, r.line, column)
 				}
 				for _, n := range names {
@@ -56,7 +48,21 @@ func TestTablesNameWhatExists(t *testing.T) {
 			}
 			check("Shown by", tests.find)
 			check("Where", code.declares)
-			check("Setting", isSetting)
+		}
+	}
+}
+
+// A renamed test must not leave a decision or a page without its evidence.
+func TestPagesNameTestsThatExist(t *testing.T) {
+	tests := testSources(t)
+	for page, text := range pagesIn(t, "docs/contributing") {
+		for _, name := range quoted.FindAllStringSubmatch(fence.ReplaceAllString(text, ""), -1) {
+			if !testName.MatchString(name[1]) {
+				continue
+			}
+			if err := tests.find(name[1]); err != nil {
+				t.Errorf("%s: %v", page, err)
+			}
 		}
 	}
 }
@@ -66,7 +72,7 @@ type row struct {
 	cells map[string]string // by the head of the column
 }
 
-// provenRows are the rows of all tables of a page that have a column "Shown by".
+// provenRows are the rows of all tables of a page that have a column "Shown by" or "Where".
 func provenRows(t *testing.T, page string) (rows []row) {
 	t.Helper()
 	text, err := os.ReadFile(page)
@@ -86,7 +92,7 @@ func provenRows(t *testing.T, page string) (rows []row) {
 		switch {
 		case head == nil:
 			head = cells
-		case strings.HasPrefix(cells[0], "--") || !slices.Contains(head, "Shown by"):
+		case strings.HasPrefix(cells[0], "--") || !slices.Contains(head, "Shown by") && !slices.Contains(head, "Where"):
 		case len(cells) != len(head):
 			t.Errorf("%s:%d has %d cells, not %d", page, i+1, len(cells), len(head))
 		default:
@@ -100,26 +106,7 @@ func provenRows(t *testing.T, page string) (rows []row) {
 	return rows
 }
 
-// isSetting says with an error that no kind of object has a field at the path, "outbound.port".
-func isSetting(path string) error {
-	kinds := (&directoryv1.Object{}).ProtoReflect().Descriptor().Oneofs().ByName("spec").Fields()
-	for i := range kinds.Len() {
-		if hasPath(kinds.Get(i).Message(), strings.Split(path, ".")) {
-			return nil
-		}
-	}
-	return fmt.Errorf("no kind of object has a field `%s`", path)
-}
-
-func hasPath(m protoreflect.MessageDescriptor, path []string) bool {
-	f := m.Fields().ByJSONName(path[0])
-	if f == nil || len(path) == 1 {
-		return f != nil
-	}
-	return f.Message() != nil && hasPath(f.Message(), path[1:])
-}
-
-// Each kind of mistake is found; otherwise the test above proves nothing.
+// Each kind of mistake is found; otherwise the tests above prove nothing.
 func TestWrongNamesAreFound(t *testing.T) {
 	tests := testSources(t)
 	code := goFiles(t)
@@ -139,11 +126,6 @@ func TestWrongNamesAreFound(t *testing.T) {
 			code.declares,
 			[]string{"dsn.Report", "dsn.writer.choose", "dsn.Kind", "dsn.Bound", "node/outbound/dsn.Report", "mail.StatusOK", "dsn.writer"},
 			[]string{"dsn.NoSuch", "dsn.writer.nosuch", "nowhere.Report", "dsn.nosuch.choose", "Report"},
-		},
-		{
-			isSetting,
-			[]string{"outbound.port", "smartHosts"},
-			[]string{"outbound.ports", "smartHosts.x", "port", ""},
 		},
 	} {
 		for _, name := range c.right {

@@ -65,6 +65,7 @@ func TestCategorizerKeepsFailures(t *testing.T) {
 	}
 }
 
+// ETRN names a domain, all domains below a domain, or a connector.
 func TestWhatIsAskedFor(t *testing.T) {
 	mine := mail.GUID{1}
 	other := mail.GUID{2}

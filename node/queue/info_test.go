@@ -9,6 +9,9 @@ import (
 )
 
 // The system queues are listed under fixed names and in a fixed order, whether or not they have mail.
+//
+// The queue of messages waiting to be routed is empty unless it is frozen, because a message is routed in the step that
+// resolves it.
 func TestAlwaysListed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig().start()

@@ -16,6 +16,9 @@ import (
 
 // Every message that was added is worked on until it is done, one at a time,
 // whatever is put off or spilled to the spool and read again.
+//
+// Pre-submission has the mail that was accepted and not yet looked at. Mail that does not fit into memory is counted when it
+// is read.
 func TestIntake(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := newIntake(5)

@@ -229,6 +229,7 @@ func TestOpenedQueuesAreCountedBefore(t *testing.T) {
 	})
 }
 
+// A schedule can keep a connector closed for ever. Its mail then leaves only when `queue retry` names the queue.
 func TestNeverOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig()

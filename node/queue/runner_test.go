@@ -33,6 +33,7 @@ func TestDeliver(t *testing.T) {
 	})
 }
 
+// One copy of a message crosses a link for all recipients behind it that are in memory, whatever their queues.
 func TestOneTransactionForAllBehindALink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig()

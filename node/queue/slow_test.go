@@ -22,6 +22,8 @@ func (s sameBody) OpenBody(spool.ID) (*spool.BodyReader, error) { return s.from.
 
 // Bound on mail rules on accepted mail: the header has 2 MiB at most. The search always runs to its end, but only one long
 // search at a time. Beyond the bound, the message waits behind other slow ones.
+//
+// Messages that the rules search slowly are planned one at a time, beside the others.
 func TestSlowMessagesHoldUpNoOthers(t *testing.T) {
 	padded, env := paddedHeader(t, "x")
 	var many []string

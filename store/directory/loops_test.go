@@ -27,6 +27,7 @@ func (o *office) nested(n int, inner func(i int) []int) *directoryv1.ImportReque
 	return req
 }
 
+// A loop of distribution groups costs memory in proportion to its size.
 func TestLargeLoopStaysSmall(t *testing.T) {
 	o := newOffice(t)
 	req := o.nested(manyGroups, func(i int) []int { return []int{(i + 1) % manyGroups} })

@@ -9,6 +9,7 @@ import (
 	"github.com/postroad/postroad/store/directory/document"
 )
 
+// A schedule is a week in quarters of an hour, in a time zone.
 func TestReadSchedule(t *testing.T) {
 	for open, want := range map[string][]string{ // hours that are open, by day
 		"":                               nil,

@@ -43,6 +43,7 @@ func (r root) remove(folder string) {
 // restarted is the same folder after a restart of the node.
 func (r root) restarted() root { return root{New(r.path), r.t} }
 
+// A mailbox keeps its maildir when its addresses change, and nobody gets the maildir of another.
 func TestFoldersStay(t *testing.T) {
 	for name, story := range map[string]func(r root){
 		"a new primary address": func(r root) {

@@ -18,6 +18,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+// A provider is asked by interval, within a schedule, after deliveries, or by hand.
 func TestDue(t *testing.T) {
 	night := &mail.Timetable{Name: "night"}
 	for d := range 7 {

@@ -73,6 +73,7 @@ func TestCountsOutliveTheirLimit(t *testing.T) {
 	}
 }
 
+// A million clients take about 9 MB.
 func TestAMillionSenders(t *testing.T) {
 	heap := func() uint64 {
 		var s runtime.MemStats

@@ -160,6 +160,7 @@ func TestWrongProofIsLoggedAsAWrongPassword(t *testing.T) {
 	}
 }
 
+// A repeated password counts once. The guard knows it again by a hash with a random key.
 func TestStalePasswordLocksOutNobodyElse(t *testing.T) {
 	const office = "192.0.2.1"
 	for name, stale := range map[string]func(*typist) string{

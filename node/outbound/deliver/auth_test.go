@@ -23,6 +23,8 @@ func withAccount(t *testing.T, hop mail.Hop) mail.Hop {
 }
 
 // Hosts word the prompts of LOGIN as they like, and many take no initial response.
+//
+// The client waits for the prompts and answers them by position. It repeats a PLAIN response that the host has overlooked.
 func TestPrompts(t *testing.T) {
 	b64 := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 	login := func(user, password string) map[string]string {
@@ -67,6 +69,8 @@ func TestPrompts(t *testing.T) {
 }
 
 // Steady mail keeps a connection open, so a login that the host has ended must not be used for ever.
+//
+// A login is used for at most five minutes, and no longer once the host answers a later MAIL with 530.
 func TestEndedLogin(t *testing.T) {
 	for _, c := range []struct {
 		name, refusal  string

@@ -17,6 +17,7 @@ func parse(s string) (*reply, error) {
 	return rr.read()
 }
 
+// A reply counts by its first digit, and LF alone may end its lines.
 func TestReply(t *testing.T) {
 	for in, want := range map[string]string{
 		"250 ok\r\n":                             "250 ok",
@@ -57,6 +58,8 @@ func TestReply(t *testing.T) {
 
 // Bound on the reply of an SMTP or LMTP server: 128 lines of 4 KiB, of which the first 4 KiB are kept. Beyond the bound, the
 // connection ends, and the mail waits.
+//
+// A reply with lines of two kinds, or with a line without a code, is a fault of the host.
 func TestBadReply(t *testing.T) {
 	for _, in := range []string{
 		"\r\n", "25\r\n", "150 x\r\n", "650 x\r\n", "25x y\r\n", "250_x\r\n", "250x\n", "250\tx\r\n", "\n", "250 a\rb\r\n", "250 a\x00b\r\n",

@@ -91,6 +91,7 @@ func TestHostsThatEndAfterAFew(t *testing.T) {
 	}
 }
 
+// A transaction has at most 100 recipients, or as many as the host announces with LIMITS (RFC 9422).
 func TestManyRecipientsAreSplit(t *testing.T) {
 	for name, c := range map[string]struct {
 		ext  []string

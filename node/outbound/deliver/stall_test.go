@@ -126,6 +126,7 @@ func TestStalledDataGoesAgain(t *testing.T) {
 	})
 }
 
+// A message that also stalls in small packets waits by itself, so that other mail passes.
 func TestMessageThatAlwaysStallsWaitsAlone(t *testing.T) {
 	inEachDialect(t, func(t *testing.T, host *fake) {
 		p := &simulatedPath{buffer: 1 << 20, drops: func(int) bool { return true }}

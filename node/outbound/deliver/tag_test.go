@@ -10,6 +10,8 @@ import (
 	"github.com/postroad/postroad/node/mail"
 )
 
+// The tag of ada+shop@ travels between nodes and to the LMTP store. A store that does not know the tagged address gets the
+// plain one.
 func TestTagsReachTheStore(t *testing.T) {
 	store := mail.Hop{Kind: mail.HopLMTP, Hosts: []string{"192.0.2.1:24"}}
 	for name, c := range map[string]struct {

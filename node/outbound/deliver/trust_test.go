@@ -261,6 +261,8 @@ func TestTLSPolicies(t *testing.T) {
 	}
 }
 
+// The client signs in only at smart hosts, and only over TLS. The password appears in no output, even if the host repeats
+// it.
 func TestAccount(t *testing.T) {
 	cert := certificate(t, "smart.example")
 	file := filepath.Join(t.TempDir(), "password")
@@ -384,6 +386,8 @@ func TestChallenges(t *testing.T) {
 	}
 }
 
+// The client says EHLO, and then HELO if the host does not know EHLO. A host that greets with this server's own name is a
+// loop (5.3.5).
 func TestHello(t *testing.T) {
 	for name, c := range map[string]struct {
 		script func(verb, line string) string

@@ -78,6 +78,7 @@ func TestQuotaByMessages(t *testing.T) {
 	}
 }
 
+// A full mailbox gives 5.2.2, and a message that could never fit gives 5.2.3.
 func TestQuotaBySize(t *testing.T) {
 	b := newBox(t, Quota{Size: 2000})
 	for i, c := range []struct {

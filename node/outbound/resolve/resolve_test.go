@@ -21,6 +21,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+// Hosts are tried by preference, and a domain without MX records is its own host. Aliases of domains and hosts are followed
+// in chains, and the mail waits if they form a loop. If this node is among the hosts, it is left out with all hosts that are
+// not better, and the mail bounces with 5.3.5 if none is left. The mail waits while a better host than this node cannot be
+// looked up.
 func TestMX(t *testing.T) {
 	z := newZone(t,
 		"two.example. 300 MX 20 b.example.", "two.example. 300 MX 10 a.example.",
@@ -103,6 +107,8 @@ func TestMX(t *testing.T) {
 	}
 }
 
+// A null MX bounces the mail at once with 5.1.10, also behind an alias. Beside other hosts it is ignored (RFC 7505 section
+// 3).
 func TestNullMX(t *testing.T) {
 	z := newZone(t, "null.example. 300 MX 0 .", "two.example. 300 MX 0 .", "two.example. 300 MX 10 b.example.", "bare.example. 300 A 192.0.2.3", "alias.example. 300 CNAME null.example.")
 	z.change(func() { z.code["sick.example."] = dns.RcodeServerFailure })
@@ -165,6 +171,8 @@ func TestSelfByAddress(t *testing.T) {
 	}
 }
 
+// Questions use EDNS with 1,232 octets. They are repeated without it if the name server does not know it, and over TCP if
+// the answer is cut.
 func TestTCPFallbackAndOldServers(t *testing.T) {
 	z := newZone(t, "x.example. 300 A 192.0.2.1")
 	z.change(func() { z.cut = true })
@@ -189,6 +197,8 @@ func TestSecondServer(t *testing.T) {
 	}
 }
 
+// An answer is cached for as long as it says, but for between five seconds and an hour. Absence is cached for as long as the
+// SOA record says, and failures are not cached.
 func TestCache(t *testing.T) {
 	z := newZone(t, "x.example. 300 A 192.0.2.1", "x.example. 300 TXT x", "short.example. 1 A 192.0.2.2", "short.example. 1 AAAA 2001:db8::2")
 	now := time.Unix(1000, 0)

@@ -67,6 +67,8 @@ func TestSchedulerProperties(t *testing.T) {
 }
 
 // High goes before low, and low does not starve.
+//
+// High, normal and low priority take ten, five and one of sixteen turns of a link.
 func TestPriorities(t *testing.T) {
 	s := NewScheduler(alone(Limits{}, testPolicy))
 	hop := mail.Hop{Kind: mail.HopMX, Domain: "x"}

@@ -6,6 +6,8 @@ import (
 	"github.com/postroad/postroad/node/mail"
 )
 
+// Mail for a maildir or an LMTP store is in "Local delivery". Mail of other address types is in "Next hop" on its way to a
+// gateway, and in "Pending reroute" while it has none.
 func TestKindOf(t *testing.T) {
 	gateway := mail.GUID{1}
 	smtp := mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "x.test"}

@@ -114,7 +114,7 @@ func TestWatchFindsStalls(t *testing.T) {
 	}
 }
 
-// What waits for something is left aloneX, however long.
+// What waits for something is left alone, however long.
 func TestWatchLeavesTheWaitingAlone(t *testing.T) {
 	for name, hop := range map[string]mail.Hop{
 		"no way":         {Kind: mail.HopUnreachable},

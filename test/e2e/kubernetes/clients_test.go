@@ -112,6 +112,7 @@ func (r *release) runNotes(text string) (folder string) {
 	return folder
 }
 
+// This runs `helm test`, and tries the first message of the notes, the console, and each port with both kinds of certificates.
 func TestClients(t *testing.T) {
 	t.Parallel()
 	r := newRelease(t)

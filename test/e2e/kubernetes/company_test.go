@@ -41,6 +41,7 @@ func objects(t testing.TB, list string) (all []any) {
 	return all
 }
 
+// Refused values fail Helm and stop no mail. A new password is taken while values are refused.
 func TestHelmFailsWithTheReasonOfThePods(t *testing.T) {
 	t.Parallel()
 	r := newRelease(t)
@@ -92,6 +93,8 @@ func TestHelmFailsWithTheReasonOfThePods(t *testing.T) {
 }
 
 // The IDs are of the kind that OpenShift assigns. Neither the image nor the chart knows them.
+//
+// The defaults of the chart must also fit a quota for memory.
 func TestQuotaAndAnotherUser(t *testing.T) {
 	t.Parallel()
 	r := newRelease(t)

@@ -62,6 +62,7 @@ func (r *release) withWaitingMail(title string, event func()) {
 	}
 }
 
+// Three pods form one organisation. The first pod and another one lose their volumes while mail waits.
 func TestLostVolumes(t *testing.T) {
 	t.Parallel()
 	r := newRelease(t)
@@ -72,6 +73,7 @@ func TestLostVolumes(t *testing.T) {
 	r.watcher.reportTimes()
 }
 
+// Waiting mail follows each change of replicas while the smart host is down, also after a pause.
 func TestScaling(t *testing.T) {
 	t.Parallel()
 	r := newRelease(t)
@@ -90,6 +92,7 @@ func TestScaling(t *testing.T) {
 	r.checkOrganization()
 }
 
+// All pods follow new relay networks without a restart. A rolling update refuses no client.
 func TestUpdates(t *testing.T) {
 	t.Parallel()
 	r := newRelease(t)
@@ -136,6 +139,7 @@ func (r *release) uids() map[string]string {
 	return uids
 }
 
+// Doctor names the volume of a pod that has stopped before it had left, and its cure works.
 func TestWithoutTheRightToCreatePods(t *testing.T) {
 	t.Parallel()
 	r := newRelease(t)

@@ -107,6 +107,7 @@ func (p *plan) switchSmartHost() step {
 	return step{text: "start the smart host", do: func(r *release) { r.smartHost.down.Store(false) }}
 }
 
+// After 200 random steps under steady mail, all accepted mail has arrived, one organisation remains, and doctor passes.
 func TestRandomSteps(t *testing.T) {
 	first := *seed
 	if first == 0 {

@@ -12,6 +12,8 @@ import (
 )
 
 // The values lack the user "desk", who can therefore only come back from the backup.
+//
+// The two saved files bring the organisation back, and it outlives `helm uninstall`.
 func TestRestoreInAnEmptyNamespace(t *testing.T) {
 	t.Parallel()
 	old := newRelease(t)

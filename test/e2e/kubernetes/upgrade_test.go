@@ -15,6 +15,8 @@ var (
 	previousChart = flag.String("previous-chart", "", "the chart of the previous release, as a folder or an archive")
 )
 
+// Three pods of the previous chart and image are upgraded under steady mail. No client is refused, and waiting mail arrives
+// once.
 func TestUpgradeFromThePreviousRelease(t *testing.T) {
 	t.Parallel()
 	if !strings.Contains(*previousImage, ":") || *previousChart == "" {
