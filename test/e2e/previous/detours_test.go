@@ -2,6 +2,7 @@ package previous
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,9 +47,14 @@ func TestDetourPastPrevious(t *testing.T) {
 			// The longest way leads from berlin to paris and back, so five nodes receive the message.
 			const longest = 5
 			for name, times := range s.Arrivals() {
-				received := harness.With(s.Logged(`"kind":"RECEIVE"`), sickhost.MessageID(name))
-				if len(times) != 1 || len(received) == 0 || len(received) > longest {
-					t.Errorf("the message %s has arrived %d times, and nodes have received it %d times", name, len(times), len(received))
+				var received []string
+				harness.Eventually(t, within, func() error { // A node writes its log a moment after the event.
+					received = harness.With(s.Logged(`"kind":"RECEIVE"`), sickhost.MessageID(name))
+					return harness.Contains(strings.Join(received, ""), name)
+				})
+				if len(times) != 1 || len(received) > longest {
+					t.Errorf("the message %s has arrived %d times, and nodes have received it %d times:\n%s",
+						name, len(times), len(received), strings.Join(received, "\n"))
 				}
 			}
 		})
