@@ -11,10 +11,12 @@ addEventListener("message", () => {
   builder.field = function (name) {
     field.call(this, name, { boost: name === "title" ? 3 : 1 });
   };
-  // The theme shows a section under the title of its page only if the page is among the results too.
   const { search } = lunr.Index.prototype;
   lunr.Index.prototype.search = function (query) {
-    const results = search.call(this, query);
+    // The theme has no stemming, so a word that looks like a plural is also sought without its s or es.
+    const singulars = [...query.matchAll(/\b([a-z]{3,}?)(e?)s\b/gi)].flatMap(([, stem, e]) => e ? [stem, stem + e] : [stem]);
+    const results = search.call(this, [...singulars, query].join(" "));
+    // The theme shows a section under the title of its page only if the page is among the results too.
     const pages = new Map(results.map(result => [result.ref.split("#")[0], result]));
     results.forEach(result => pages.delete(result.ref));
     return results.concat([...pages].map(([ref, section]) => ({ ...section, ref, score: 0 })));

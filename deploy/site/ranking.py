@@ -22,6 +22,7 @@ def on_post_build(config):
         entry["boost"] = next((weight for start, weight in WEIGHTS.items() if entry["location"].startswith(start)), 1)
     path.write_text(json.dumps(index, separators=(",", ":")), encoding="utf-8")
 
-    # Debian's version of the theme has no setting for weights, so ranking.js joins its search worker.
+    # Debian's version of the theme has no setting for weights or synonyms, so our scripts join its search worker.
     (worker,) = site.glob("assets/javascripts/workers/search.*.min.js")
-    worker.write_bytes(Path(__file__).with_name("ranking.js").read_bytes() + worker.read_bytes())
+    scripts = [Path(__file__).with_name(name) for name in ("ranking.js", "synonyms.js")]
+    worker.write_bytes(b"".join(script.read_bytes() for script in [*scripts, worker]))

@@ -108,6 +108,9 @@ func TestSite(t *testing.T) {
 	harness.Has(t, fmt.Sprint(search(tab, "grpcurl: -plaintext")), home+"grpc.html")
 	photograph(tab, "search")
 	staysAtHome()
+	tab.Open(home)
+	harness.Has(t, fmt.Sprint(search(tab, "O365")), home+"printers.html")
+	checkSearches(t, tab)
 	for _, page := range []string{"grpc.html", "source/", "reference/syntax.html"} {
 		tab.Open(home + page)
 		tab.Wait(`document.querySelector('.md-nav--primary a[href$="dkim.html"]')`)

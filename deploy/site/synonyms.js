@@ -1,0 +1,72 @@
+// This code stands between ranking.js and the theme's search worker. It turns a query into the words of the manual.
+
+// Each row has the words to search for, and then the spellings that they replace, which may also end in a plural s.
+// A spelling that has a meaning of its own in the manual stands on both sides.
+const SYNONYMS = [
+  // Products
+  ["Microsoft 365", "O365, M365, MS365, Office365, Microsoft365, Exchange Online, EXO"],
+  ["Microsoft Entra", "Azure AD, AzureAD, AAD"],
+  ["Active Directory", "AD"],
+  ["Google Workspace", "G Suite, GSuite"],
+  ["another smart host", "SendGrid, Mailgun, Mailjet, Postmark, SMTP2GO, Brevo"],
+  ["Kubernetes", "k8s, k3s"],
+  ["Let's Encrypt", "letsencrypt"],
+  ["monitor script", "Nagios, Icinga, Zabbix, Checkmk"],
+
+  // Mail
+  ["smart host", "smarthost"],
+  ["bounce", "NDR"],
+  ["DSN bounces", "DSN"],
+  ["catch-all", "catchall"],
+  ["stuck waiting queue", "stuck mail, mail stuck"],
+  ["throttle throttling sending limits", "throttle, throttling"],
+  ["rate limit", "ratelimit"],
+  ["journal archive", "archiving, journaling"],
+  ["BCC journal", "BCC"],
+  ["rewriting", "masquerade, masquerading"],
+  ["PTR reverse DNS", "rDNS, PTR"],
+  ["IMAP", "POP3"],
+  ["printers", "MFP, MFD, copier"],
+
+  // Protection
+  ["whitelist", "allowlist"],
+  ["blacklist", "denylist"],
+  ["DNSBL", "RBL"],
+  ["greylisting", "graylist, graylisting"],
+  ["virus", "antivirus, anti-virus"],
+  ["spam", "antispam, anti-spam"],
+  ["SSL TLS certificate", "SSL"],
+  ["TLS 1.0", "TLSv1, TLSv1.0, TLS1.0"],
+  ["OAuth", "OAuth2, modern auth, modern authentication"],
+  ["XOAUTH2 OAuth", "XOAUTH2"],
+  ["Basic authentication OAuth", "basic auth"],
+  ["OpenID single sign-on", "SSO, SAML, MFA, 2FA"],
+
+  // Operation
+  ["availability failover second relay", "HA, high availability"],
+  ["failover", "fail-over, fallback relay"],
+  ["firewall port ports", "firewall"],
+  ["uninstall remove", "uninstall"],
+  ["remove host", "decommission"],
+  ["update upgrade", "update"],
+  ["console", "GUI, webui"],
+  ["maillog logs", "maillog"],
+  ["sizing", "system requirement, hardware"],
+  ["memory", "RAM"],
+  ["HTTP API", "REST API"],
+
+  // The text is British, and the names in the API are American.
+  ["organization organisation", "organisation, organization"],
+  ["licence license", "licence, license"],
+];
+
+addEventListener("message", ({ data: message }) => {
+  if (typeof message.data !== "string") {
+    return;
+  }
+  const words = new Map(SYNONYMS.flatMap(([ours, theirs]) => theirs.toLowerCase().split(", ").map(spelling => [spelling, ours])));
+  const spellings = [...words.keys()].join("|").replaceAll(".", "\\.");
+  // Only whole words are replaced, so that a pasted name such as smtp.office365.com stays as it is.
+  const pattern = new RegExp(`(^|\\s)(${spellings})s?(?=\\s|$)`, "gi");
+  message.data = message.data.replace(pattern, (_, space, spelling) => space + words.get(spelling.toLowerCase()));
+});
