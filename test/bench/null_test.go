@@ -37,16 +37,14 @@ func BenchmarkBound(b *testing.B) {
 			}
 		}
 	}
-	ours := median(rate["postroad"])
-	for _, null := range []string{onPebble, onLog} {
-		bound := median(rate[null])
-		fmt.Printf("ratio: Postroad relays %.0f %% of what a relay without routes and queues does that keeps mail in %s (%.0f to %.0f)\n",
-			100*ours/bound, null, ours, bound)
-		b.ReportMetric(100*ours/bound, "%-of-null-"+null)
-	}
 	for _, r := range relays {
-		fmt.Printf("bound: %-9s spends %.0f µs on a message, and %.0f µs if it has its own connection\n", r.name, median(kept[r.name]), median(own[r.name]))
+		fmt.Printf("bound: %-9s relays %.0f messages a second, and spends %.0f µs on a message, or %.0f µs if it has its own connection\n",
+			r.name, median(rate[r.name]), median(kept[r.name]), median(own[r.name]))
 	}
+	// The faster relay shows what the machine allows. A share of the slower one would flatter Postroad.
+	share := 100 * median(rate["postroad"]) / max(median(rate[onPebble]), median(rate[onLog]))
+	fmt.Printf("ratio: Postroad reaches %.0f %% of the rate of the faster minimal relay\n", share)
+	b.ReportMetric(share, "%-of-bound")
 }
 
 // What a Null keeps mail in.
