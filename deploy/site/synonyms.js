@@ -10,7 +10,7 @@ const SYNONYMS = [
   ["Google Workspace", "G Suite, GSuite"],
   ["another smart host", "SendGrid, Mailgun, Mailjet, Postmark, SMTP2GO, Brevo"],
   ["Kubernetes", "k8s, k3s"],
-  ["Let's Encrypt", "letsencrypt"],
+  ["Let's Encrypt", "letsencrypt, lets encrypt"],
   ["monitor script", "Nagios, Icinga, Zabbix, Checkmk"],
 
   // Mail
