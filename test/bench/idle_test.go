@@ -17,7 +17,7 @@ import (
 	"github.com/postroad/postroad/test/e2e/harness"
 )
 
-var idleFor = flag.Duration("idle", 2*time.Minute, "how long BenchmarkIdle lets the relays settle, and how long it then measures them")
+var idleFor = flag.Duration("idle", 2*time.Minute, "how long BenchmarkIdle measures the relays, after two minutes of rest")
 
 const (
 	idleName    = "relay.bench.test"
@@ -41,7 +41,7 @@ func BenchmarkIdle(b *testing.B) {
 		}
 		r.disk.Sync()
 	}
-	time.Sleep(*idleFor) // Postfix's processes end after 100 idle seconds
+	time.Sleep(2 * time.Minute) // Postfix's processes end after 100 idle seconds
 	for b.Loop() {
 		before := []idleUse{relays[0].use(), relays[1].use()}
 		time.Sleep(*idleFor)
@@ -148,11 +148,12 @@ func (r idler) report(b *testing.B, before, after idleUse) {
 	took := after.at.Sub(before.at)
 	cpu := 100 * sum.cpu.Seconds() / took.Seconds()
 	wakeUps := float64(sum.wakeUps) / took.Seconds()
-	megabytes := float64(after.bytes-before.bytes) / 1e6 / took.Hours()
-	flushes := float64(after.flushes-before.flushes) / took.Hours()
-	fmt.Printf("%-9s CPU %.3f %% of a core  %5.1f wake-ups/s  %4.1f MB/h written  %4.0f flushes/h\n", r.name, cpu, wakeUps, megabytes, flushes)
+	// Writes are rare and come on timers, so a count that was scaled to an hour would mislead.
+	kilobytes := float64(after.bytes-before.bytes) / 1e3
+	flushes := float64(after.flushes - before.flushes)
+	fmt.Printf("%-9s CPU %.3f %% of a core  %5.1f wake-ups/s  %4.0f kB written and %3.0f flushes in %s\n", r.name, cpu, wakeUps, kilobytes, flushes, took.Round(time.Second))
 	b.ReportMetric(cpu, r.name+"-cpu-%")
 	b.ReportMetric(wakeUps, r.name+"-wake-ups/s")
-	b.ReportMetric(megabytes, r.name+"-MB/h")
-	b.ReportMetric(flushes, r.name+"-flushes/h")
+	b.ReportMetric(kilobytes, r.name+"-kB-written")
+	b.ReportMetric(flushes, r.name+"-flushes")
 }
