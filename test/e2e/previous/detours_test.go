@@ -50,7 +50,10 @@ func TestDetourPastPrevious(t *testing.T) {
 				var received []string
 				harness.Eventually(t, within, func() error { // A node writes its log a moment after the event.
 					received = harness.With(s.Logged(`"kind":"RECEIVE"`), sickhost.MessageID(name))
-					return harness.Contains(strings.Join(received, ""), name)
+					if len(received) == 0 {
+						return fmt.Errorf("no node has logged that it received %s", name)
+					}
+					return nil
 				})
 				if len(times) != 1 || len(received) > longest {
 					t.Errorf("the message %s has arrived %d times, and nodes have received it %d times:\n%s",
