@@ -39,8 +39,9 @@ func caWithdraw(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "withdraw NAME|KEY|FILE",
 		Short: "Withdraw (revoke) certificates, so that nodes and etcd refuse them",
-		Long: `Withdraw (revoke) certificates. Nodes and etcd members refuse them within ten seconds, and close
-the connections that were opened with them. A withdrawal cannot be undone.
+		Long: `Withdraw (revoke) certificates. Nodes and etcd members normally refuse them within ten seconds, and
+close the connections that were opened with them. That can take longer while the disk of an etcd
+member hangs, or while a node cannot reach etcd. A withdrawal cannot be undone.
 
 NAME withdraws every certificate that was issued so far to a person or a host. For a host these are
 the certificates of its node and of its etcd member. Write ROLE/NAME, such as admin/ada, if the name

@@ -27,7 +27,7 @@ var failedChecks = []Check{
 			"It passes if a node keeps at most 20 messages, and all have failed because of a wrong address or a full or closed mailbox."},
 	{Code: FailedMailNotKept, Area: Cluster, Limit: localLimit, Passed: "Mail that fails is kept, so it can be sent again.",
 		Impact: Advice, Title: "failed mail is not kept",
-		Explanation: "The Organization does not set `failedMail.keep`, so the content of a bounced message is gone. Printers and programs " +
+		Explanation: "The Organization does not set `failedMail.keep`, so a bounced message cannot be sent again. Printers and programs " +
 			"read no bounces, and their mail is then lost unnoticed. Set it to false to silence this check."},
 	{Code: Badmail, Area: Cluster, Limit: LongestLimit, Passed: "No badmail has arrived in the last seven days.",
 		Impact: Endangers, Title: "mail could be neither delivered nor bounced",
