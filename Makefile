@@ -28,6 +28,9 @@ END_TO_END := ./test/e2e/setup ./test/e2e/... ./test/bench
 FIXTURES := OfReleases$$|^TestTableOfRights$$
 WITH_FIXTURES := ./test/e2e/upgrade ./test/e2e/setup ./test/e2e/pods ./test/e2e/roles
 
+# deploy/package/build.sh calls these tools. For an SBOM it also needs cyclonedx-gomod.
+PACKERS := $(TOOLS)/nfpm $(TOOLS)/notices
+
 # These tests read the source, or simulate in one goroutine. The race detector would make them
 # several times slower and could find nothing.
 SERIAL := ./internal/conventions ./docs/reference ./linkstate/sim ./node/cluster/topo/mailsim ./node/queue/schedule ./test/verdict
@@ -46,7 +49,7 @@ COUNT =
 JSON  =
 CHOSEN = $(strip $(JSON) $(COUNT:%=-count %) $(RUN:%=-run '^%$$'))
 
-.PHONY: all help build run peers programs compiled-tests test test-docker test-kubernetes unit fixtures end-to-end race lint vuln proto proto-check packages-check module-check release-base reference bench cover fuzz year nightly clean man deb release qemu release-check image screenshot site
+.PHONY: all help build run peers programs compiled-tests test test-docker test-kubernetes unit fixtures end-to-end race lint vuln proto proto-check packages-check module-check licence-check release-base reference bench cover fuzz year nightly clean man deb release qemu release-check image screenshot site
 
 all: build
 
@@ -65,7 +68,7 @@ peers: ## the Debian packages that the end-to-end folders talk to
 # The compiler works while packages and modules are fetched. It gives way to dpkg, which can use only one core and
 # would otherwise end last. grpcurl comes late, because it reuses much of the build.
 programs: ## all programs that the end-to-end folders start
-	$(MAKE) -j3 GO='nice $(GO)' peers $(TOOLS)/pebble build $(TOOLS)/nfpm $(TOOLS)/grpcurl $(TOOLS)/helm previous compiled-tests
+	$(MAKE) -j3 GO='nice $(GO)' peers $(TOOLS)/pebble build $(PACKERS) $(TOOLS)/grpcurl $(TOOLS)/helm previous compiled-tests
 
 # This commit is the previous release, 0.6.0. `make previous PREVIOUS=COMMIT` builds another.
 PREVIOUS := 9e776d8d
@@ -132,7 +135,7 @@ test-kubernetes: $(TOOLS)/helm $(PREVIOUS_DEPLOY) ## the chart in the cluster th
 		-previous-image '$(PREVIOUS_IMAGE)' -previous-chart '$(abspath $(PREVIOUS_DEPLOY))/deploy/helm/postroad' \
 		-seeds $(RUNS) -steps $$(((200 + $(RUNS) - 1) / $(RUNS))) $(KUBERNETES)
 
-lint: $(TOOLS)/staticcheck proto-check packages-check module-check ## gofmt, vet, staticcheck, schemas, Go packages for others, docs/reference
+lint: $(TOOLS)/staticcheck proto-check packages-check module-check licence-check ## gofmt, vet, staticcheck, schemas, Go packages for others, licences, docs/reference
 	@out=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$out" ]; then echo "not gofmt-clean:"; echo "$$out"; exit 1; fi
 	$(GO) vet -tags cluster ./...
 	$(TOOLS)/staticcheck -tags cluster ./...
@@ -172,7 +175,12 @@ packages-check: $(TOOLS)/apidiff ## Go packages for others: compatible with the 
 		if [ -n "$$broken" ]; then echo "package $$p breaks those who import it:"; echo "$$broken"; exit 1; fi; \
 	done
 
-module-check: ## what is committed can be fetched by `go install` and `go get`
+# The check has a module of its own, whose tests `make unit` does not reach.
+licence-check: $(TOOLS)/notices ## each module in the programs has a known and allowed licence
+	cd deploy/package/tools && $(TEST) ./notices
+	$(TOOLS)/notices check $(ARCHITECTURES)
+
+module-check: ## what is committed is a valid Go module
 	@rm -rf $(BIN)/_module && mkdir -p $(BIN)/_module && git archive HEAD | tar -x -C $(BIN)/_module
 	cd proto/tools && $(GO) run ./modulezip $(CURDIR)/$(BIN)/_module
 
@@ -184,8 +192,11 @@ release-base: $(TOOLS)/buf ## freeze schemas and Go packages of a release, the b
 $(TOOLS)/pebble: test/e2e/tools/go.mod test/e2e/tools/go.sum
 	cd test/e2e/tools && $(GO) build -o $(CURDIR)/$(TOOLS)/ tool
 
-$(TOOLS)/nfpm: deploy/package/tools/go.mod deploy/package/tools/go.sum
-	cd deploy/package/tools && $(GO) build -o $(CURDIR)/$(TOOLS)/ tool
+$(TOOLS)/nfpm $(TOOLS)/cyclonedx-gomod: deploy/package/tools/go.mod deploy/package/tools/go.sum
+	cd deploy/package/tools && $(GO) build -o $(CURDIR)/$(TOOLS)/ $$($(GO) list tool | grep '/$(@F)$$')
+
+$(TOOLS)/notices: deploy/package/tools/go.mod deploy/package/tools/go.sum $(wildcard deploy/package/tools/notices/*.go)
+	cd deploy/package/tools && $(GO) build -o $(CURDIR)/$(TOOLS)/ ./notices && touch $(CURDIR)/$@
 
 $(TOOLS)/helm: deploy/helm/tools/go.mod deploy/helm/tools/go.sum
 	cd deploy/helm/tools && $(GO) build -o $(CURDIR)/$(TOOLS)/ tool
@@ -197,14 +208,15 @@ man: ## the manual pages, in bin/man
 	rm -rf $(BIN)/man && mkdir -p $(BIN)/man
 	$(TEST) ./cmd/postroad ./cmd/postroadctl -run '^TestManPages' -args -man $(CURDIR)/$(BIN)/man
 
-deb: build man $(TOOLS)/nfpm ## bin/postroad_VERSION_ARCH.deb, with units for systemd and manual pages
+deb: build man $(PACKERS) ## bin/postroad_VERSION_ARCH.deb, with units for systemd and manual pages
 	deploy/package/build.sh $(VERSION) $(BIN) deb
 
-release: build man $(TOOLS)/nfpm ## bin/release: Debian and RPM packages, archives and images for amd64 and arm64, the chart, and checksums
+ARCHITECTURES := amd64 arm64
+release: build man $(PACKERS) $(TOOLS)/cyclonedx-gomod ## bin/release: Debian and RPM packages, archives, images and SBOMs for amd64 and arm64, the chart, and checksums
 	rm -rf $(BIN)/release
-	for arch in amd64 arm64; do \
+	for arch in $(ARCHITECTURES); do \
 		GOOS=linux GOARCH=$$arch $(GO) build -trimpath -buildvcs=false -ldflags "$(LDFLAGS)" -o $(BIN)/linux-$$arch/ ./cmd/postroad ./cmd/postroadctl && \
-		ARCH=$$arch PROGRAMS=$(BIN)/linux-$$arch deploy/package/build.sh $(VERSION) $(BIN)/release deb rpm tar image || exit 1; \
+		ARCH=$$arch PROGRAMS=$(BIN)/linux-$$arch deploy/package/build.sh $(VERSION) $(BIN)/release deb rpm tar image sbom || exit 1; \
 	done
 	deploy/package/build.sh $(VERSION) $(BIN)/release chart
 	cd $(BIN)/release && LC_ALL=C sha256sum $$(LC_ALL=C ls) >../SHA256SUMS && mv ../SHA256SUMS .
@@ -212,14 +224,16 @@ release: build man $(TOOLS)/nfpm ## bin/release: Debian and RPM packages, archiv
 qemu: peers
 	test/e2e/peers.sh qemu-user
 
-release-check: release qemu $(TOOLS)/helm ## that release runs on both architectures, and another checkout builds the same bytes
+release-check: release qemu $(TOOLS)/helm ## that release runs on both architectures and has its notices, and another checkout builds the same bytes
 	deploy/package/check.sh $(VERSION) $(BIN)/release
 
 # The tag of an image cannot have a plus sign.
 IMAGE ?= postroad:$(subst +,-,$(VERSION))
 export ROOTS ?= /etc/ssl/certs/ca-certificates.crt
-image: build ## a container image of the static binary; needs a container engine
+image: build $(TOOLS)/notices ## a container image of the static binary; needs a container engine
 	install -D -t $(BIN)/image $(BIN)/postroad $(BIN)/postroadctl
+	$(TOOLS)/notices text $(BIN)/postroad $(BIN)/postroadctl >$(BIN)/THIRD-PARTY-NOTICES
+	install -m 644 -t $(BIN)/image LICENSE $(BIN)/THIRD-PARTY-NOTICES
 	install -d $(BIN)/image/empty
 	install -m 644 $(ROOTS) $(BIN)/image/ca-certificates.crt
 	docker build -f deploy/docker/Dockerfile -t $(IMAGE) $(BIN)/image
@@ -231,7 +245,7 @@ cover: ## statement coverage of the unit tests
 	$(GO) test -coverprofile $(BIN)/cover.out $(UNIT)
 	$(GO) tool cover -func $(BIN)/cover.out | tail -1
 
-year: build $(TOOLS)/nfpm peers ## changes and accidents on hosts with systemd; see docs/contributing/year.md
+year: build $(PACKERS) peers ## changes and accidents on hosts with systemd; see docs/contributing/year.md
 	$(LONG) ./test/e2e/year -run TestYear -v $(YEAR)
 
 # These are the sizes of `make nightly`. docs/contributing/README.md names larger ones.
@@ -247,7 +261,7 @@ CUT_SHARE ?= 10
 REPEATS ?= 3
 
 # Every fourth year begins with the package of the previous release.
-YEAR_NEEDS := man $(TOOLS)/nfpm $(BIN)/$(PREVIOUS).deb
+YEAR_NEEDS := man $(PACKERS) $(BIN)/$(PREVIOUS).deb
 
 # Each part is a target, so that a failed one can be repeated alone. Long ones come early, for `make -j`.
 NIGHTLY := $(addprefix nightly-,year repeats kills notices accidents properties worlds explain movein renewal secondcopy transfers refusals moves certificates faults setup-cuts full-lines compose)

@@ -1,9 +1,10 @@
-# The static binary and nothing else; `make image` builds it
+# The static programs and their licences; `make image` builds it
 # from the folder bin/image. docs/containers.md says how to
 # run it, and what has to be mounted. For `make release`,
 # deploy/package/image follows this file without Docker.
 FROM scratch
 COPY postroad postroadctl /usr/bin/
+COPY LICENSE THIRD-PARTY-NOTICES /usr/share/licenses/postroad/
 # For hosts that are checked against the system's roots (TLS_POLICY_VERIFIED).
 COPY ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 # A new volume gets the owner of the folder that it covers.

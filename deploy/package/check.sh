@@ -3,12 +3,23 @@
 #
 #   check.sh VERSION FOLDER
 #
-# It needs Debian's rpm and qemu-user.
+# It needs Debian's jq, rpm and qemu-user.
 set -eu
 version=$1 release=$(cd "$2" && pwd)
 cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+
+fail() { echo "check.sh: $1" >&2 && exit 1; }
+sum() { sha256sum <"$1" | cut -d' ' -f1; }
+
+# These print a sorted line "PATH VERSION" for each module.
+linked() { # PROGRAM...
+	go version -m "$@" | awk '$1 == "dep" { print $2, $3 } /^[^\t]/ { print "std", $NF }' | sort -u
+}
+in_notices() { sed -n 's/^Module: //p' "$1" | sort; }
+# Only a module with a licence is printed.
+in_sbom() { jq -r '.components[] | select(.licenses) | "\(.name) \(.version)"' "$1" | sort; }
 
 (cd "$release" && sha256sum --check --quiet SHA256SUMS)
 rpm --checksig "$release"/*.rpm
@@ -18,12 +29,25 @@ for pair in amd64:x86_64 arm64:aarch64; do
 	tar -xzf "$release"/postroad_*_linux_"$arch".tar.gz -C "$work/$arch" --strip-components 1
 	image=$(echo "$release"/postroad-image_*_"$arch".tar)
 	layer=$(tar -xOf "$image" manifest.json | sed 's/.*"Layers":\["\([^"]*\)".*/\1/')
+	dpkg-deb --extract "$release"/postroad_*_"$arch".deb "$work/deb-$arch"
+	for path in usr/bin/postroad usr/bin/postroadctl usr/share/licenses/postroad/LICENSE usr/share/licenses/postroad/THIRD-PARTY-NOTICES; do
+		file=$work/$arch/${path##*/}
+		tar -xOf "$image" "$layer" | tar -xzO $path | cmp - "$file"
+		cmp "$work/deb-$arch/$path" "$file"
+		rpm --query --package --dump "$release"/postroad-*."$machine".rpm | grep -q "^/$path .* $(sum "$file") " ||
+			fail "the RPM package for $arch lacks the archive's /$path"
+	done
+	cmp LICENSE "$work/$arch/LICENSE"
+	linked "$work/$arch/postroad" "$work/$arch/postroadctl" >"$work/linked"
+	in_notices "$work/$arch/THIRD-PARTY-NOTICES" | diff "$work/linked" - || fail "the notices for $arch do not match the programs"
 	for program in postroad postroadctl; do
-		tar -xOf "$image" "$layer" | tar -xzO usr/bin/$program | cmp - "$work/$arch/$program"
 		"qemu-$machine" "$work/$arch/$program" --version | grep -F "$version"
-		sum=$(sha256sum <"$work/$arch/$program" | cut -d' ' -f1)
-		dpkg-deb --fsys-tarfile "$release"/postroad_*_"$arch".deb | tar -xO ./usr/bin/$program | cmp - "$work/$arch/$program"
-		rpm --query --package --dump "$release"/postroad-*."$machine".rpm | grep -q "^/usr/bin/$program .* $sum "
+		sbom=${program}_${version#v}_$arch.cdx.json
+		grep -qF "  $sbom" "$release/SHA256SUMS" || fail "SHA256SUMS lacks $sbom"
+		linked "$work/$arch/$program" >"$work/linked"
+		in_sbom "$release/$sbom" | diff "$work/linked" - || fail "$sbom does not have the program's modules"
+		grep -qF "$(sum "$work/$arch/$program")" "$release/$sbom" || fail "$sbom does not have the program's hash"
+		[ "$(jq -r .metadata.component.version "$release/$sbom")" = "v${version#v}" ] || fail "$sbom names another version"
 	done
 done
 bin/tools/helm show chart "$release"/postroad-*.tgz | grep -Fx "appVersion: ${version#v}"
@@ -33,4 +57,4 @@ cp -RL bin/tools "$work/tools" && mkdir "$work/clone/bin" && mv "$work/tools" "$
 # With the -O of an outer make, this one would wait for a lock on /dev/null, which any process may hold.
 (umask 077 && make --output-sync=none -C "$work/clone" release VERSION="$version" >/dev/null)
 diff "$release/SHA256SUMS" "$work/clone/bin/release/SHA256SUMS"
-echo "the release is whole, runs on both architectures and is reproducible"
+echo "the release is whole, has its notices, runs on both architectures and is reproducible"

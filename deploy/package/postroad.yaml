@@ -4,7 +4,7 @@ version: ${VERSION}
 version_schema: none
 arch: ${ARCH}
 maintainer: The Postroad authors <postroad@localhost>
-license: Apache-2.0
+license: LICENCES # build.sh takes them from the notices
 section: mail
 priority: optional
 recommends: [ca-certificates]
@@ -30,6 +30,13 @@ contents:
   - {src: man, dst: /usr/share/man/man8, type: tree}
   - {src: bash/*, dst: /usr/share/bash-completion/completions/}
   - {src: fish/*, dst: /usr/share/fish/vendor_completions.d/}
+
+  # Small systems drop /usr/share/doc when they install a package, so the licences lie elsewhere.
+  - {packager: deb, src: LICENSE, dst: /usr/share/licenses/postroad/}
+  - {packager: deb, src: THIRD-PARTY-NOTICES, dst: /usr/share/licenses/postroad/}
+  - {packager: rpm, dst: /usr/share/licenses/postroad, type: dir, file_info: {mode: 0o755}}
+  - {packager: rpm, src: LICENSE, dst: /usr/share/licenses/postroad/LICENSE, type: license}
+  - {packager: rpm, src: THIRD-PARTY-NOTICES, dst: /usr/share/licenses/postroad/THIRD-PARTY-NOTICES, type: license}
 
   # dpkg unpacks before the group exists, so postinst sets the owners.
   - {packager: deb, src: zsh/*, dst: /usr/share/zsh/vendor-completions/}

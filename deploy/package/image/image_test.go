@@ -21,6 +21,8 @@ func folder() fs.FS {
 		"postroad":            {Data: []byte("node"), Mode: 0o755},
 		"postroadctl":         {Data: []byte("client"), Mode: 0o755},
 		"ca-certificates.crt": {Data: []byte("roots"), Mode: 0o644},
+		"LICENSE":             {Data: []byte("ours"), Mode: 0o644},
+		"THIRD-PARTY-NOTICES": {Data: []byte("theirs"), Mode: 0o644},
 		"empty":               {Mode: fs.ModeDir | 0o755},
 		"full/file":           {},
 	}
@@ -85,6 +87,7 @@ func TestOurDockerfile(t *testing.T) {
 	got := list + string(blob(manifest.Config)) + string(files["manifest.json"])
 	for _, want := range []string{
 		"-rwxr-xr-x 0:0 usr/bin/postroadctl\n", "-rw-r--r-- 0:0 etc/ssl/certs/ca-certificates.crt\n",
+		"-rw-r--r-- 0:0 usr/share/licenses/postroad/LICENSE\n", "-rw-r--r-- 0:0 usr/share/licenses/postroad/THIRD-PARTY-NOTICES\n",
 		"drwxr-xr-x 0:0 var/lib/\n", "drwxr-xr-x 6910:6910 var/lib/postroad/\n",
 		`"architecture":"arm64"`, `"User":"6910:6910"`, `"Entrypoint":["/usr/bin/postroad"]`, `"POSTROAD_CONTAINER=true"`, `"25/tcp":{}`,
 		`"Test":["CMD","/usr/bin/postroad","health"],"Interval":10000000000`, `"RepoTags":["postroad:1.2.0"]`,

@@ -77,7 +77,7 @@ func (i image) root(t *testing.T) string {
 	harness.Must(t, os.Chmod(root, 0o755))
 	for to, from := range i.files {
 		var content []byte
-		if from != "ca-certificates.crt" { // make image takes this machine's
+		if strings.HasPrefix(to, "/usr/bin/") { // the node runs without the CA certificates and the licences
 			if content, err = os.ReadFile(harness.Binary(t, from)); err != nil {
 				t.Fatal(err)
 			}

@@ -74,7 +74,8 @@ as_node() { setpriv --reuid=postroad --regid=postroad --clear-groups "$@"; }
 say() { echo "$1: $2"; }
 dpkg -P postroad >/dev/null 2>&1 # this machine may have it
 rm -rf /etc/postroad /var/lib/postroad
-dpkg -i /packages/postroad_1.0.0_*.deb >/dev/null
+dpkg --path-exclude='/usr/share/doc/*' -i /packages/postroad_1.0.0_*.deb >/dev/null # as small systems do
+say licences "$(cd /usr/share/licenses/postroad && echo * $(grep -c '^Module: go.etcd.io/bbolt ' THIRD-PARTY-NOTICES))"
 say user "$(id -un postroad) $(getent passwd postroad | cut -d: -f6,7)"
 say folders "$(stat -c '%n %U:%G %a' /etc/postroad /etc/postroad/node.yaml /var/lib/postroad | tr '\n' ' ')"
 say monitoring "$(cd /usr/share/postroad && echo */*)"
@@ -108,6 +109,7 @@ say purged "$(ls -d /usr/bin/postroad /etc/postroad /var/lib/postroad/mail 2>/de
 		"user":       "postroad /var/lib/postroad:/usr/sbin/nologin",
 		"folders":    "/etc/postroad root:postroad 750 /etc/postroad/node.yaml root:postroad 640 /var/lib/postroad postroad:postroad 711",
 		"monitoring": "api/openapi.yaml grafana/node.json grafana/outside.json grafana/overview.json prometheus/alerts.yml schema/node.json schema/objects.json",
+		"licences":   "LICENSE THIRD-PARTY-NOTICES 1",
 		"services":   "", // nothing to complain of
 		"fresh":      "78 postroad: node configuration /etc/postroad/node.yaml: name: must be set (the name of this host's Server object)",
 		"upgraded":   "1.0.1 # mine",
@@ -138,6 +140,8 @@ rpm() { command rpm --dbpath /tmp/rpm "$@"; }
 dpkg -P postroad >/dev/null 2>&1 # this machine may have it
 rm -rf /etc/postroad /var/lib/postroad
 rpm --force-debian --nodeps -i /packages/postroad-1.0.0-*.rpm
+say licences "$(rpm -q --licensefiles postroad | xargs ls | xargs)"
+say tag "$(rpm -q --qf '%{LICENSE}' postroad | grep -c '^Apache-2.0 AND .*MIT')"
 say user "$(id -un postroad) $(getent passwd postroad | cut -d: -f6,7)"
 say folders "$(stat -c '%n %U:%G %a' /etc/postroad /etc/postroad/node.yaml /var/lib/postroad /var/lib/postroad/pickup | tr '\n' ' ')"
 say member "$(id -Gn postroad-etcd)"
@@ -149,7 +153,7 @@ rpm --force-debian --nodeps -U /packages/postroad-1.0.1-*.rpm
 say upgraded "$(rpm -q --qf '%{VERSION}' postroad) $(tail -n 1 /etc/postroad/node.yaml)"
 say sums "$(rpm -V --nodeps postroad)"
 rpm --force-debian -e postroad
-say removed "$(ls -d /usr/bin/postroad /usr/share/doc/postroad /etc/postroad/* /var/lib/postroad/mail 2>/dev/null | tr '\n' ' ')"
+say removed "$(ls -d /usr/bin/postroad /usr/share/doc/postroad /usr/share/licenses/postroad /etc/postroad/* /var/lib/postroad/mail 2>/dev/null | tr '\n' ' ')"
 `).OK(t)
 	got := said(r)
 	for key, want := range map[string]string{
@@ -157,6 +161,8 @@ say removed "$(ls -d /usr/bin/postroad /usr/share/doc/postroad /etc/postroad/* /
 		"folders":  "/etc/postroad root:postroad 750 /etc/postroad/node.yaml root:postroad 640 /var/lib/postroad postroad:postroad 711 /var/lib/postroad/pickup postroad:postroad 3733",
 		"member":   "postroad-etcd",
 		"foreign":  "", // it owns no folder of the system
+		"licences": "/usr/share/licenses/postroad/LICENSE /usr/share/licenses/postroad/THIRD-PARTY-NOTICES",
+		"tag":      "1",
 		"runs":     "2",
 		"upgraded": "1.0.1 # mine",
 		"sums":     "S.5....T.  c /etc/postroad/node.yaml",
