@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -68,14 +69,9 @@ func TestPodsOfReleases(t *testing.T) {
 		t.Fatal("no pod of a release in", keptPods)
 	}
 	for _, archive := range archives {
+		isOf060 := filepath.Base(archive) == "v0.6.0.tar.gz"
 		t.Run(filepath.Base(archive), func(t *testing.T) {
-			c := newCluster(t)
-			harness.Command(t, "", "tar", "--numeric-owner", "-xzf", archive, "-C", c.dir).OK(t)
-			var resources map[string]object
-			harness.Must(t, json.Unmarshal([]byte(harness.ReadFile(t, c.path(keptResources))), &resources))
-			for name, o := range resources {
-				c.api.put(name, o)
-			}
+			c := unpack(t, archive)
 			founded := c.authority()
 			c.accepted = []string{"letter-0@example.com"}
 
@@ -86,6 +82,7 @@ func TestPodsOfReleases(t *testing.T) {
 			if c.authority() != founded {
 				t.Fatal("a second organisation was founded")
 			}
+			c.awaitPublishedCA()
 			c.deliverAll()
 
 			c.setValues(nil, "{kind: Account, name: shop, spec: {passwordFile: /run/secrets/postroad/shop/password, sendAs: [shop@example.com]}}")
@@ -93,6 +90,37 @@ func TestPodsOfReleases(t *testing.T) {
 			c.exec(0, "postroadctl", "get", "Account", "shop").OK(t)
 			harness.Must(t, c.offer(0))
 			c.deliverAll()
+
+			// A release keeps the defaults with which it was installed.
+			for _, setting := range []string{"reserveQuota: true", "completeAddresses: true"} {
+				if isOf060 {
+					setting = "!" + setting
+				}
+				c.awaitCtl([]string{"export"}, 0, setting)
+			}
 		})
+		if !isOf060 {
+			t.Run(filepath.Base(archive)+"-without-volume", func(t *testing.T) { namesLostMail(unpack(t, archive)) })
+		}
 	}
+}
+
+// unpack returns a cluster with the volume and the resources of an archive, and without a running pod.
+func unpack(t *testing.T, archive string) *cluster {
+	c := newCluster(t)
+	harness.Command(t, "", "tar", "--numeric-owner", "-xzf", archive, "-C", c.dir).OK(t)
+	var resources map[string]object
+	harness.Must(t, json.Unmarshal([]byte(harness.ReadFile(t, c.path(keptResources))), &resources))
+	for name, o := range resources {
+		c.api.put(name, o)
+	}
+	return c
+}
+
+// namesLostMail loses the volume. The roster says which mail the release's pod has left there.
+func namesLostMail(c *cluster) {
+	c.api.remove("persistentvolumeclaims/data-" + podName(0))
+	harness.Must(c.t, os.RemoveAll(c.volume(0)))
+	c.scale(1)
+	c.awaitCtl([]string{"doctor", "--check", "steward", "-o", "json"}, 0, "left 1 waiting message (1 without a second copy)", "That volume is gone")
 }

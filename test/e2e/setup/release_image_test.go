@@ -25,6 +25,7 @@ type contained struct {
 	*host
 	world    *host
 	provider *standin.Provider
+	graph    *standin.Graph
 }
 
 func newContained(t *testing.T, unknown ...string) *contained {
@@ -44,7 +45,13 @@ func newContained(t *testing.T, unknown ...string) *contained {
 	c.provider.Tokens.Serve(t, c.listenOutside("443"), authority)
 	c.provider.Serve(t, c.listenOutside("587"), authority)
 
-	names := harness.StartDNS(t, fmt.Sprintf("%s. A %s\n%s. A %[2]s\n", c.provider.Host, c.world.Addr, standin.MicrosoftLogin))
+	// The token service has port 443 of the second host, so Graph is on the relay's own loopback.
+	c.graph = &standin.Graph{Tokens: c.provider.Tokens, Mailbox: "devices@example.test"}
+	port, err := c.Listen(t.Context(), "tcp", "127.0.0.3:443")
+	harness.Must(t, err)
+	c.graph.Serve(t, port, authority)
+
+	names := harness.StartDNS(t, fmt.Sprintf("%s. A %s\n%s. A %[2]s\n%[4]s. A 127.0.0.3\n", c.provider.Host, c.world.Addr, standin.MicrosoftLogin, standin.GraphHost))
 	questions, err := c.ListenPacket(t.Context(), "udp", "127.0.0.1:53")
 	harness.Must(t, err)
 	go func() { _ = dns.ActivateAndServe(nil, questions, names) }()

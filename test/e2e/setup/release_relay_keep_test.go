@@ -40,7 +40,7 @@ const (
 // relayVariables is a format that takes the relay network.
 const relayVariables = `POSTROAD_DOMAIN=example.test
 POSTROAD_HOSTNAME=relay.example.test
-POSTROAD_ADMIN=ada
+POSTROAD_ADMIN=grace
 POSTROAD_RELAY_NETWORKS=%s
 POSTROAD_SENDER=devices@example.test
 POSTROAD_PROVIDER=microsoft365-hve
@@ -98,7 +98,21 @@ name: Staff
 spec:
   oidc: {issuer: "https://id.example.test", clientId: postroad, secretFile: /run/secrets/sign-in}
   helpdesk: {groups: [support]}
+---
+kind: SMTPConnector
+name: graph
+spec:
+  addressSpaces: ["SMTP:graph.test"]
+  preset: microsoft365-graph
+  reserveQuota: true
+  limits: {maxMessagesPerMinute: 600, maxMessagesPerDay: 10}
+  credentials:
+    user: devices@example.test
+    oauth: {tenant: ` + standin.Tenant + `, clientId: ` + standin.ClientID + `, secretFile: /run/secrets/provider}
 `
+
+// graphShare is the part of the daily limit of the connector graph that one client may use.
+const graphShare = 9
 
 const orderRequest = `{"from": "shop@example.test", "to": "c.corti@example.test", "subject": "ordered", "text": "Thank you.", "metadata": {"order": "1001"}}`
 
@@ -112,11 +126,14 @@ func keepRelay(t *testing.T, archive string) {
 	c.write("/run/secrets/provider", standin.Secret+"\n")
 	c.write("/run/secrets/sign-in", "no provider has this secret\n")
 	c.write(keptVariables, fmt.Sprintf(relayVariables, world))
-	running := c.runRelay().says(setUp)
+	// The container remembers that it had another administrator and another sign-in at first.
+	c.runRelay("POSTROAD_ADMIN=ada", "POSTROAD_SENDER=first@example.test").says(setUp).stop().OK(t)
+	running := c.runRelay().says(folderApplied)
 
 	c.write("/objects.yaml", appliedObjects)
 	c.ctl("apply -f /objects.yaml --reason fixture").OK(t)
 	c.ctl("patch Organization tracking.maxAge=" + forEver + " failedMail.maxAge=" + forEver).OK(t)
+	c.ctl("patch VirtualServer mx tls.hiddenFrom=" + world).OK(t)
 	c.write(keptAPIKey, c.ctl("api-keys shop --add web-1").OK(t).Stdout)
 	c.write(keptWithdrawnKey, c.ctl("api-keys shop --add web-0").OK(t).Stdout)
 	c.awaitKey(keptWithdrawnKey, "status 404")
@@ -143,6 +160,12 @@ func keepRelay(t *testing.T, archive string) {
 	if c.send(c.host, "scan@mfp3.local", "pat@example.test", "refused") == nil {
 		t.Fatal("a client outside the relay networks may send")
 	}
+
+	// One client has used its share of a daily limit.
+	for i := range graphShare {
+		harness.Must(t, c.world.send(c.host, "devices@example.test", "pat@graph.test", fmt.Sprint("report-", i)))
+	}
+	c.ctlSays("queue limits", fmt.Sprintf("%d %[1]d 0 reached", graphShare))
 
 	// The scanner has the ENVID of a message, and has returned the message once. A rule holds it.
 	c.write(keptTicket, c.scanOne())

@@ -49,8 +49,16 @@ func TestContainersOfReleases(t *testing.T) {
 	t.Run("volume", func(t *testing.T) {
 		eachRelay(t, func(c *contained) {
 			c.redateRequests()
+			c.redateUsage()
 			running := c.runRelay().says(folderApplied)
 			c.isUnchanged(running)
+			if c.isOf060() {
+				harness.Must(c.t, c.ctl("export").Says(0, "!distrustOwnAddress", "!completeAddresses", "!reserveQuota"))
+			} else {
+				c.keepsItsReserve()
+				c.servesItsDevices()
+				c.remembersItsFirstStart()
+			}
 			c.remembersRequests()
 			c.takesItsKeys()
 			c.helpDeskUsesCommands()
@@ -58,6 +66,7 @@ func TestContainersOfReleases(t *testing.T) {
 			c.releasesHeldMail(running)
 			running.stop().OK(c.t)
 			c.followsVariables()
+			c.followsAnOmission()
 		})
 	})
 	t.Run("backup", func(t *testing.T) { eachRelay(t, (*contained).recoversFromBackup) })
@@ -68,6 +77,9 @@ func (c *contained) runRelay(changed ...string) *process {
 	c.t.Helper()
 	return c.launch("postroad init", append(strings.Fields(c.read(keptVariables)), changed...)...)
 }
+
+// isOf060 reports whether the archive is that of 0.6.0, which lacks all later settings.
+func (c *contained) isOf060() bool { return strings.HasSuffix(c.t.Name(), "/v0.6.0.tar.gz") }
 
 // isUnchanged checks that the same variables and files have changed no object, and that the relay signs in to its provider.
 func (c *contained) isUnchanged(running *process) {
@@ -83,12 +95,44 @@ func (c *contained) isUnchanged(running *process) {
 	c.provided("sender devices@example.test", "Subject: same")
 }
 
+// keepsItsReserve holds a further message of the client that has used its share, and then sends it through Graph.
+func (c *contained) keepsItsReserve() {
+	harness.Must(c.t, c.world.send(c.host, "devices@example.test", "pat@graph.test", "one too many"))
+	c.ctlSays("queue limits", c.world.Addr.String()+" account", fmt.Sprintf("%d %[1]d 1 reached", graphShare))
+	c.ctl("patch SMTPConnector graph reserveQuota=false").OK(c.t)
+	harness.Shows(c.t, patience, func() string { return fmt.Sprint(c.graph.Accepted()) }, "Subject: one too many")
+}
+
+// servesItsDevices offers no STARTTLS to the listed address, and sends root's mail to the postmaster.
+func (c *contained) servesItsDevices() {
+	conn, err := c.world.Dial(c.t.Context(), "tcp", c.Addr.String()+":25")
+	harness.Must(c.t, err)
+	client := smtp.NewClient(conn)
+	defer client.Close()
+	if offered, _ := client.Extension("STARTTLS"); offered {
+		c.t.Error("the relay offers STARTTLS to an address in tls.hiddenFrom")
+	}
+	harness.Must(c.t, client.SendMail("root", []string{"root"}, strings.NewReader(harness.Letter("root", "root", "cron", "Hello."))))
+	harness.Shows(c.t, patience, func() string { return fmt.Sprint(c.provider.Accepted()) }, "[grace@example.test]", "Subject: cron")
+	c.ctlSays("get Organization -o yaml", "distrustOwnAddress: true")
+}
+
+// remembersItsFirstStart still acts as the first administrator, and reads the copy of the second sign-in's secret.
+func (c *contained) remembersItsFirstStart() {
+	c.ctlSays("user whoami", "ada")
+	harness.Must(c.t, c.ctl("get SMTPConnector internet -o yaml").Matches(0, `microsoft365-hve-oauth-[0-9a-f]{8}\.secret`))
+}
+
 // remembersRequests asks for what the node has recorded of its clients, before any key is used again.
 func (c *contained) remembersRequests() {
 	id := c.read(keptID)
 	c.ctlSays("api-keys shop", "web-1", c.world.Addr.String(), "!web-0")
 	c.ctlSays("track follow "+id, "web-1")
-	c.ctlSays("track find --refused -o json --since "+forEver, `"setting"`, "relay.only")
+	setting := "own address" // The refused client was the container itself.
+	if c.isOf060() {
+		setting = "relay.only"
+	}
+	c.ctlSays("track find --refused -o json --since "+forEver, `"setting": "`+setting)
 	harness.Shows(c.t, patience, func() string { return c.callAPI(keptAPIKey, "/v1/messages/"+id, "") }, "status 200", `"held"`, `"order"`, `"1001"`)
 	harness.Has(c.t, c.callAPI(keptAPIKey, "/v1/messages", c.read(keptRequest)), id, `"repeated":true`)
 	harness.Has(c.t, c.callAPI(keptAPIKey, "/v1/messages", strings.Replace(c.read(keptRequest), "1001", "1002", 1)), "status 422")
@@ -167,10 +211,21 @@ func (c *contained) releasesHeldMail(running *process) {
 // followsVariables works only if this version gives the changed fields the same earlier values as the release did.
 // Otherwise the container takes the difference for somebody's change, and refuses the variables.
 func (c *contained) followsVariables() {
-	c.runRelay("POSTROAD_SENDER=scans@example.test", "POSTROAD_RELAY_NETWORKS="+c.Addr.String()).says(folderApplied)
+	running := c.runRelay("POSTROAD_SENDER=scans@example.test", "POSTROAD_RELAY_NETWORKS="+c.Addr.String()).says(folderApplied)
 	c.ctlSays("doctor --one --all --check config-not-applied", "!WARN", "!FAIL")
 	harness.Eventually(c.t, patience, func() error { return c.send(c.host, "scan@mfp3.local", "pat@example.test", "other") })
 	c.provided("sender scans@example.test", "Subject: other")
+	running.stop().OK(c.t)
+}
+
+// followsAnOmission starts without the relay networks. Only a volume of 0.6.0 keeps them.
+func (c *contained) followsAnOmission() {
+	c.runRelay("POSTROAD_SENDER=scans@example.test", "POSTROAD_RELAY_NETWORKS=").says(folderApplied)
+	network := c.Addr.String()
+	if !c.isOf060() {
+		network = "!" + network
+	}
+	c.ctlSays("get VirtualServer mx -o yaml", network)
 }
 
 // recoversFromBackup loses the volume. The backup brings back the API keys, the passwords and the users.
@@ -205,6 +260,12 @@ func (c *contained) redateRequests() {
 	harness.Must(c.t, filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
 		return errors.Join(err, os.Chown(path, postroad, postroad))
 	}))
+}
+
+// redateUsage moves the mail that counts against a daily limit to the present moment.
+func (c *contained) redateUsage() {
+	const file = volume + "/providers"
+	c.write(file, regexp.MustCompile(`"At":\d{13}`).ReplaceAllString(c.read(file), fmt.Sprint(`"At":`, time.Now().UnixMilli())))
 }
 
 // newVisitor browses on the relay's own host, where the provider of the SignIn listens.

@@ -39,6 +39,8 @@ spec: {security: strict, postmaster: ada@example.test, authservId: example.test,
 func keepHost(t *testing.T, archive string) {
 	h := newHosts(t, "paris-1")["paris-1"]
 	running := h.start(keptInit).says("The host is set up.")
+	// The host then remembers two sets of answers, and its supervisor still starts it with the first.
+	h.run("sudo postroad reconfigure --relay-networks 10.0.0.0/8,192.0.2.0/24").OK(t)
 	h.write("/objects.yaml", keptObjects)
 	h.run("postroadctl apply -f /objects.yaml --reason fixture").OK(t)
 	harness.Must(t, h.send(h, "ada@example.test", "ada@example.test", "delivered"))
@@ -92,6 +94,11 @@ func TestHostsOfReleases(t *testing.T) {
 			harness.Must(t, h.send(h, "ada@example.test", "ada@example.test", "new"))
 			h.receives("ada@example.test", "new")
 			h.prints("postroadctl node ledger", "")
+
+			// The networks of the last answers make room for the new ones. Networks that look like somebody's patch would stay.
+			h.env = []string{"POSTROAD_CONFIG=" + contexts} // The archive lacks root's context.
+			h.run("sudo postroad reconfigure --relay-networks 198.51.100.0/24").OK(t)
+			harness.Must(t, h.run("postroadctl get VirtualServer -o yaml").Says(0, "198.51.100.0/24", "!10.0.0.0/8", "!192.0.2.0/24"))
 
 			harness.Must(t, h.run("postroadctl recovery create --replace --key-file /home/ada/recovery.key --ca-dir "+h.moveCA()).Says(0, "admin/ada"))
 		})

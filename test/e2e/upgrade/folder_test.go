@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -75,6 +76,16 @@ func makeFolder(t *testing.T, name string) {
 	// A private key, and a change with a reason in the directory's log.
 	f.Ctl("dkim", "create", "--reason", "sign soon").OK(t)
 
+	// The log says that a password has changed.
+	f.Pipe("another-demo-password\n", "patch", "Account", "alice", "password=-").OK(t)
+
+	// A link was degraded for a while, which only the routing history remembers.
+	f.Apply(`{kind: SMTPConnector, name: sick, spec: {routingGroup: north, smartHosts: ["[127.66.0.9]:2527"], addressSpaces: ["SMTP:sick.test"]}}`)
+	f.send("north-1", alice, "someone@sick.test")
+	harness.Shows(t, soon, f.Prints("route", "log", "--from", "north-1"), "degraded")
+	f.order("north-1", "message", "delete", "--filter", "recipient = someone@sick.test", "--no-ndr", "--reason", "not needed")
+	f.Ctl("delete", "SMTPConnector", "sick").OK(t)
+
 	// Damaged on the disk, and set aside when it is read.
 	f.sendLarge("damaged@closed.test")
 	f.await("messages", "recipient = damaged@closed.test")
@@ -134,13 +145,26 @@ func write(t *testing.T, file, archive string) {
 	f := &filling{t, open(t, unpack(t, archive))}
 	f.await("messages", "recipient = slow@slow.test and nexthop ~ redirected*")
 	said := answers{mailFolders: folders(t, f.Data), privateKeys: keys(t, f.Cluster)}
-	for _, command := range questions {
+	for _, command := range append(slices.Clone(questions), "route explain someone@sick.test --from north-1 --at "+f.degradedTable()) {
 		said[command] = kept(answer(t, f.Cluster, command), packed)
 	}
 	f.Stop()
 	b, err := json.MarshalIndent(said, "", " ")
 	harness.Must(t, err)
 	harness.Must(t, os.WriteFile(file, append(b, '\n'), 0o644))
+}
+
+// degradedTable returns the version of north-1's routing table in which a link became degraded.
+func (f *filling) degradedTable() string {
+	f.Helper()
+	log := answer(f.T, f.Cluster, "route log --from north-1").(map[string]any)
+	for _, c := range log["changes"].([]any) {
+		if change := c.(map[string]any); strings.Contains(fmt.Sprint(change["triggers"]), "degraded at north-1:") {
+			return fmt.Sprint(change["table_version"])
+		}
+	}
+	f.Fatalf("the routing history has no degraded link: %v", log)
+	return ""
 }
 
 // kept leaves out what passes, and what happened after a folder was packed.

@@ -4,6 +4,7 @@ kind: Organization
 name: example
 spec:
   postmaster: alice@example.test
+  distrustOwnAddress: true
 ---
 kind: RecipientPolicy
 name: default
@@ -37,6 +38,8 @@ name: north-1-smtp
 spec:
   server: north-1
   bindings: ["127.66.0.1:2501"]
+  completeAddresses: true
+  tls: {hiddenFrom: [192.0.2.7]}
   relay: {networks: [127.0.0.0/8]}
   retry: {first: 1s, second: 700000h, third: 700000h, subsequent: 700000h, delayNotice: 800000h, expiration: 876000h}
 ---
@@ -71,6 +74,7 @@ spec:
   smartHosts: ["[127.66.0.9]:2525"]
   addressSpaces: ["SMTP:*;1"]
   restrictions: {maxMessageSize: 5000000}
+  reserveQuota: true
 ---
 kind: SMTPConnector
 name: closed
