@@ -60,7 +60,8 @@ func (h *host) mailbox() string { return h.Name + "@example.test" }
 
 // organization is a strict organisation, as the test or subtest t sees it.
 type organization struct {
-	t *testing.T
+	t       *testing.T
+	network *wan.Network
 	// hosts begins with the founder, which issues certificates and has the administrator's context.
 	hosts []*host
 	// desk has the clients, which may relay, and the provider.
@@ -76,8 +77,9 @@ func found(t *testing.T, names ...string) *organization {
 	if version := previous.version(t); version == current.version(t) {
 		t.Fatalf("both releases call themselves %s; set the next number in cmd/buildinfo, and run `make build previous`", version)
 	}
-	machines := harness.Machines(t, wan.New(t), append(names, "desk")...)
-	o := &organization{t: t, desk: machines["desk"], open: new(atomic.Bool)}
+	network := wan.New(t)
+	machines := harness.Machines(t, network, append(names, "desk")...)
+	o := &organization{t: t, network: network, desk: machines["desk"], open: new(atomic.Bool)}
 	for _, name := range names {
 		o.hosts = append(o.hosts, &host{Machine: machines[name]})
 	}
