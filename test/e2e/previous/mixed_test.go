@@ -36,6 +36,8 @@ var cases = []struct {
 	{"outdated-member", outdatedMember},
 	{"backup-and-restore", backupAndRestore},
 	{"newer-setting", newerSetting},
+	{"settings-of-this-release", settingsOfThisRelease},
+	{"renamed-group", renamedGroup},
 }
 
 func TestMixed(t *testing.T) {
