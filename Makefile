@@ -264,7 +264,7 @@ REPEATS ?= 3
 YEAR_NEEDS := man $(PACKERS) $(BIN)/$(PREVIOUS).deb
 
 # Each part is a target, so that a failed one can be repeated alone. Long ones come early, for `make -j`.
-NIGHTLY := $(addprefix nightly-,year repeats kills notices accidents properties worlds explain movein renewal secondcopy transfers refusals moves certificates faults setup-cuts full-lines compose)
+NIGHTLY := $(addprefix nightly-,year upgrade repeats kills notices accidents properties worlds explain movein renewal secondcopy transfers refusals moves certificates faults setup-cuts full-lines compose)
 LONG = $(TEST) -count 1 -timeout 0
 .PHONY: $(NIGHTLY)
 
@@ -282,6 +282,8 @@ $(BIN)/$(PREVIOUS).deb:
 
 nightly-year: $(YEAR_NEEDS)
 	$(LONG) ./test/e2e/year -run TestYear -v -parallel 2 -years $(YEARS) -steps $(STEPS) -previous $(CURDIR)/$(BIN)/$(PREVIOUS).deb
+nightly-upgrade: previous
+	$(LONG) ./test/e2e/previous -run TestUpgradeUnderLoadOverSlowLines -v -slow-lines
 # A race in a test with sockets or processes shows only after many runs. Five packages share each core, which keeps it busy.
 WITH_SOCKETS = $(sort $(dir $(shell git grep -lE 'net\.Listen|httptest\.New|exec\.Command|test(port|node)\.|[mM]ember\.Start' -- '*_test.go' ':!test' ':!internal/conventions')))
 nightly-repeats:
