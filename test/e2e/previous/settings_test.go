@@ -1,6 +1,7 @@
 package previous
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/postroad/postroad/test/e2e/harness"
@@ -21,8 +22,8 @@ func settingsOfThisRelease(t *testing.T, p pair) {
 		r := p.ask(p.here, "patch %s %s --dry-run", object, field)
 		if p.here.release == current {
 			harness.Must(t, r.Matches(0, `does not work on these nodes.*`+p.there.Name))
-		} else if r.Err() == nil {
-			t.Errorf("the previous postroadctl takes %s:\n%s", field, r.Stdout)
+		} else if r.Err() == nil || !strings.Contains(r.Stderr, "has no field") {
+			t.Errorf("the previous postroadctl does not refuse %s as unknown:\n%s%s", field, r.Stdout, r.Stderr)
 		}
 	}
 }

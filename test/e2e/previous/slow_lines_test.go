@@ -28,7 +28,7 @@ const (
 	doubledByRestart = 16
 )
 
-// Five hosts in three sites are upgraded one after the other. Mail flows all the time, and a scan crosses a line to and from each host as it stops.
+// Five hosts in three sites are upgraded one after the other. Mail flows all the time, and a scan is sent to and from each host just before it stops.
 func TestUpgradeUnderLoadOverSlowLines(t *testing.T) {
 	if !*slowLines {
 		t.Skip("`make nightly-upgrade` runs this test")
