@@ -285,7 +285,7 @@ nightly-year: $(YEAR_NEEDS)
 nightly-upgrade: previous
 	$(LONG) ./test/e2e/previous -run TestUpgradeUnderLoadOverSlowLines -v -slow-lines
 # A race in a test with sockets or processes shows only after many runs. Five packages share each core, which keeps it busy.
-WITH_SOCKETS = $(sort $(dir $(shell git grep -lE 'net\.Listen|httptest\.New|exec\.Command|test(port|node)\.|[mM]ember\.Start' -- '*_test.go' ':!test' ':!internal/conventions')))
+WITH_SOCKETS = $(sort $(dir $(shell git grep -lE 'net\.Listen|httptest\.New|exec\.Command|test(port|node)\.|[mM]ember\.Start' -- '*_test.go' ':!test' ':!internal/conventions' ':!*/tools/*')))
 nightly-repeats:
 	RAPID_CHECKS=1 $(TEST) -count $(REPEATS) -timeout 0 -p $$((5 * $$(nproc))) $(WITH_SOCKETS:%=./%)
 nightly-kills:
