@@ -34,9 +34,10 @@ func explained(faults []*fault, found finding) []*fault {
 // doctor returns the failures, and the warnings that this organisation has not chosen to live with.
 // provider-hold is a warning while one bridgehead sends for the other, which lasts for 15 minutes.
 // link-degraded may follow any accident and outlasts it, so sick_test.go checks those links.
+// etcd-outdated is true until the last host is upgraded.
 func (w *world) doctor() ([]finding, error) {
 	accepted := slices.Concat([]string{"internal-certificate", "mail-failed", "old-authority", "dkim-rotation", "provider-hold", "link-degraded"},
-		when(w.frozen, "mail-frozen"))
+		when(w.frozen, "mail-frozen"), when(len(w.old) > 0, "etcd-outdated"))
 	var report struct{ Findings []finding }
 	err := w.ask("doctor", &report)
 	found := where(report.Findings, func(f finding) bool {
