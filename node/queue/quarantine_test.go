@@ -299,7 +299,10 @@ func (s *brittle) Load(id spool.ID) (spool.Stored, error) {
 }
 
 func (s *brittle) OpenBody(id spool.ID) (*spool.BodyReader, error) {
-	return nil, s.fault("body", id)
+	if err := s.fault("body", id); err != nil {
+		return nil, err
+	}
+	return new(spool.BodyReader), nil // an empty body
 }
 
 func (s *brittle) Settle(list ...spool.Settlement) ([]bool, error) {
