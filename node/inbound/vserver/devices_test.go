@@ -57,7 +57,7 @@ func TestEveryRefusalOfADeviceIsShownOnce(t *testing.T) {
 		"relaying":          {"", types("HELO c\r\nMAIL FROM:<>\r\nRCPT TO:<x@y.test>\r\nDATA\r\n"), "550 5.7.1 at RCPT", "RCPT <> 550"},
 		"HELO before TLS":   {", tls: {required: true}", types("HELO c\r\n"), "530 5.7.0 at HELO", "HELO <> 530"},
 		"password":          {", authentication: {basicInClear: true}", types("EHLO c\r\nAUTH PLAIN " + plain("a", "b") + "\r\n"), "535 5.7.8 at AUTH", "AUTH <> 535"},
-		"CR ends no line":   {", limits: {timeout: 50ms}", func(p *typist) { types("HELO c\r")(p); p.expect("421") }, "421 4.4.2 at UNKNOWN", "UNKNOWN <> 421"},
+		"CR ends no line":   {", limits: {timeout: 1s}", func(p *typist) { types("HELO c\r")(p); p.expect("421") }, "421 4.4.2 at UNKNOWN", "UNKNOWN <> 421"},
 		"distrust":          {"", func(p *typist) { startTLS(p); distrusts(p) }, "failed TLS handshake", "STARTTLS <> the TLS handshake failed: "},
 		"no handshake":      {"", startTLS, "failed TLS handshake", "STARTTLS <> the TLS handshake failed: the client has not begun it"},
 		"distrust on 465":   {implicit, distrusts, "failed TLS handshake", "CONNECT <> the TLS handshake failed: "},
