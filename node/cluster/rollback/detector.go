@@ -62,7 +62,7 @@ func totalsOf(ledger spool.Ledger) totals {
 	return t
 }
 
-// Detector writes the checkpoints of a spool, and judges those that witnesses remember. Only Run and
+// Detector writes the checkpoints of a spool, and judges those that witnesses remember. Only Run, TakenOver and
 // AcceptLoss wait for the disk.
 type Detector struct {
 	spool   Spool
@@ -70,8 +70,6 @@ type Detector struct {
 	atStart totals
 	blind   bool      // the notes cannot be read, so a missing checkpoint proves nothing
 	healed  time.Time // of the last repair, which may have lost notes
-
-	proved chan struct{} // wakes Run when a keeper has added to the loss
 
 	writing sync.Mutex // held while notes are written; taken before mu
 
@@ -89,7 +87,6 @@ type Detector struct {
 func Open(s Spool, log *zap.Logger) *Detector {
 	d := &Detector{spool: s, log: log, atStart: totalsOf(s.Ledger()), run: rand.Uint64()}
 	d.healed = s.Healed()
-	d.proved = make(chan struct{}, 1)
 	d.passed = map[uint64]uint64{}
 	d.takenOver = map[string]int64{}
 	d.newest = &linkstatev1.Checkpoint{}
@@ -129,24 +126,9 @@ func jsonNote(key string, value any) spool.Note {
 
 // Run writes checkpoints until ctx ends, and a last one then.
 func (d *Detector) Run(ctx context.Context) error {
-	var proofs sync.WaitGroup
-	proofs.Go(func() { d.saveProofs(ctx) })
 	pace.NowAndEvery(ctx, time.Second, d.save)
-	proofs.Wait()
 	d.save()
 	return nil
-}
-
-// saveProofs writes what keepers report at once. A keeper reports only once, so a crash would otherwise end the alarm.
-func (d *Detector) saveProofs(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-d.proved:
-			d.save()
-		}
-	}
 }
 
 // save writes what has changed. The spool itself reports a full or failed disk, and the next call tries again.
@@ -230,7 +212,15 @@ func (d *Detector) precedesRepair(c *linkstatev1.Checkpoint) bool {
 
 // TakenOver counts messages that a keeper has taken over and that the spool lacks. proved says that the spool
 // lacks them because it went back. Without that proof, they may have been delivered just before a crash.
+// A loss is written before TakenOver returns, because the keeper forgets its proof once it is answered.
 func (d *Detector) TakenOver(keeper string, messages int64, proved bool) {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	d.countTakeover(keeper, messages, proved)
+	d.saveLoss()
+}
+
+func (d *Detector) countTakeover(keeper string, messages int64, proved bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.loss == nil && !proved {
@@ -240,10 +230,6 @@ func (d *Detector) TakenOver(keeper string, messages int64, proved bool) {
 	isNews := d.loss == nil
 	d.openLoss().TakenOver[keeper] += messages
 	d.unsaved = true
-	select {
-	case d.proved <- struct{}{}:
-	default:
-	}
 	if isNews {
 		d.logLoss()
 	}
