@@ -170,6 +170,40 @@ func TestReaderOfAFileThatIsAnothers(t *testing.T) {
 	}
 }
 
+// ReadAhead finds damage in the first chunk before a byte is read, and takes nothing away from a sound body.
+func TestReadAhead(t *testing.T) {
+	dir := t.TempDir()
+	s, err := Open(dir, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer closeSpool(t, s)
+	accept(t, s, ID{1}, content(2*chunkSize, 1))
+	if err := flipAt(filepath.Join(dir, bodiesName, "0000000000000001"), frameHead+7); err != nil {
+		t.Fatal(err)
+	}
+	readAhead := func(id ID) (*BodyReader, error) {
+		r, err := s.OpenBody(id)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r, errors.Join(r.ReadAhead(), r.ReadAhead())
+	}
+	r, err := readAhead(ID{1})
+	if err := errors.Join(err, r.Close()); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("a damaged first chunk gives %v, want ErrCorrupt", err)
+	}
+	for i, size := range []int{0, 1, chunkSize, chunkSize + 1} {
+		id, want := ID{2, byte(i)}, content(size, 2)
+		accept(t, s, id, want)
+		r, ahead := readAhead(id)
+		got, err := io.ReadAll(r)
+		if err := errors.Join(ahead, err, r.Close()); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("a body of %d octets reads as %d octets, with the error %v", size, len(got), err)
+		}
+	}
+}
+
 // A file that is not what it was is found by its reader and by Check, which name it;
 // mail in other files is read.
 func TestBrokenFiles(t *testing.T) {
