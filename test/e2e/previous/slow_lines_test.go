@@ -52,12 +52,14 @@ func TestUpgradeUnderLoadOverSlowLines(t *testing.T) {
 		if h == oslo {
 			far = founder
 		}
-		carried := o.network.Traffic(h.Site, far.Site).Octets
+		out, in := o.network.Traffic(h.Site, far.Site).Octets, o.network.Traffic(far.Site, h.Site).Octets
 		l.mustSend(h, "from-"+h.Name, scan, far.Name, "pat")
 		l.mustSend(far, "to-"+h.Name, scan, h.Name, "pat")
 		harness.Eventually(t, within, func() error {
-			if since := o.network.Traffic(h.Site, far.Site).Octets - carried; since < scan/8 {
-				return fmt.Errorf("the line from %s to %s has carried only %d octets", h.Site, far.Site, since)
+			// A third of a scan is more than the largest message of the steady flow.
+			sent, received := o.network.Traffic(h.Site, far.Site).Octets-out, o.network.Traffic(far.Site, h.Site).Octets-in
+			if min(sent, received) < scan/3 {
+				return fmt.Errorf("the line from %s to %s has carried only %d octets, and %d back", h.Site, far.Site, sent, received)
 			}
 			return nil
 		})
@@ -179,6 +181,7 @@ func (l *load) account(restarts []harness.Fault) {
 	mailboxes := map[string][]string{}
 	doubled := 0
 	for _, name := range []string{"pat", "later", "held"} {
+		mailboxes[name] = nil // Account compares only the mailboxes that it is given, so an empty one must be there too.
 		seen := map[string]bool{}
 		for _, m := range l.provider.Mailbox(name + "@partner.test") {
 			id := harness.MessageID(m)
@@ -186,8 +189,8 @@ func (l *load) account(restarts []harness.Fault) {
 			switch {
 			case !seen[id]:
 				mailboxes[name] = append(mailboxes[name], m)
-			case strings.Contains(id, "-after-"):
-				t.Errorf("%s was sent after the last restart, and has arrived twice", id)
+			case name == "held" || strings.Contains(id, "-after-"):
+				t.Errorf("%s left after the last restart, and has arrived twice", id)
 			default:
 				doubled++
 			}
@@ -206,9 +209,6 @@ func (l *load) account(restarts []harness.Fault) {
 		for _, m := range mailboxes[h.Name] {
 			l.checkWhole(h.Name, m)
 		}
-	}
-	if want := len(l.hosts) + 3; len(mailboxes) != want {
-		t.Errorf("%d of %d mailboxes have got mail", len(mailboxes), want)
 	}
 	for _, m := range harness.Maildir(t, founder.Path("/var/lib/postroad/maildir/ada@example.test")) {
 		if strings.Contains(m, "@desk.test") {
