@@ -45,10 +45,11 @@ func (cs *connections) judgeAt(connector mail.GUID) *judged {
 	return j
 }
 
-// setPause keeps trials as rare as the intervals that an administrator has chosen for a link.
+// setPause keeps trials as rare as the intervals that an administrator has chosen for a link. A virtual server's intervals spare
+// foreign hosts. Between nodes they would only keep mail on its detour for minutes, so there the connector alone decides.
 func (j *judged) setPause(l *link) {
 	j.LeastPause = 0
-	if !l.retriesEarly() {
+	if l.hop.Options.GlitchChosen || !l.by.Retry.Early && l.hop.Kind != mail.HopNode {
 		wait, _ := l.by.Retry.linkWait(mail.HopOptions{Glitch: 1, GlitchWait: l.hop.Options.GlitchWait}, 1)
 		j.LeastPause = wait.Milliseconds()
 	}

@@ -38,8 +38,8 @@ func TestMailFindsItsWay(t *testing.T) {
 	w := start(t, triangle, func(*wan.Network) {})
 	w.agree(30 * time.Second)
 	l := w.mail()
-	for range *accidents {
-		mailPortCut(w, l)
+	for i := range *accidents {
+		mailPortCut(w, l, i > 0)
 		bridgeheadRestarts(w, l)
 	}
 	l.quiet()
@@ -47,7 +47,7 @@ func TestMailFindsItsWay(t *testing.T) {
 }
 
 // Port 25 alone is cut off between paris and berlin. All arrives while it is, over oslo.
-func mailPortCut(w *world, l *load) {
+func mailPortCut(w *world, l *load, relapse bool) {
 	w.trouble("paris and berlin: port 25 is cut off")
 	w.net.Between("paris", "berlin", wan.Path{Except: []uint16{25}})
 	<-time.After(3 * time.Second) // of mail that runs into it
@@ -55,6 +55,11 @@ func mailPortCut(w *world, l *load) {
 	w.way("paris-1", "berlin-1", "cost 25")
 	l.arrived(10 * time.Second)
 	w.heal("paris", "berlin")
+	if relapse { // The link would rightly rest twice as long each time.
+		for _, bridgehead := range []string{"paris-1", "paris-2"} {
+			w.ctl(bridgehead, "queue", "retry", "--node", bridgehead).OK(w.t)
+		}
+	}
 	w.way("paris-1", "berlin-1", "cost 10")
 	w.agree(time.Minute)
 }
