@@ -30,7 +30,8 @@ func onOwnMachine(t *testing.T, name string, run func(t *testing.T)) {
 	t.Run(name, func(t *testing.T) {
 		if os.Getenv(inside) != "" {
 			harness.Command(t, "", "sh", "-ec", "ip link set lo up; ip address add 10.0.0.1/8 dev lo; ip address add 203.0.113.1/24 dev lo").OK(t)
-			overlay(t, "/etc", "/var/lib", "/run", "/usr/local/bin", "/home", "/var/mail")
+			overlay(t, "/etc", "/var/lib", "/run", "/usr/local/bin")
+			hideUsersFiles(t)
 			run(t)
 			return
 		}
@@ -62,6 +63,18 @@ func overlay(t *testing.T, folders ...string) {
 	put(t, "/etc/resolv.conf", "nameserver 127.0.0.1\n")
 	put(t, "/etc/hosts", "127.0.0.1 localhost\n10.0.0.1 "+hostName+"\n")
 	put(t, "/etc/aliases", "")
+}
+
+// hideUsersFiles gives the test an empty /home and /var/mail, which it searches for delivered mail. The checkout may
+// lie in a home folder, so the test continues in a second mount of it.
+func hideUsersFiles(t *testing.T) {
+	checkout := filepath.Join(os.Getenv("POSTROAD_TEST_MACHINE"), "checkout")
+	harness.Must(t, os.Mkdir(checkout, 0o755))
+	harness.Must(t, syscall.Mount(harness.Root(t), checkout, "", syscall.MS_BIND|syscall.MS_REC, ""))
+	t.Chdir(filepath.Join(checkout, "test", "e2e", "movein"))
+	for _, folder := range []string{"/home", "/var/mail"} {
+		harness.Must(t, syscall.Mount("tmpfs", folder, "tmpfs", 0, "mode=755"))
+	}
 }
 
 const hostName = "relay.corp.example.test"

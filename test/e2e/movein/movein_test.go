@@ -29,7 +29,7 @@ var (
 )
 
 func TestSameMailGoesTheSameWay(t *testing.T) {
-	samples := filepath.Join(harness.Root(t), "movein", "convert", "postfix", "testdata")
+	const samples = "../../../movein/convert/postfix/testdata" // relative, because hideUsersFiles moves the checkout
 	const joe = "joe@elsewhere.example.test"
 	onOwnMachine(t, "provider", func(t *testing.T) {
 		p := start(t, readFolder(t, filepath.Join(samples, "provider")), 0, nil)

@@ -228,6 +228,7 @@ func (u *users) contentAndSecretsStayHidden() (id string) {
 				}
 			}
 		}
+		u.Setenv("VISUAL", "false") // edit looks for an editor first, and the machine may have none.
 		for line, action := range map[string]string{
 			"queue messages --filter header.X-Project~b*":                      "filter on header fields",
 			"message freeze --filter header.X-Project~b* --dry-run --reason x": "filter on header fields",
