@@ -2,7 +2,6 @@ package bench
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -141,10 +140,6 @@ func TestDialoguesAreCounted(t *testing.T) {
 func TestMain(m *testing.M) {
 	if next := os.Getenv(nullEnv); next != "" {
 		runNull(next)
-	}
-	flag.Parse()
-	if flag.Lookup("test.bench").Value.String() != "" { // The published figures are those of the machine's own network and resolver.
-		os.Exit(m.Run())
 	}
 	harness.Isolate(m, harness.LocalResolver)
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -27,10 +26,6 @@ const (
 // BenchmarkIdle measures what a relay costs while no mail comes: all processes of `postroad init
 // --foreground` beside those of Postfix, at the same time. Each has a disk of its own, and has relayed one message.
 func BenchmarkIdle(b *testing.B) {
-	// init takes the usual ports. This thread and its children get a network of their own, and the thread ends with the benchmark.
-	runtime.LockOSThread()
-	harness.Must(b, syscall.Unshare(syscall.CLONE_NEWNET))
-	harness.Command(b, "", "sh", "-ec", "ip link set lo up; ip address add "+idleAddress+"/8 dev lo").OK(b)
 	sink := newSink(b)
 	relays := []idler{idlePostroad(b, sink.Address()), idlePostfix(b, sink.Address())}
 	for _, r := range relays {
@@ -60,6 +55,8 @@ type idler struct {
 
 // idlePostroad runs init with the disk as its root folder.
 func idlePostroad(b *testing.B, next string) idler {
+	harness.Command(b, "", "ip", "address", "add", idleAddress+"/8", "dev", "lo").OK(b)
+	b.Cleanup(func() { harness.Command(b, "", "ip", "address", "delete", idleAddress+"/8", "dev", "lo").OK(b) })
 	disk := harness.NewDisk(b, 16<<30)
 	put := func(path, text string) string {
 		path = filepath.Join(disk.Dir, path)

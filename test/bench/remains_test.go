@@ -8,9 +8,7 @@ import (
 	"net/smtp"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -28,10 +26,6 @@ const (
 // BenchmarkRemains measures how long the text of delivered mail stays in the spool's files, on a relay
 // that `postroad init` has made. Pebble compresses nothing there, so a search of the bytes finds what a reader would.
 func BenchmarkRemains(b *testing.B) {
-	// init takes the usual ports. This thread and its children get a network of their own, and the thread ends with the benchmark.
-	runtime.LockOSThread()
-	harness.Must(b, syscall.Unshare(syscall.CLONE_NEWNET))
-	harness.Command(b, "", "sh", "-ec", "ip link set lo up; ip address add "+idleAddress+"/8 dev lo").OK(b)
 	sink := newSink(b)
 	r := searchedRelay{b, idlePostroad(b, sink.Address()), sink}
 	for b.Loop() {
@@ -113,7 +107,7 @@ func (r searchedRelay) fill(steps int) {
 	n := steps * fillersPerStep
 	r.sink.Reset(n)
 	text := content(fillerSize)
-	for i := range n { // not with Load, whose goroutines run outside this thread's network
+	for i := range n {
 		harness.Must(r.b, sendText(r.address, fmt.Sprint(idHeader, i, "\r\n", text)))
 	}
 	r.await()
