@@ -208,7 +208,7 @@ func testSources(t *testing.T) sources {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && (p == "bin" || p == ".git"):
+		case d.IsDir() && (p == "bin" || p == "data" || p == ".git"):
 			return fs.SkipDir
 		case d.IsDir() || !strings.HasSuffix(p, "_test.go"):
 			return nil

@@ -21,7 +21,9 @@ type signInRig struct {
 
 func newSignInRig(t *testing.T, more, objects string) *signInRig {
 	r := &signInRig{host: startProvider(t), secret: filepath.Join(t.TempDir(), "password"), data: t.TempDir()}
-	r.worldRig = newWorldRig(t, internetHost+connectorTo("a", more+"credentials: {user: ada, passwordFile: "+r.secret+"}", r.host.address)+objects, internetZone, "192.0.2.1")
+	// Without a binding, the node would count as a demo on a machine that has only loopback.
+	host := strings.Replace(internetHost, "$MORE", "bindings: ['192.0.2.1:25']", 1)
+	r.worldRig = newWorldRig(t, host+connectorTo("a", more+"credentials: {user: ada, passwordFile: "+r.secret+"}", r.host.address)+objects, internetZone, "192.0.2.1")
 	r.restart()
 	return r
 }

@@ -279,21 +279,22 @@ func TestBadFileStopsNoConnection(t *testing.T) {
 	})
 }
 
-// The names end in a dot, so that the search domains of this machine play no part.
+// The names end in a dot, so that the search domains of this machine play no part. The addresses are on
+// loopback, because Go connects a socket to each in order to sort them.
 func TestResolver(t *testing.T) {
 	n := newNetwork(t)
-	n.set("192.0.2.1 2001:db8::1", 0)
+	n.set("127.0.0.9 ::1", 0)
 	r := n.start().Resolver()
 	for _, delay := range []time.Duration{0, silent} {
-		n.set("192.0.2.1 2001:db8::1", delay)
+		n.set("127.0.0.9 ::1", delay)
 		got, err := r.LookupHost(t.Context(), "a.test.")
 		slices.Sort(got)
-		if !slices.Equal(got, []string{"192.0.2.1", "2001:db8::1"}) {
+		if !slices.Equal(got, []string{"127.0.0.9", "::1"}) {
 			t.Errorf("answers take %v: %v (%v)", delay, got, err)
 		}
 	}
 	// etcd asks this of every member that connects, before it asks for the names in its certificate.
-	if names, err := r.LookupAddr(t.Context(), "192.0.2.1"); len(names) > 0 || !notFound(err) {
+	if names, err := r.LookupAddr(t.Context(), "127.0.0.9"); len(names) > 0 || !notFound(err) {
 		t.Errorf("the name of an address: %v (%v)", names, err)
 	}
 	n.set("", 0)
