@@ -12,6 +12,7 @@ import (
 // notIsolated names the folders whose tests use the harness in the machine's own network, each with its reason.
 var notIsolated = map[string]string{
 	"test/e2e/kubernetes": "the tests talk to a real cluster, whose pods connect to this machine",
+	"test/smoke":          "the test must pass without root; it reserves its ports and uses only loopback",
 }
 
 // Tests in the machine's own network compete for its ports, ask its name server, and can leave processes behind.
