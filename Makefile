@@ -15,10 +15,18 @@ export CGO_ENABLED = 0
 
 # One commit, one verdict: property tests draw the same cases here. `make nightly` and a plain
 # `go test` draw new ones.
-unit fixtures end-to-end race: export RAPID_SEED ?= 1
+unit sandboxed integration fixtures end-to-end race: export RAPID_SEED ?= 1
 
-# The end-to-end folders start real processes; the unit tests are the rest.
-UNIT = $(shell $(GO) list -e ./... | grep -v -e /test/e2e -e /test/bench)
+# A test has this build tag if it needs root or another program, or is slow. The others need only Go.
+TAGS := -tags integration
+
+# These are all packages but the end-to-end folders.
+UNIT = $(shell $(GO) list $(TAGS) -e ./... | grep -v -e /test/e2e -e /test/bench)
+
+# A build tag only adds tests to a package. `make integration` names them, so that it does not repeat `make unit`.
+TEST_FILES   = {{range .TestGoFiles}}{{$$.Dir}}/{{.}} {{end}}{{range .XTestGoFiles}}{{$$.Dir}}/{{.}} {{end}}
+TAGGED_FILES = $(shell $(GO) list $(TAGS) -e -f '$(TEST_FILES)' $(UNIT) | xargs grep -l '^//go:build integration')
+TAGGED_TESTS = $(shell grep -ohP '^func \K(Test|Fuzz|Example)\w*' /dev/null $(TAGGED_FILES) | paste -sd '|')
 
 # The folder that is named first waits longest, and would leave the processors idle at the end.
 END_TO_END := ./test/e2e/setup ./test/e2e/... ./test/bench
@@ -31,25 +39,25 @@ WITH_FIXTURES := ./test/e2e/upgrade ./test/e2e/setup ./test/e2e/pods ./test/e2e/
 # deploy/package/build.sh calls these tools. For an SBOM it also needs cyclonedx-gomod.
 PACKERS := $(TOOLS)/nfpm $(TOOLS)/notices
 
-# These tests read the source, or simulate in one goroutine. The race detector would make them
-# several times slower and could find nothing.
-SERIAL := ./internal/conventions ./docs/reference ./linkstate/sim ./node/cluster/topo/mailsim ./node/queue/schedule ./test/verdict
-RACE = $(filter-out $(shell $(GO) list $(SERIAL)),$(UNIT))
+# These tests read the source, simulate in one goroutine, or only drive other programs. The race detector would
+# make them several times slower and could find nothing.
+SERIAL := ./internal/conventions ./docs/reference ./linkstate/sim ./node/cluster/topo/mailsim ./node/queue/schedule ./test/verdict ./test/sandbox ./test/smoke
+RACE = $(filter-out $(shell $(GO) list $(TAGS) $(SERIAL)),$(UNIT))
 
-# End-to-end tests mostly wait for timers, so more packages run at once than there are cores.
+# Integration and end-to-end tests mostly wait for timers, so more packages run at once than there are cores.
 JOBS ?= $(shell echo $$(($$(nproc) + 2)))
 
 # `make lint` vets everything. The vet of `go test` would analyze all dependencies a second time.
 TEST = $(GO) test -vet=off
 
-# `make unit ONLY=./node/queue RUN=TestName COUNT=20` repeats one test. So do fixtures, end-to-end and race.
+# `make unit ONLY=./node/queue RUN=TestName COUNT=20` repeats one test. So do sandboxed, integration, fixtures, end-to-end and race.
 ONLY  =
 RUN   =
 COUNT =
 JSON  =
 CHOSEN = $(strip $(JSON) $(COUNT:%=-count %) $(RUN:%=-run '^%$$'))
 
-.PHONY: all help build run peers programs compiled-tests test test-docker test-kubernetes unit fixtures end-to-end race lint vuln proto proto-check packages-check module-check licence-check release-base reference bench cover fuzz year nightly clean man deb release qemu release-check image screenshot site
+.PHONY: all help build run peers programs compiled-tests c-compiler test test-all test-docker test-kubernetes unit sandboxed integration fixtures end-to-end race lint vuln proto proto-check packages-check module-check licence-check release-base reference bench cover fuzz year nightly clean man deb release qemu release-check image screenshot site
 
 all: build
 
@@ -88,28 +96,42 @@ $(BIN)/previous/$(PREVIOUS):
 
 # `go test` finds these in the build cache.
 compiled-tests: build
-	$(GO) list -test -export ./... >/dev/null
+	$(GO) list $(TAGS) -test -export ./... >/dev/null
+
+test: ## the tests that need only Go, with a list of the failures; installs nothing
+	@$(GO) run ./test/verdict unit
 
 # The second round starts only if the first has passed. .ci/run adds lint to the first, and race to the second.
 QUICK := unit fixtures
-SLOW  := end-to-end
-test: ## unit, fixtures and end-to-end, with a list of the failures; installs Debian packages
+SLOW  := integration end-to-end
+test-all: ## unit, fixtures, integration and end-to-end; needs root, and installs about 60 Debian packages
 	@$(GO) run ./test/verdict '$(QUICK)' '$(SLOW)'
 
-unit: ## tests that need no other program
-	@$(TEST) $(CHOSEN) -timeout 20m $(or $(ONLY),$(UNIT))
+UNTAGGED = $(CHOSEN) -timeout 20m $(or $(ONLY),./...)
+unit: ## the tests of `make test`, without the list
+	@$(TEST) $(UNTAGGED)
 
-# The cache of `go test` does not know the programs that a test starts, so these two targets never use it.
-fixtures end-to-end: COUNT = 1
+sandboxed: $(TOOLS)/sandbox ## the same without root, installed programs or a network, as on a fresh machine
+	@$(TEST) -exec $(abspath $<) $(UNTAGGED)
+
+# The cache of `go test` does not know the programs that a test starts, so these targets never use it.
+integration fixtures end-to-end: COUNT = 1
+
+integration: peers ## the tests of single packages that need root or another program, or are slow
+	@$(TEST) $(TAGS) -run '^($(TAGGED_TESTS))$$' $(CHOSEN) -p $(JOBS) -timeout 20m $(or $(ONLY),$(sort $(dir $(TAGGED_FILES))))
 
 fixtures: programs ## today's programs against the kept files of earlier releases
-	@$(TEST) -run '$(FIXTURES)' $(CHOSEN) -timeout 20m $(or $(ONLY),$(WITH_FIXTURES))
+	@$(TEST) $(TAGS) -run '$(FIXTURES)' $(CHOSEN) -timeout 20m $(or $(ONLY),$(WITH_FIXTURES))
 
 end-to-end: programs ## real nodes beside Postfix, Dovecot, a browser and other peers; needs root
-	@$(TEST) $(if $(RUN),,-skip '$(FIXTURES)') $(CHOSEN) -p $(JOBS) -timeout 20m $(or $(ONLY),$(END_TO_END))
+	@$(TEST) $(TAGS) $(if $(RUN),,-skip '$(FIXTURES)') $(CHOSEN) -p $(JOBS) -timeout 20m $(or $(ONLY),$(END_TO_END))
 
-race: ## the unit tests under the race detector
-	@CGO_ENABLED=1 $(TEST) -race $(CHOSEN) -timeout 20m $(or $(ONLY),$(RACE))
+c-compiler: peers
+	test/e2e/peers.sh gcc libc6-dev
+
+# Most packages need no peer, so a run with ONLY installs nothing.
+race: $(if $(ONLY),,peers c-compiler) ## unit and integration under the race detector; installs the peers and gcc
+	@CGO_ENABLED=1 $(TEST) $(TAGS) -race $(CHOSEN) -timeout 20m $(or $(ONLY),$(RACE))
 
 test-docker: image peers ## the container image, Compose and the guides that use them; needs Docker
 	$(LONG) ./test/e2e/setup -run 'TestContainer|TestCompose|TestGitPage' -image $(IMAGE)
@@ -137,8 +159,8 @@ test-kubernetes: $(TOOLS)/helm $(PREVIOUS_DEPLOY) ## the chart in the cluster th
 
 lint: $(TOOLS)/staticcheck proto-check packages-check module-check licence-check ## gofmt, vet, staticcheck, schemas, Go packages for others, licences, docs/reference
 	@out=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$out" ]; then echo "not gofmt-clean:"; echo "$$out"; exit 1; fi
-	$(GO) vet -tags cluster ./...
-	$(TOOLS)/staticcheck -tags cluster ./...
+	$(GO) vet -tags integration,cluster ./...
+	$(TOOLS)/staticcheck -tags integration,cluster ./...
 	$(REFERENCE)
 
 REFERENCE = $(TEST) ./docs/reference ./cmd/postroad ./cmd/postroadctl -run '^TestReference'
@@ -146,7 +168,7 @@ reference: ## the parts of docs/reference that are made from the source
 	$(REFERENCE) -update
 
 screenshot: build ## the pictures of the console in the README and the manual; needs Chromium
-	$(GO) test ./test/e2e/console -count 1 -run '^Test(FirstMinute|TheTasksOfTheManual)$$' -screenshot $(CURDIR)/docs
+	$(GO) test $(TAGS) ./test/e2e/console -count 1 -run '^Test(FirstMinute|TheTasksOfTheManual)$$' -screenshot $(CURDIR)/docs
 
 site: ## the manual as a website, in bin/site; fails on a dead link
 	test/e2e/peers.sh --site
@@ -198,6 +220,9 @@ $(TOOLS)/nfpm $(TOOLS)/cyclonedx-gomod: deploy/package/tools/go.mod deploy/packa
 $(TOOLS)/notices: deploy/package/tools/go.mod deploy/package/tools/go.sum $(wildcard deploy/package/tools/notices/*.go)
 	cd deploy/package/tools && $(GO) build -o $(CURDIR)/$(TOOLS)/ ./notices && touch $(CURDIR)/$@
 
+$(TOOLS)/sandbox: go.mod $(wildcard test/sandbox/*.go)
+	$(GO) build -o $@ ./test/sandbox && touch $@
+
 $(TOOLS)/helm: deploy/helm/tools/go.mod deploy/helm/tools/go.sum
 	cd deploy/helm/tools && $(GO) build -o $(CURDIR)/$(TOOLS)/ tool
 
@@ -239,10 +264,10 @@ image: build $(TOOLS)/notices ## a container image of the static binary; needs a
 	docker build -f deploy/docker/Dockerfile -t $(IMAGE) $(BIN)/image
 
 bench: build peers ## Postroad beside Postfix, in one run, with ratios, and its growth; about an hour and a half, see docs/benchmarks.md
-	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 120m ./test/bench
+	$(GO) test $(TAGS) -run '^$$' -bench . -benchtime 1x -timeout 120m ./test/bench
 
-cover: ## statement coverage of the unit tests
-	$(GO) test -coverprofile $(BIN)/cover.out $(UNIT)
+cover: ## statement coverage of unit and integration; needs root and the peers
+	$(GO) test $(TAGS) -coverprofile $(BIN)/cover.out $(UNIT)
 	$(GO) tool cover -func $(BIN)/cover.out | tail -1
 
 year: build $(PACKERS) peers ## changes and accidents on hosts with systemd; see docs/contributing/year.md
@@ -265,10 +290,10 @@ YEAR_NEEDS := man $(PACKERS) $(BIN)/$(PREVIOUS).deb
 
 # Each part is a target, so that a failed one can be repeated alone. Long ones come early, for `make -j`.
 NIGHTLY := $(addprefix nightly-,year upgrade repeats kills notices accidents properties worlds explain movein renewal secondcopy transfers refusals moves certificates faults setup-cuts full-lines compose)
-LONG = $(TEST) -count 1 -timeout 0
+LONG = $(TEST) $(TAGS) -count 1 -timeout 0
 .PHONY: $(NIGHTLY)
 
-nightly: $(NIGHTLY) release-check ## random worlds, killed processes and cut lines, more than in test; a failing seed is in the text
+nightly: $(NIGHTLY) release-check ## random worlds, killed processes and cut lines, more than in test-all; a failing seed is in the text
 # The year packs the manual pages, so `make -j` must not write them for the release at that moment.
 # All parts wait for what the year needs, because make would otherwise start this longest part last. They also wait
 # for qemu, because the hosts of the tests lie over this machine's files, and their dpkg fails while those change.
@@ -287,7 +312,7 @@ nightly-upgrade: previous
 # A race in a test with sockets or processes shows only after many runs. Five packages share each core, which keeps it busy.
 WITH_SOCKETS = $(sort $(dir $(shell git grep -lE 'net\.Listen|httptest\.New|exec\.Command|test(port|node)\.|[mM]ember\.Start' -- '*_test.go' ':!test' ':!internal/conventions' ':!*/tools/*')))
 nightly-repeats:
-	RAPID_CHECKS=1 $(TEST) -count $(REPEATS) -timeout 0 -p $$((5 * $$(nproc))) $(WITH_SOCKETS:%=./%)
+	RAPID_CHECKS=1 $(TEST) $(TAGS) -count $(REPEATS) -timeout 0 -p $$((5 * $$(nproc))) $(WITH_SOCKETS:%=./%)
 nightly-kills:
 	$(LONG) ./store/spool -run TestKilledAgainAndAgain -v -args -kills $(KILLS)
 nightly-accidents:
@@ -325,9 +350,9 @@ nightly-compose: test-docker
 
 FUZZTIME ?= 20s
 fuzz: ## every fuzz target for FUZZTIME each
-	@for p in $$($(GO) list ./...); do \
-		for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz'); do \
-			echo "$$p $$f"; $(GO) test -run '^$$' -fuzz "^$$f$$" -fuzztime $(FUZZTIME) $$p || exit 1; \
+	@for p in $$($(GO) list $(TAGS) ./...); do \
+		for f in $$($(GO) test $(TAGS) -list '^Fuzz' $$p | grep '^Fuzz'); do \
+			echo "$$p $$f"; $(GO) test $(TAGS) -run '^$$' -fuzz "^$$f$$" -fuzztime $(FUZZTIME) $$p || exit 1; \
 		done; \
 	done
 

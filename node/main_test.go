@@ -9,6 +9,10 @@ import (
 	"github.com/postroad/postroad/test/e2e/harness"
 )
 
+// deadDisk tells a test that it runs in a process of its own: a store that failed
+// leaves goroutines behind.
+const deadDisk = "POSTROAD_TEST_DEAD_DISK"
+
 func TestMain(m *testing.M) {
 	if os.Getenv(deadDisk) != "" {
 		os.Exit(m.Run())

@@ -1,3 +1,5 @@
+//go:build integration
+
 package node
 
 import (
@@ -15,10 +17,6 @@ import (
 
 	"github.com/postroad/postroad/store/spool"
 )
-
-// deadDisk tells a test that it runs in a process of its own: a store that failed
-// leaves goroutines behind.
-const deadDisk = "POSTROAD_TEST_DEAD_DISK"
 
 // ofItsOwn runs the test in a process of its own; it says whether this is the one.
 func ofItsOwn(t *testing.T) bool {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package spool
 
 import (
@@ -23,9 +25,6 @@ var (
 	kills    = flag.Int("kills", max(20, 50/stride), "how often a process that writes a spool is killed")
 	killSeed = flag.Uint64("killseed", 0, "seed of when they are killed; 0: a new one")
 )
-
-// killedProcess marks the process that is to be killed: the number of its life.
-const killedProcess = "POSTROAD_TEST_KILLED"
 
 // textOf is the body of a message: large ones are rare.
 func textOf(id ID) []byte {

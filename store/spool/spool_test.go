@@ -21,6 +21,9 @@ import (
 // TestFailedDisk runs in a process of its own, marked by this variable.
 const failedDiskProcess = "POSTROAD_TEST_FAILED_DISK"
 
+// killedProcess marks the process that is to be killed: the number of its life.
+const killedProcess = "POSTROAD_TEST_KILLED"
+
 func TestMain(m *testing.M) {
 	if os.Getenv(failedDiskProcess) != "" || os.Getenv(killedProcess) != "" {
 		os.Exit(m.Run())

@@ -1,4 +1,4 @@
-// Verdict runs the checks of `make test` and `.ci/run`, and sums them up.
+// Verdict runs the checks of `make test`, `make test-all` and `.ci/run`, and sums them up.
 //
 //	verdict 'lint unit fixtures' 'end-to-end race'
 //

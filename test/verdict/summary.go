@@ -41,6 +41,9 @@ func (f failure) command() string {
 
 // otherChecks are the targets that a run may leave out, with the reason.
 var otherChecks = []struct{ target, why string }{
+	{"integration", "make test-all adds the tests that need root or another program, or are slow"},
+	{"fixtures", "make test-all adds the data folders of earlier releases"},
+	{"end-to-end", "make test-all adds the tests with Postfix, Dovecot and other peers, which it installs"},
 	{"lint", ".ci/run adds the analysis of the source"},
 	{"race", ".ci/run adds the race detector"},
 	{"test-docker", "the tests of the container image need Docker"},

@@ -21,12 +21,6 @@ import (
 
 var organizations = flag.Int("organizations", 15, "how many random organisations TestExplainTellsWhatHappens draws")
 
-// What route explain says is what then happens. The number of a subtest is its seed.
-func TestExplainTellsWhatHappens(t *testing.T) {
-	t.Run("dialogues", explainTellsDialogues)
-	t.Run("ways", explainTellsWays)
-}
-
 // explainTellsWays follows real messages, the copies of their lists, and the reports about them.
 func explainTellsWays(t *testing.T) {
 	hosts := []string{startSink(t, 2), startSink(t, 3), startSink(t, 4), startSink(t, 5)}

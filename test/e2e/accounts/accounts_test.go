@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package accounts proves with real nodes that bridgeheads share the limits of an account at a
 // provider, and that a refusal of the account holds mail. Package queue tests the rates in virtual time.
 package accounts

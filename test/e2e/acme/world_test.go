@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package acme proves public certificates against Let's Encrypt's test authority pebble and bind9.
 package acme
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package actions proves what an administrator does to queues and messages, with
 // the real postroadctl on real nodes that send to Postfixes.
 package actions

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package applications sends mail by HTTP and gRPC with curl and grpcurl, in a strict organisation of
 // two nodes. kin-openapi checks each request and each answer against the file that the node serves.
 package applications

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package authenticate sends mail that dkimpy and OpenDKIM have signed, and forged mail, through a
 // border node to a mailbox on another.
 package authenticate

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package badinput gives Postroad what it should never be given, and expects a
 // clear answer each time: which thing, which rule, which cure. Nothing is lost
 // and every process lives on.

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package branches tests sites of one host behind slow lines: their set-up, and their traffic while no mail comes.
 package branches
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package chart renders the Helm chart with helm, and checks the result. It needs no cluster.
 package chart
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package clients proves that clients which others wrote can talk to a node:
 // swaks, Python's smtplib, grpcurl; and goes through the CLI as the README does.
 package clients

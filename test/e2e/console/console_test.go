@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package console uses the web console of a real demo in a real browser.
 package console
 

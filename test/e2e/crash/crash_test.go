@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package crash kills processes with SIGKILL while mail flows, and then accounts
 // for every message that was acknowledged.
 package crash

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package dane proves DANE and MTA-STS in a small Internet of its own: a signed root zone in
 // bind9, read through unbound, Postfix as the other side, and a web server for policies.
 package dane

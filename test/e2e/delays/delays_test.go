@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package delays checks that no message waits behind another, and that none waits for a host that is back.
 // Each test has a relay that `postroad init` has made, 50 ms from its smart hosts. The tests assert
 // order and facts; BenchmarkDelays in test/bench measures the times.

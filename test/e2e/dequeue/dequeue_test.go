@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package dequeue fetches mail from providers: another Postroad, by ATRN and TURN,
 // and a Postfix, by ETRN.
 package dequeue

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package detours checks that mail goes round a path that half works, and only where it may. Each test has an organisation that
 // `postroad init` and `postroad join` have made, with default timers. The usual exit is in paris, and the spare one in berlin.
 // The tests assert facts; BenchmarkDetours in test/bench measures the times.

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package doctor breaks a healthy installation in many ways, and checks that `postroadctl doctor`
 // names each cause first and that its cure works. Every host has a network namespace of its own.
 package doctor

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package dovecot proves delivery by LMTP into a mailbox store of others.
 package dovecot
 

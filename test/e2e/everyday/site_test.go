@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package everyday proves that mail is carried as it really comes, also to a Postfix that
 // takes nothing but 7 bits.
 package everyday

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package failover proves that mail finds its way when things die: a
 // bridgehead, a whole site, etcd.
 package failover

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package filters proves milters with rspamd, OpenDKIM and ClamAV, at a virtual server and at a
 // connector. The node "edge" has the filters and the way out; "inner" stands behind it.
 package filters

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package front proves Postroad behind others: a load balancer that speaks the
 // PROXY protocol, a mail proxy that speaks XCLIENT, and a transport that hands
 // over by LMTP. Swaks and Python's smtplib play them. One node with a virtual

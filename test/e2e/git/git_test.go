@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package git follows docs/git.md with real git. The steps that need Docker are in test/e2e/setup.
 package git
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package graph sends through a stand-in for Microsoft Graph with real nodes. Python's parsers read the recipients from the header.
 // The nodes have no DNS, and reach Graph and the token service only through Debian's tinyproxy.
 package graph

@@ -43,7 +43,7 @@ func Binary(t testing.TB, name string) string {
 	}
 	path := filepath.Join(folder, name)
 	if _, err := os.Stat(path); err != nil {
-		t.Fatalf("%v; run `make build` (or `make test`, which does)", err)
+		t.Fatalf("%v; run `make build` (or `make test-all`, which does)", err)
 	}
 	return path
 }
@@ -54,7 +54,7 @@ func Program(t testing.TB, path string) string {
 	if full, err := exec.LookPath(path); err == nil {
 		return full
 	}
-	t.Fatalf("%s is not installed; run test/e2e/peers.sh as root (`make test` does)", path)
+	t.Fatalf("%s is not installed; run test/e2e/peers.sh as root (`make test-all` does)", path)
 	return ""
 }
 

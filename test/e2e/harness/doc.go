@@ -10,5 +10,5 @@
 // says so with [Cluster.WithoutSettling]. Nodes that are no Cluster are checked with [Settled].
 //
 // A missing program fails the test with the command that installs it. A test that needs Docker, a flag for long runs or
-// another processor skips itself and says why, and test/verdict lists it at the end of `make test`.
+// another processor skips itself and says why, and test/verdict lists it at the end of `make test-all`.
 package harness

@@ -11,7 +11,7 @@ func Previous(t testing.TB, name string) string {
 	t.Helper()
 	path := filepath.Join(Root(t), "bin", "previous", name)
 	if _, err := os.Stat(path); err != nil {
-		t.Fatalf("%v; run `make previous` (or `make test`, which does)", err)
+		t.Fatalf("%v; run `make previous` (or `make test-all`, which does)", err)
 	}
 	return path
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package hidden checks what the product says about a site that can dial out but cannot be reached, as behind NAT.
 // Each test has an organisation that `postroad init` and `postroad join` have made, with default timers.
 package hidden

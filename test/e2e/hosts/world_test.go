@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package hosts runs an organisation as it is in life: every node, and etcd, on a
 // host of its own, in sites that a wide-area network joins. Links are cut,
 // healed, cut in one direction only; hosts die; and afterwards every message that

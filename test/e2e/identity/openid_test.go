@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package identity proves that people sign in to the console through an OpenID Connect provider, Active
 // Directory and OpenLDAP, and that they get the right roles.
 package identity

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package imports brings files of recipients into a running organisation, and sends them mail.
 package imports
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package keys takes DKIM keys through their life with postroadctl. A node with hashed recipients
 // signs with them.
 package keys

@@ -1,3 +1,5 @@
+//go:build integration
+
 package ldap
 
 import (
@@ -10,7 +12,7 @@ import (
 
 // BenchmarkSource measures two nodes and OpenLDAP, with a group of 20,000 (or of all, if they are fewer):
 //
-//	go test ./test/e2e/ldap -run '^$' -bench Source -benchtime 1x -timeout 30m
+//	go test -tags integration ./test/e2e/ldap -run '^$' -bench Source -benchtime 1x -timeout 30m
 func BenchmarkSource(b *testing.B) {
 	for _, people := range []int{10_000, 100_000} {
 		b.Run(fmt.Sprint(people), func(b *testing.B) { measure(b, people) })

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package ldap proves that recipients, and their mail, follow a real OpenLDAP and a real Active
 // Directory.
 package ldap

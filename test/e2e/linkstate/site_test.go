@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package linkstate proves that what is known of links and servers is true, on
 // real nodes, and that the CLI says it.
 package linkstate

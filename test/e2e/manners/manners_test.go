@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package manners proves the sending limits with real nodes and a next hop that counts. It
 // asserts only that mail is not too fast, which no load on the machine can make it.
 package manners

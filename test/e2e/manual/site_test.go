@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package manual builds the manual's website and reads it with Chromium, and runs commands of the page on gRPC and of the tour.
 package manual
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package memory proves that a node with the 1 GB of docs/sizing.md survives requests and messages that
 // become far larger than they arrive, all at once, and still relays.
 package memory

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package monitoring tests what those who watch a cluster rely on: top, the alert rules and the
 // dashboards, with a real Prometheus.
 package monitoring

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package movein runs Debian's Postfix beside a Postroad that has its converted configuration,
 // sends the same mail to both, and compares what becomes of it.
 package movein

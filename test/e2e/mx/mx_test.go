@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package mx proves delivery by DNS: MX records in order of preference, the
 // implicit MX, null MX and names that do not exist; and groups that are joined by
 // SMTP. The name server is a real one on loopback, with a zone made for the test.

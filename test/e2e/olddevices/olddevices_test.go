@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package olddevices proves a port that an Internet virtual server shares with one for old devices.
 // `openssl s_client` plays the device, and Postfix is the next hop.
 package olddevices

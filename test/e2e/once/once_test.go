@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package once proves `postroad up --once`: the whole organisation, from nothing
 // to mail in every mailbox, and its data found again.
 package once

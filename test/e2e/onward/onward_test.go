@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package onward proves what becomes of what a sender asked for, at a next hop
 // that lacks it: a Postfix, which has no BINARYMIME, DELIVERBY, MT-PRIORITY or
 // REQUIRETLS. The mail goes from the far end of the organisation, so it all has to

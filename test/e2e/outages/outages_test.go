@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package outages checks which notices a channel gets when nodes and etcd stop.
 package outages
 

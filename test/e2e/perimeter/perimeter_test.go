@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package perimeter runs a server with hashedRecipients between an organisation and the world.
 package perimeter
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package pods tests `postroad steward` with real processes and real etcd, and a stand-in for Kubernetes. The stand-in
 // has an API server, and does the work of the StatefulSet's controller and of kubelet whenever the test waits.
 package pods

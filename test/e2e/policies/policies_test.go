@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package policies shows recipient policies and labels as an administrator uses them.
 package policies
 

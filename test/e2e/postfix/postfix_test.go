@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package postfix proves mail to and from the outside world, which is a Postfix.
 package postfix
 

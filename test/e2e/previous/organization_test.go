@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package previous runs the previous release beside this one: its nodes, its members of etcd and its postroadctl.
 // `make previous` builds those programs. Each organisation is made by the previous release's `postroad init`.
 package previous

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package printers follows quick-start.md, printers.md, second-relay.md and move-from-iis.md, with the commands
 // and the YAML of those pages, against stand-ins that have the providers' host names.
 package printers

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package probes tests `postroadctl probe` on running organisations.
 package probes
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package providers checks with real nodes what a smart host is handed, and what an administrator
 // is told when it refuses. The tests run in a network namespace, where port 465 is free.
 package providers

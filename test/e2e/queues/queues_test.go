@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package queues proves what keeps mail in a queue, and what lets it go, with a
 // Postfix as the next hop and fetchmail as the one who asks for mail: schedules, large
 // messages, remote triggers, messages per connection, gateways of other address types.

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package renewal lets the certificates of real nodes and etcd members renew themselves. Every host
 // has a network namespace of its own.
 package renewal

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package replay holds `postroadctl replay` against what a running cluster has really done.
 package replay
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package resend takes bounces back. Mail enters at one node and fails at another, because Postfix as
 // the provider accepts only one sender. The organisation is strict.
 //

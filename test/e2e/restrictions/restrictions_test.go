@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package restrictions proves who may send to whom, and how much, where mail enters at one node
 // and ends at another:
 //

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package rewriting proves rewrite rules with swaks as the device, Postfix as a provider that accepts
 // only one sender, and dkimpy as the verifier of signatures. Mail enters at one node and leaves at another.
 //

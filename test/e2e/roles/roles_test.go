@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package roles proves who may do what: each kind of caller tries each kind of thing on
 // real nodes and their etcd.
 package roles

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package rules proves mail rules that look at the header and the source of mail, and journals,
 // where mail passes several nodes. The scanner and the host outside are Postfix.
 //

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package secondcopy destroys disks and processes of real nodes, and counts at an SMTP server
 // outside what arrives of the acknowledged mail, and how often.
 package secondcopy

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package senders makes a running organisation strict, and tries who can still sign in its name:
 // users of a host, servers that send no mail outside, and readers of a backup.
 package senders

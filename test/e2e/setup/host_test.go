@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package setup follows the quick starts and the guides to installation: `postroad init` and `postroad join`
 // on hosts that have the two programs, the package's users and its node.yaml, and nothing else.
 package setup

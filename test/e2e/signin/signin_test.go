@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package signin signs in to Debian's Postfix: with a client certificate, and with a token that
 // Dovecot checks. The tokens come from a stand-in that the node can reach only through a proxy.
 package signin

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package signing proves that others accept our DKIM signatures: dkimpy, OpenDKIM, and the border
 // of another organisation. Mail enters at one node and leaves at another.
 package signing

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package sites tests the commands that add, connect and remove routing groups and hosts.
 package sites
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package srs forwards mail at a node inside, and sends it out and takes reports back at a node
 // with hashed recipients.
 package srs

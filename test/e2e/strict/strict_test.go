@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package strict proves what `postroad etcd` refuses by the directory's own settings, with real
 // nodes and without any flag.
 package strict

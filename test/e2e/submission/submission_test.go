@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package submission proves the ports for mail programs (RFC 6409 and RFC 8314)
 // with the programs that people and scripts use: curl, mutt, msmtp, swaks, Python's
 // smtplib and openssl s_client. One node; beside its port 25 stand two virtual

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package tracking asks "where did it go?" of a running organisation, as docs/tracking.md does.
 package tracking
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package transfers breaks the transfers between two real nodes at chosen octets, and kills the nodes. A host outside
 // compares what arrives with what was sent.
 package transfers

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package travel proves that what one node knows of a message reaches the nodes behind it, and
 // that what the exit knows reaches the nodes before it.
 //

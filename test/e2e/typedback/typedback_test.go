@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package typedback proves that postroadctl takes what it prints, and names in any letter case.
 package typedback
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package upgrade opens data folders that released versions left behind with the
 // binaries of today, and expects to find all mail, orders, counts, history and objects
 // as the old version knew them. testdata/README.md says how such a folder is made.

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package webhooks proves that an application hears what becomes of its mail. The receiver verifies each request with the
 // Go library of the Standard Webhooks specification.
 //

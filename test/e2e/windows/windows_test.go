@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package windows proves that programs sign in with Kerberos and NTLM against a real Samba domain.
 package windows
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package withdraw proves with real processes that a withdrawn certificate opens nothing, and that
 // the root can be replaced while mail flows.
 package withdraw

@@ -1,3 +1,5 @@
+//go:build integration
+
 package year
 
 // killerUnit kills the node of its host every eight seconds. systemd starts the node again after three,

@@ -1,3 +1,5 @@
+//go:build integration
+
 package year
 
 import (
@@ -63,7 +65,7 @@ func live(t *testing.T, current string, steps []string) {
 		}
 		taken := strings.Join(steps[:m.step], "\n") + "\n"
 		t.Logf("%s has failed after these steps:\n%sThe logs of all hosts are in %s. Edit the steps there, and run them again:\n"+
-			"go test ./test/e2e/year -run TestYear -timeout 0 -v -previous=%s -script %s",
+			"go test -tags integration ./test/e2e/year -run TestYear -timeout 0 -v -previous=%s -script %s",
 			t.Name(), taken, logs, *previous, harness.WriteFile(t, filepath.Join(logs, "steps"), taken))
 	})
 	w := newWorld(t, m, logs, current)
