@@ -20,7 +20,7 @@ import (
 // pages are all pages for people, with their text.
 func pages(t *testing.T) map[string]string {
 	t.Helper()
-	return pagesIn(t, "README.md", "CHANGELOG.md", "SECURITY.md", "docs")
+	return pagesIn(t, "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "docs")
 }
 
 // pagesIn reads the Markdown files at or below the roots.
