@@ -47,6 +47,9 @@ command then stops the virtual servers, removes the host's etcd member, withdraw
 of the host, and deletes the Server with its own virtual servers. If the command is interrupted or
 --timeout passes, run it again.
 
+Mail for Unix users, mail that has crashed the node, and webhook events are not handed over, so the
+command waits for them.
+
 Use --lost for a host that is gone or has never joined. Other servers then send the mail of which
 they keep second copies. Any other mail on that host is lost.
 

@@ -18,7 +18,7 @@ func (c *Configuration) UnsignedOrders(facing ...string) []Finding {
 	}
 	return []Finding{{Code: CodeUnsignedOrders, Object: c.organizationKey(), Field: "security", Servers: facing,
 		Text: "An intruder on a node that faces the Internet could stop, redirect or delete the mail on all other nodes.",
-		Cure: "Read \"How do I make an organisation strict?\" in the manual's page security.md. " +
+		Cure: "Read \"Strict mode\" in the manual's page security.md. " +
 			"Such actions and every change then need an administrator's context.",
 		Patch: []string{"security=strict"}}}
 }

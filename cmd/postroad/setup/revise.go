@@ -19,7 +19,7 @@ func (h *Host) describesAll(given, now Answers) bool {
 func (a Answers) whyFixed(flag string) string {
 	switch flag {
 	case "hostname", "address":
-		return "it is in the certificates of this host and in the addresses of etcd; see \"How do I rename a host?\" in the manual's page install.md"
+		return "it is in the certificates of this host and in the addresses of etcd; see \"Rename a host\" in the manual's page cluster.md"
 	case "organization", "name":
 		return "it is in the certificates, and only a new installation can have another one"
 	case "group":

@@ -34,7 +34,7 @@ var backupChecks = []Check{
 	{Code: BackupsOnOneDisk, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "The backups are in more than one place.",
 		Impact: Advice, Title: "all backups are on one disk",
 		NextStep:    "Have the backups copied off the host.",
-		Explanation: "Only one member of etcd makes backups, and nothing [takes them off its host](../backup.md#how-do-i-take-the-backups-off-the-hosts)."},
+		Explanation: "Only one member of etcd makes backups, and nothing [takes them off its host](../backup.md#copy-backups-off-the-hosts)."},
 	{Code: BackupCopyFails, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "No copy of a backup has failed.",
 		Impact: Endangers, Title: "a backup cannot be copied off its host",
 		Explanation: "The folder or the command that takes a member's backups off its host has failed. The member tries again every minute."},

@@ -91,7 +91,7 @@ var clusterChecks = []Check{
 	{Code: NotStrict, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "The organisation is strict.",
 		Impact: Advice, Title: "the organisation is not strict",
 		Explanation: "The Organization lacks `security: strict`, which protects it against a compromised node or account. " +
-			"[One step](../security.md#how-do-i-make-an-organisation-strict) sets it while mail flows. The check is skipped in a demo."},
+			"[One step](../security.md#strict-mode) sets it while mail flows. The check is skipped in a demo."},
 	{Code: StrictIgnored, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "All nodes and members of etcd enforce `security: strict`.",
 		Impact: Endangers, Title: "strict security is not enforced",
 		Explanation: "The organisation is strict, but a node or a member of etcd runs a version that ignores the setting. " +
@@ -121,17 +121,17 @@ var clusterChecks = []Check{
 			"A withdrawn certificate could then be accepted again: by the node after a restart without etcd, or by a new host."},
 	{Code: OldAuthority, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "No replaced authority is still trusted.",
 		Impact: Advice, Title: "a replaced authority is still trusted",
-		Explanation: "A root or a host authority was [replaced](../certificates.md#how-do-i-replace-the-root), but not retired. Its key can " +
+		Explanation: "A root or a host authority was [replaced](../security.md#replace-the-root-ca), but not retired. Its key can " +
 			"still sign certificates that the nodes accept."},
 	{Code: NameUnresolved, Area: Cluster, Limit: localLimit, Causes: []string{HostAddress}, Passed: "The names of all servers resolve.",
 		Impact: Endangers, Title: "the name of a server does not resolve",
 		Explanation: "A node cannot look up the name of a server. Nodes remember addresses, so mail flows, but a host that joins later " +
-			"cannot reach that server. The usual cause is a host that was [renamed](../install.md#how-do-i-rename-a-host) only in DNS."},
+			"cannot reach that server. The usual cause is a host that was [renamed](../cluster.md#rename-a-host) only in DNS."},
 	{Code: RenameLeft, Area: Cluster, OfCluster: true, Limit: localLimit, Causes: []string{RenameLeft},
 		Passed: "No certificate or member of etcd has an old name of its host.",
 		Impact: Advice, Title: "an old name of the host is still in use",
 		Explanation: "The `fqdn` of a Server has changed, but the node's certificate or the host's member of etcd still has the old name. " +
-			"[One join](../install.md#how-do-i-rename-a-host) changes both."},
+			"[One join](../cluster.md#rename-a-host) changes both."},
 	{Code: NodeCloned, Area: Cluster, Limit: localLimit, Cheap: true, NodeWide: true, Passed: "No server runs on two hosts.",
 		Impact: Hurts, Title: "two hosts run as the same server",
 		Explanation: "Two hosts run as the same server, usually because a virtual machine was [cloned](../troubleshooting.md#two-hosts-run-as-one-node). " +

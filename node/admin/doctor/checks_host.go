@@ -67,7 +67,7 @@ var hostChecks = []Check{
 			"or is not valid yet. New connections that verify it fail. A renewed certificate takes effect without a restart."},
 	{Code: CertWithdrawn, Area: Host, Limit: localLimit, Cheap: true, NodeWide: true, Passed: "The node's certificate is not withdrawn.",
 		Impact: Hurts, Title: "the node's certificate is withdrawn",
-		Explanation: "An administrator has [withdrawn](../certificates.md#how-do-i-withdraw-a-certificate) the node's certificate, or the " +
+		Explanation: "An administrator has [withdrawn](../security.md#revoke-a-certificate) the node's certificate, or the " +
 			"authority that signed it. Other nodes and etcd refuse the node. It accepts and sends no mail, and keeps its spool."},
 	{Code: CertWrongName, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{CertWrongName}, Passed: "All certificates have the right names.",
 		Impact: Hurts, OfWarning: Advice, Title: "a certificate has the wrong name",
@@ -77,7 +77,7 @@ var hostChecks = []Check{
 	{Code: CertExpiring, Area: Host, OfCluster: true, Limit: localLimit, Cheap: true, Causes: []string{ClockWrong, CertExpiring},
 		Passed: "No certificate expires soon.",
 		Impact: Endangers, Title: "a certificate expires soon",
-		Explanation: "A certificate expires soon. The warning comes [weeks ahead](../certificates.md#when-does-doctor-warn), but not while a " +
+		Explanation: "A certificate expires soon. The warning comes weeks ahead, but not while a " +
 			"certificate can still be expected to renew itself. The check also warns of an authority in a certificate's chain or in the " +
 			"`caFile` for an LDAP or ACME server, and it keeps warning after such an authority has expired."},
 	{Code: CertNotForClients, Area: Host, Limit: localLimit, Passed: "No mail is held for lack of a certificate for client authentication.",

@@ -282,5 +282,5 @@ var storeChecks = []Check{
 		Explanation: "A server with `signIn` needs a console that is switched on. For OpenID Connect, the node reads " +
 			"the client secret's file, and both the node and one member of etcd fetch the provider's signing keys. For LDAP, that member signs in " +
 			"with the source's credentials and looks for the groups. No person's password is tried, and only a sign-in shows whether the client secret " +
-			"is right. The check fails if Active Directory hides the state of users. See [signing in](../sign-in.md#why-can-somebody-not-sign-in)."},
+			"is right. The check fails if Active Directory hides the state of users. See [signing in](../users.md#if-sign-in-fails)."},
 }

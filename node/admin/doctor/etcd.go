@@ -120,7 +120,7 @@ func (c ClusterFacts) noMajority(reasons []string, stopped bool) Finding {
 		f.Cure = "Start the members on their hosts, or open their ports. " + keepData + "run `postroad recover` on the host with the newest data."
 		f.Paste = startMember
 		f.InImage = advise("Start the containers of the members, or publish their ports.",
-			keepData+"follow \"How do I recover in a container?\" in "+manualInImage+"backup.md.")
+			keepData+"follow \"Recover in a container\" in "+manualInImage+"backup.md.")
 	}
 	return f
 }

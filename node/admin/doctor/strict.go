@@ -48,7 +48,7 @@ func (c ClusterFacts) strict() (found []Finding) {
 		first = "First upgrade " + strings.Join(oldNodes, ", ") + ", which would ignore the setting. "
 	}
 	read := func(manual string) string {
-		return first + "Read \"How do I make an organisation strict?\" in " + manual + "security.md. Every change then needs an administrator's context."
+		return first + "Read \"Strict mode\" in " + manual + "security.md. Every change then needs an administrator's context."
 	}
 	patch := patchCommand(org, "security=strict")
 	return append(found, Finding{Code: NotStrict, Result: Warn, Object: org,

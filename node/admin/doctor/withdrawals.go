@@ -49,7 +49,7 @@ func (c Certificate) withdrawn() Finding {
 		return Variant{
 			Cure: instruction(verify.CertificateAdvice(phrase.FaultOwnWithdrawn)) + " Unless the node returns with a new certificate, export its " +
 				"waiting mail, and give the files to `postroad spool import` on another node. Leave out mail that other nodes have taken over " +
-				"from second copies, as " + manual + "certificates.md describes.",
+				"from second copies, as " + manual + "backup.md describes.",
 			Paste: "postroad spool export --data " + shellWord(c.Data) + " --to " + folder}
 	}
 	onHost, inImage := rescue(manualOnHost, "/var/tmp/rescued"), rescue(manualInImage, "/var/lib/postroad/rescued")

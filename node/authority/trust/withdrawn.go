@@ -67,7 +67,7 @@ func (id *Identity) NoteWithdrawn(shown *x509.Certificate, at time.Time) error {
 // WithdrawnCure tells the administrator of a withdrawn node with this data folder what to do.
 func WithdrawnCure(data string) string {
 	return "the waiting mail stays in the spool; rescue it with `postroad spool export --data " + data + " --to /var/tmp/rescued`, and " +
-		"`postroad spool import` on another node, but leave out mail that other nodes have taken over from second copies (see certificates.md); " +
+		"`postroad spool import` on another node, but leave out mail that other nodes have taken over from second copies (see backup.md); " +
 		"to bring the host back, give it a new key and certificate: with `postroad ca issue`, or by starting anew (see install.md) " +
 		"with `postroadctl node add` and `postroad join`"
 }

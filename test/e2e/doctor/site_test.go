@@ -134,7 +134,7 @@ sn: bo
 mail: bo@example.com
 `
 
-// install follows docs/manual-setup.md: each host gets a node and a member of etcd. Such an organisation
+// install follows "Set up by hand" in docs/install.md: each host gets a node and a member of etcd. Such an organisation
 // is not strict, which lets its nodes read LDAP, and lets the cures run as root without a context.
 func (s *site) install(yaml string) {
 	s.t.Helper()

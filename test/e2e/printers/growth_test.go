@@ -9,7 +9,7 @@ import (
 	"github.com/postroad/postroad/test/e2e/harness"
 )
 
-// join follows a section of second-relay.md, whose lines for the first relay come before those for the new host.
+// join follows a section of cluster.md, whose lines for the first relay come before those for the new host.
 func (s *site) join(t *testing.T, newcomer *machine, step section) {
 	var printed string
 	for _, line := range step.commands {
@@ -26,7 +26,7 @@ func (s *site) join(t *testing.T, newcomer *machine, step section) {
 
 func TestRelayGrows(t *testing.T) {
 	t.Parallel()
-	guide := readGuide(t, "second-relay.md")
+	guide := readGuide(t, "cluster.md")
 	s := newSite(t)
 	second := s.install(t, "relay2.example.com")
 	lyon := s.install(t, "lyon.example.com")
@@ -39,7 +39,7 @@ func TestRelayGrows(t *testing.T) {
 
 	t.Log("the second relay sends by itself")
 	second.write(t, "/gmail.secret", harness.ReadFile(t, s.root+"/etc/postroad/gmail.secret"))
-	s.join(t, second, guide["How do I add a second relay?"])
+	s.join(t, second, guide["Add a second relay"])
 	second.run(t, scan(t, "second@partner.example")).OK(t)
 	_, content := google.takes(t, "second@partner.example")
 	harness.Has(t, content, "by relay2.example.com", "!by relay.example.com")
@@ -47,12 +47,12 @@ func TestRelayGrows(t *testing.T) {
 	harness.Shows(t, time.Minute, s.prints(t, "postroadctl status"), "Nothing is broken, but there is standing advice", "etcd-no-spare-vote")
 
 	t.Log("the second site sends through the first")
-	s.join(t, lyon, guide["How do I add a second site?"])
+	s.join(t, lyon, guide["Add a site"])
 	lyon.run(t, scan(t, "lyon@partner.example")).OK(t)
 	_, content = google.takes(t, "lyon@partner.example")
 	harness.Has(t, content, "by lyon.example.com", "by relay")
 	harness.Has(t, s.run(t, explain("10.2.0.40")+" --from lyon").OK(t).Stdout, "!5.7.1")
-	for _, line := range guide["How do I check the hosts?"].commands {
+	for _, line := range guide["Check the cluster"].commands {
 		harness.Eventually(t, time.Minute, func() error { return s.run(t, line).Err() })
 	}
 	if after := s.run(t, connector).OK(t).Stdout; after != before {

@@ -1,4 +1,4 @@
-// Package printers follows quick-start.md, printers.md, second-relay.md and move-from-iis.md, with the commands
+// Package printers follows quick-start.md, printers.md, cluster.md and move-from-iis.md, with the commands
 // and the YAML of those pages, against stand-ins that have the providers' host names.
 package printers
 
@@ -65,7 +65,7 @@ func explain(client string) string {
 }
 
 func TestQuickStartsAreShort(t *testing.T) {
-	for _, name := range []string{"quick-start.md", "quick-start-docker.md", "quick-start-kubernetes.md", "quick-start-sites.md"} {
+	for _, name := range []string{"quick-start.md", "quick-start-docker.md", "quick-start-kubernetes.md"} {
 		if size := len(harness.ReadFile(t, filepath.Join(harness.Root(t), "docs", name))); size > 4500 {
 			t.Errorf("%s has %d bytes, want about 4,000", name, size)
 		}

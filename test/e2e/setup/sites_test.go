@@ -12,11 +12,11 @@ import (
 	"github.com/postroad/postroad/test/e2e/harness"
 )
 
-// guide returns the commands of the numbered steps of docs/quick-start-sites.md, with a domain for tests.
+// guide returns the commands of the quick start in docs/cluster.md, with a domain for tests.
 func guide(t *testing.T) []string {
 	t.Helper()
-	_, steps, _ := strings.Cut(harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/quick-start-sites.md")), "\n## 1. ")
-	steps, _, _ = strings.Cut(steps, "\n## What next?")
+	_, steps, _ := strings.Cut(harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/cluster.md")), "\n## Quick start: three sites\n")
+	steps, _, _ = strings.Cut(steps, "\n## ")
 	return regexp.MustCompile(`(?m)^(sudo postroad|postroadctl) .*$`).FindAllString(strings.ReplaceAll(steps, "example.com", "example.test"), -1)
 }
 

@@ -35,7 +35,7 @@ const channelAndSource = `
   credentials: {user: %q, passwordFile: /etc/year/ldap.password}, homeServers: [{server: oslo-2}], interval: 2s, maxRemoval: 100}}
 `
 
-// install follows docs/quick-start-sites.md, and moves the administrator to the workstation as docs/users.md says.
+// install follows docs/cluster.md, and moves the administrator to the workstation as docs/users.md says.
 func (w *world) install() {
 	pack := w.current
 	if len(w.old) > 0 {

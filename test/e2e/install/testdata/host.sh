@@ -1,4 +1,4 @@
-# Makes a mail host as docs/manual-setup.md does, with a user ada who has no special rights.
+# Makes a mail host as "Set up by hand" in docs/install.md does, with a user ada who has no special rights.
 say() { echo "$1: $2"; }
 as() { user=$1; shift; setpriv --reuid="$user" --regid="$user" --clear-groups --reset-env "$@"; }
 await() { # three minutes at most
