@@ -86,7 +86,7 @@ func TestLinksOfThePackageLeadSomewhere(t *testing.T) {
 		"tour.md":      "[three-sites.yaml](three-sites.yaml)",
 		"upgrade.md":   "[changelog](changelog.gz)",
 		"libraries.md": "routing (`routing/doc.go` in the source code)",
-		"sizing.md":    "(`docs/contributing/performance.md` in the source code)",
+		"sizing.md":    "(`docs/contributing/testing.md` in the source code)",
 	} {
 		if !strings.Contains(all[filepath.Join(doc, page)], want) {
 			t.Errorf("%s lacks %q", page, want)
