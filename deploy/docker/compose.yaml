@@ -1,7 +1,9 @@
-# Three sites on one machine, each with a node and a member of etcd. docs/containers.md explains the file.
+# Three sites on one machine, each with a node and a member of etcd. paris-1 accepts mail for
+# ada@example.test at 127.0.0.1:2525. The domain is made up, so `doctor` reports missing DNS records.
 #
 #   make image IMAGE=postroad
 #   docker compose up -d
+#   docker compose exec paris-1 postroadctl node list    # repeat until it shows three nodes
 #   docker compose exec paris-1 postroadctl probe
 
 x-container: &container

@@ -1,5 +1,5 @@
-# The relay of docs/quick-start-docker.md. Put the provider's secret into provider.secret beside this file,
-# and replace the example values. docs/printers.md has the settings for the other providers.
+# The relay of docs/containers.md. Put the provider's secret into provider.secret beside this file,
+# and replace the example values. docs/quick-start.md leads to the settings for the other providers.
 #
 #   make image IMAGE=postroad
 #   chgrp 6910 provider.secret && chmod 640 provider.secret

@@ -122,7 +122,7 @@ func TestNoPageAppliesTheFileOfInit(t *testing.T) {
 	stale := regexp.MustCompile(`(apply|diff) +-f /etc/postroad/organization.yaml|your\s+organisation\s+file`)
 	for page, text := range pages(t) {
 		if found := stale.FindString(text); found != "" {
-			t.Errorf("%s says %q; use `postroadctl patch`, as in docs/concepts.md", page, found)
+			t.Errorf("%s says %q; use `postroadctl patch`, as in docs/configuration.md", page, found)
 		}
 	}
 }

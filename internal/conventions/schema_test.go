@@ -89,7 +89,7 @@ func TestExamplesFitTheSchema(t *testing.T) {
 	examples := map[string][]string{}
 	for page, text := range pages(t) {
 		for _, block := range fence.FindAllStringSubmatch(text, -1) {
-			if block[1] == "yaml" && !strings.HasPrefix(block[2], "rule_files:") && page != "docs/quick-start-kubernetes.md" { // those are for Prometheus and helm
+			if block[1] == "yaml" && !strings.HasPrefix(block[2], "rule_files:") && page != "docs/kubernetes.md" { // those are for Prometheus and helm
 				examples[page] = append(examples[page], block[2])
 			}
 			for _, m := range hereDocument.FindAllStringSubmatch(block[2], -1) {

@@ -21,7 +21,7 @@ func TestNoPageLeadsIntoBin(t *testing.T) {
 func TestQuickStartsLeaveTheCheckout(t *testing.T) {
 	all := pages(t)
 	leaves := regexp.MustCompile(`(?m)^cd ~/\S+$`)
-	for _, page := range []string{"docs/quick-start-docker.md", "docs/quick-start-kubernetes.md"} {
+	for _, page := range []string{"docs/containers.md", "docs/kubernetes.md"} {
 		if first := fence.FindString(all[page]); !leaves.MatchString(first) {
 			t.Errorf("the first commands of %s do not change to a folder of the reader's own:\n%s", page, first)
 		}

@@ -31,7 +31,7 @@ func TestValuesOfTheGuide(t *testing.T) {
 	for key, text := range map[string]string{"provider": "secret", "shop": "Correct-Horse-7", "slack": "https://hooks.example.net/1"} {
 		must(os.WriteFile(filepath.Join(secrets, key), []byte(text+"\n"), 0o600))
 	}
-	guide := strings.ReplaceAll(find("docs/quick-start-kubernetes.md", "(?s)```yaml\n(.*?)```"), secretsFolder+"/mail", secrets)
+	guide := strings.ReplaceAll(find("docs/kubernetes.md", "(?s)```yaml\n(.*?)```"), secretsFolder+"/mail", secrets)
 	var all map[string]any
 	must(yaml.Unmarshal([]byte(find("deploy/helm/postroad/values.yaml", "(?s)(.*)")), &all))
 	must(yaml.Unmarshal([]byte(guide), &all))

@@ -87,7 +87,7 @@ var clusterChecks = []Check{
 	{Code: EtcdOutdated, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "No member of etcd is older than this node.",
 		Impact: Endangers, Title: "a member of etcd runs an older version",
 		Explanation: "A member that runs as `postroad etcd` knows fewer settings than the node that you are connected to. " +
-			"The package [does not restart the member](../upgrade.md#how-do-i-upgrade-the-package), so it runs the old program until you do."},
+			"The package [does not restart the member](../upgrade.md#upgrade-the-package), so it runs the old program until you do."},
 	{Code: NotStrict, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "The organisation is strict.",
 		Impact: Advice, Title: "the organisation is not strict",
 		Explanation: "The Organization lacks `security: strict`, which protects it against a compromised node or account. " +
@@ -99,7 +99,7 @@ var clusterChecks = []Check{
 	{Code: FilterIgnored, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "Every node knows the settings that concern it.",
 		Impact: Endangers, Title: "the node ignores some settings",
 		Explanation: "The version of a node does not know a kind, a field, a value or a filter field that the configuration uses, so that " +
-			"setting [does not work there](../upgrade.md#may-versions-be-mixed). Despite its code, the check covers all settings but those of recipients. " +
+			"setting [does not work there](../upgrade.md#mixed-versions). Despite its code, the check covers all settings but those of recipients. " +
 			"It gives a field's number if the node that you are connected to does not know the field either."},
 	{Code: EtcdUnreachable, Area: Cluster, Limit: localLimit, Cheap: true,
 		Causes: []string{EtcdDown, CertExpired, CertWithdrawn, DiskSlow}, Passed: "The nodes are connected to etcd.",

@@ -164,12 +164,12 @@ var worldChecks = []Check{
 		Explanation: "The node applies its relay rules to addresses from all over the Internet, without opening a connection. " +
 			"It tries a foreign domain, and sender-specified routing with `%`, `!` and a quoted `@` at your own, shared and relayed domains. " +
 			"An open relay is a failure on a public address. On a private address it is a warning, because a firewall may protect it. " +
-			"In a container, the check also warns if the [default gateway](../containers.md#which-clients-may-relay) may relay. " +
-			"It warns too if clients have come from the [container's own address](../containers.md#how-do-i-run-it-in-rootless-podman) " +
+			"In a container, the check also warns if the [default gateway](../containers.md#avoid-an-open-relay) may relay. " +
+			"It warns too if clients have come from the [container's own address](../containers.md#avoid-an-open-relay) " +
 			"in the last seven days, and a network lets that address relay."},
 	{Code: ForwardedClients, Area: World, Limit: localLimit, Cheap: true, Passed: "No client was refused at a container's own address since the node started.",
 		Impact: Hurts, Title: "a forwarder hides the addresses of clients",
-		Explanation: "[Rootless Podman](../containers.md#how-do-i-run-it-in-rootless-podman) forwards all clients of a published port from the container's " +
+		Explanation: "[Rootless Podman](../containers.md#avoid-an-open-relay) forwards all clients of a published port from the container's " +
 			"own address, so relay networks and devices cannot match them. The check warns for seven days after such a client was refused, " +
 			"or until the node restarts."},
 	{Code: WideNetworks, Area: World, Limit: localLimit, Cheap: true, Causes: []string{OpenRelay}, Passed: "Only narrow or private networks are trusted.",

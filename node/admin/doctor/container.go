@@ -13,7 +13,7 @@ var containerChecks = []Check{
 	{Code: ConfigNotApplied, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{EtcdUnreachable},
 		Passed: "No mounted file and no changed flag waits to be applied.",
 		Impact: Endangers, Title: "a change of the configuration is not applied",
-		Explanation: "`postroad init --foreground` could not apply the [mounted file](../containers.md#how-do-i-change-the-configuration), a changed " +
+		Explanation: "`postroad init --foreground` could not apply the [mounted file](../containers.md#mount-configuration-files), a changed " +
 			"flag or `node.yaml`. The host keeps running with its earlier configuration."},
 	{Code: SpoolNotPersistent, Area: Host, Limit: localLimit, Cheap: true, Passed: "The spool outlives the node's container, if it has one.",
 		Impact: Endangers, Title: "the spool would be lost with its container",

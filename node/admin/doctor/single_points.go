@@ -71,7 +71,7 @@ func CAKey(at CAKeyPlace, m *topologyv1.ShowResponse) []Finding {
 	return []Finding{{Code: CAKeyOnHost, Result: Warn, Object: at.Path,
 		Text:    text + " With that key, an intruder could sign in as an administrator. If the host is lost, so is the key.",
 		Cure:    "Move it to your workstation by running this line there. Then see \"Administer from your workstation\" in " + manualOnHost + "users.md.",
-		InImage: advise("Follow \"How do I take the CA's key out of the container?\" in " + manualInImage + "containers.md."),
+		InImage: advise("Follow \"Take the CA's key out of the container\" in " + manualInImage + "containers.md."),
 		Paste: fmt.Sprintf("test ! -e %[1]s && scp -rp %[2]s %[1]s && ssh %[3]s rm -r %[4]s",
 			copied, shellWord("root@"+at.Host+":"+at.Path), shellWord("root@"+at.Host), shellWord(shellWord(at.Path)))}}
 }

@@ -124,7 +124,7 @@ func TestRandomRefusalsLoseNoMail(t *testing.T) {
 		// after a kill, an outdated alarm may stand for a minute
 		harness.Shows(t, 2*patience, r.Prints("doctor", "--check", "provider-hold", "--check", "mail-failed"), "0 failed, 0 warnings")
 		most := 1
-		if strings.Contains(log()[logged:], "does not keep to the protocol") { // docs/reference/limits.md has this case
+		if strings.Contains(log()[logged:], "does not keep to the protocol") { // docs/limits.md has this case
 			most = 2
 		}
 		// A node that is killed may not have noted the provider's last 250.

@@ -11,7 +11,7 @@ import (
 
 // The commands of the quick start name the Secret, the files, the pod, the container and the Service that its values make.
 func TestQuickStartFitsTheChart(t *testing.T) {
-	page := harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/quick-start-kubernetes.md"))
+	page := harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/kubernetes.md"))
 	find := func(pattern string) []string {
 		t.Helper()
 		found := regexp.MustCompile(pattern).FindStringSubmatch(page)

@@ -29,10 +29,10 @@ tolerations: [{key: mail, operator: Exists}]
 
 // guide returns the values file of the manual.
 func guide(t *testing.T) string {
-	page := harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/quick-start-kubernetes.md"))
+	page := harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/kubernetes.md"))
 	block := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(page)
 	if block == nil {
-		t.Fatal("docs/quick-start-kubernetes.md has no values file")
+		t.Fatal("docs/kubernetes.md has no values file")
 	}
 	return block[1]
 }

@@ -16,7 +16,7 @@ func TestTourOfAPathThatHalfWorks(t *testing.T) {
 	t.Parallel()
 	harness.Program(t, "swaks")
 	demo := harness.Up(t, harness.Demo(t), "--demo")
-	_, step, _ := strings.Cut(harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/tour.md")), "\n## Let a path half work\n")
+	_, step, _ := strings.Cut(harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/tour.md")), "\n## Fail over to a backup smart host\n")
 	step, _, _ = strings.Cut(step, "\n## ")
 	ctl := "POSTROAD_CONFIG=/dev/null POSTROAD_CONTEXT= " + harness.Binary(t, "postroadctl") + " --data " + demo.Data
 	here := strings.NewReplacer("bin/postroadctl", ctl, "data/", demo.Data+"/", "127.0.0.1:2501", demo.Node("paris-1").SMTP)

@@ -24,7 +24,7 @@ var slowLines = flag.Bool("slow-lines", false, "upgrade three sites under load o
 const (
 	note = 2 << 10
 	scan = 1 << 20
-	// doubledByRestart is the number of unanswered messages that docs/reference/limits.md allows a broken connection.
+	// doubledByRestart is the number of unanswered messages that docs/limits.md allows a broken connection.
 	doubledByRestart = 16
 )
 

@@ -50,7 +50,7 @@ func (e *engine) saveSecret(secret string) {
 
 // quickStep returns the commands below a heading of the quick start for Docker.
 func quickStep(t *testing.T, heading string) string {
-	return blocks(t, "quick-start-docker.md", heading, "sh")[0]
+	return blocks(t, "containers.md", heading, "sh")[0]
 }
 
 // quickStart returns the quick start's `docker run`.
@@ -118,7 +118,7 @@ func TestContainerFollowsItsVariables(t *testing.T) {
 
 	t.Log("the right password needs no restart")
 	e.write("new.secret", appPassword+"\n")
-	e.sh(blocks(t, "containers.md", "How do I change a variable or the secret?", "sh")[0]).OK(t)
+	e.sh(blocks(t, "containers.md", "Replace a secret", "sh")[0]).OK(t)
 	e.arrives(gmail, "early")
 
 	t.Log("the next start has no mistyped variable")
@@ -140,7 +140,7 @@ func TestContainerFollowsItsVariables(t *testing.T) {
 	e.isWell()
 
 	t.Log("the page adds a file to the variables")
-	e.write("postroad/organization.yaml", blocks(t, "containers.md", "How do I change the configuration?", "yaml")[0])
+	e.write("postroad/organization.yaml", blocks(t, "containers.md", "Mount configuration files", "yaml")[0])
 	e.start(strings.Replace(run, "-e ", `-v "$PWD/postroad:/etc/postroad:ro" -e `, 1))
 	harness.Shows(t, patience, e.prints("get Recipient helpdesk"), "helpdesk@example.com")
 }

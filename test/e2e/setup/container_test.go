@@ -175,7 +175,7 @@ func TestContainerFollowsAFile(t *testing.T) {
 	harness.Must(t, e.send("first"))
 	e.arrives(tenant, "first")
 	harness.Shows(t, patience, e.log, "Applied /etc/postroad/organization.yaml")
-	for line := range strings.Lines(blocks(t, "containers.md", "How do I check it?", "sh")[0]) {
+	for line := range strings.Lines(blocks(t, "containers.md", "Run commands", "sh")[0]) {
 		e.sh(line).OK(t)
 	}
 	if r := e.sh("docker exec relay postroadctl delete MailRule one-sender"); r.Code == 0 || !strings.Contains(r.Stderr, "/etc/postroad/organization.yaml") {
@@ -198,7 +198,7 @@ func TestContainerFollowsAFile(t *testing.T) {
 	// A stop counts the waiting mail, and needs no SIGKILL.
 	tenant.Refuse(standin.AtMail, "451 4.3.2 Try again later")
 	harness.Must(t, e.send("third"))
-	r = e.sh("exec 2>&1\n" + blocks(t, "containers.md", "How do I stop or upgrade it?", "sh")[0]).OK(t)
+	r = e.sh("exec 2>&1\n" + blocks(t, "containers.md", "Stop the container", "sh")[0]).OK(t)
 	harness.Has(t, r.Stdout, "Stopped. Messages that wait in the spool for the next start: 1.")
 	harness.Has(t, e.sh("docker inspect -f 'exit {{.State.ExitCode}}' relay").Stdout, "exit 0")
 

@@ -44,7 +44,7 @@ func bounce(status string) string { return "bounce " + status }
 type record struct {
 	mu      sync.Mutex
 	letters []*letter
-	// disturbances are the times in which docs/reference/limits.md allows duplicates.
+	// disturbances are the times in which docs/limits.md allows duplicates.
 	disturbances []*disturbance
 	// strangeBounces is how many more messages may bounce before a refusal that Postroad does not know holds them.
 	strangeBounces int
