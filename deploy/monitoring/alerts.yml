@@ -32,7 +32,7 @@ groups:
         annotations:
           summary: 'Mail comes in, but none was delivered or sent for 30 minutes.'
           description: 'Run `postroadctl doctor`. `postroadctl queue list` says what the mail waits for.'
-          manual: /usr/share/doc/postroad/queues.md#why-is-this-message-waiting
+          manual: /usr/share/doc/postroad/queues.md#find-out-why-a-message-is-queued
 
       - alert: PostroadMailRefused
         expr: postroad_back_pressure_level == 2
@@ -67,7 +67,7 @@ groups:
         annotations:
           summary: 'The disk of {{ $labels.instance }} will be full within four hours.'
           description: 'Free some space. `postroadctl queue shape` shows whether waiting mail fills the disk.'
-          manual: /usr/share/doc/postroad/queues.md#where-does-mail-pile-up
+          manual: /usr/share/doc/postroad/queues.md#see-what-is-queued
 
       - alert: PostroadLedgerOff
         expr: postroad_ledger_off != 0
@@ -76,7 +76,7 @@ groups:
         annotations:
           summary: 'The node {{ $labels.instance }} has more or less mail than it should.'
           description: 'Run `postroadctl node ledger`, and report its output as a bug.'
-          manual: /usr/share/doc/postroad/queues.md#was-any-mail-lost
+          manual: /usr/share/doc/postroad/queues.md#check-that-no-mail-was-lost
 
       - alert: PostroadMailLost
         expr: postroad_spool_lost_messages > 0
@@ -92,7 +92,7 @@ groups:
         annotations:
           summary: 'The node {{ $labels.instance }} has mail that it cannot read or that caused a crash.'
           description: 'The mail stays in quarantine until you release or delete it.'
-          manual: /usr/share/doc/postroad/quarantine.md#release-damaged-mail-from-quarantine
+          manual: /usr/share/doc/postroad/queues.md#recover-damaged-mail
 
       - alert: PostroadSecondCopyRefusesMail
         expr: increase(postroad_second_copy_refused_total[5m]) > 0
@@ -119,7 +119,7 @@ groups:
         annotations:
           summary: 'Mail for the smart host of {{ or $labels.connector $labels.instance }} is held, with the cause {{ $labels.cause }}.'
           description: 'Run `postroadctl doctor`, which prints the cure. The mail leaves by itself when the cause is gone.'
-          manual: /usr/share/doc/postroad/providers.md#what-if-the-provider-refuses-my-account
+          manual: /usr/share/doc/postroad/providers.md#when-the-provider-refuses-mail
 
       - alert: PostroadDoctorFails
         expr: postroad_doctor_findings{result="fail"} > 0
@@ -160,7 +160,7 @@ groups:
         annotations:
           summary: 'Mail on {{ $labels.instance }} has waited for {{ $value | humanizeDuration }} ({{ $labels.kind }}).'
           description: '`postroadctl queue list` says what the mail waits for.'
-          manual: /usr/share/doc/postroad/queues.md#why-is-this-message-waiting
+          manual: /usr/share/doc/postroad/queues.md#find-out-why-a-message-is-queued
 
       - alert: PostroadManyErrors
         expr: |
@@ -258,7 +258,7 @@ groups:
         annotations:
           summary: 'Outbound mail is still disabled on {{ $labels.instance }}.'
           description: 'Run `postroadctl node outbound enable NODE` when the work is done.'
-          manual: /usr/share/doc/postroad/queues.md#delete-hold-or-redirect-mail
+          manual: /usr/share/doc/postroad/queues.md#hold-redirect-or-delete-mail
 
       - alert: PostroadSecondCopyMissing
         expr: postroad_second_copy_missing_messages > 0 or postroad_second_copy_unavailable == 1

@@ -14,7 +14,7 @@ import (
 const (
 	passwordEndingText = "The sign-in at Microsoft 365 uses a password. From the end of December 2026, passwords for SMTP are off by default there, " +
 		"and Microsoft will later remove them. When it refuses the password with 535 5.7.139, all mail waits in the queue."
-	passwordEndingCure = "Change to OAuth, as \"How do I sign in to Microsoft 365 with OAuth?\" in the manual's page providers.md shows. " +
+	passwordEndingCure = "Change to OAuth, as \"Microsoft 365 with OAuth\" in the manual's page microsoft-365.md shows. " +
 		"To gain time, an administrator of an existing tenant can switch passwords on again, until Microsoft removes them."
 )
 

@@ -48,7 +48,7 @@ func (p prompter) ask(ctx context.Context, terminal *bufio.Scanner, q question) 
 			answer = ""
 		}
 		if insists && strings.TrimSpace(answer) == "" {
-			p.say("  a value is required: register an application in Microsoft Entra, as providers.md in the manual describes")
+			p.say("  a value is required: register an application in Microsoft Entra, as microsoft-365.md in the manual describes")
 			continue
 		}
 		if err = q.take(answer); err == nil {

@@ -35,7 +35,7 @@ func (f *founder) adviseRelay(ctx context.Context, a Answers) error {
 	case a.AwaitsProvider() && f.inImage:
 		f.say("- Mail waits until the relay has a provider. Start the container with POSTROAD_PROVIDER or POSTROAD_SMART_HOST.")
 	case a.AwaitsProvider():
-		f.say("- Mail waits until you give the SMTPConnector internet a provider with 'postroad reconfigure'. See %s.", f.manual("printers.md"))
+		f.say("- Mail waits until you give the SMTPConnector internet a provider with 'postroad reconfigure'. See %s.", f.manual("providers.md"))
 	case a.provider().OneSender && a.Sender == "":
 		f.say("- The provider may take only mail from %s, so give your devices that sender.", a.User())
 	}

@@ -109,7 +109,7 @@ func (r *recipients) targets(e *entry, addresses []string) (targets []string) {
 		to := r.qualified(strings.TrimPrefix(written, `\`))
 		if !isAddress(to) || strings.ContainsAny(strings.TrimLeft(written, `"`)[:1]+" ", "|/:") {
 			r.skip(e, "One target is a file, a list or a command that the converter cannot carry over, so all targets are left out.",
-				"List the addresses in your copy of the file. docs/host-users.md shows how a name gets a command.")
+				"List the addresses in your copy of the file. docs/programs.md shows how a name gets a command.")
 			for _, address := range addresses {
 				r.broken[address] = true
 			}

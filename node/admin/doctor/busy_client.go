@@ -18,7 +18,7 @@ const longBacklog = time.Hour
 var busyClientCheck = Check{Code: BusyClient, Area: Cluster, Limit: localLimit, Cheap: true, Urgent: true,
 	Passed: "No client is using up the limits of an account at a provider.",
 	Impact: Endangers, Title: "one client sends too much mail",
-	Explanation: "One client has [reached its share](../sending-limits.md#keep-one-program-from-using-up-the-daily-quota) of a daily limit " +
+	Explanation: "One client has [reached its share](../providers.md#sending-limits) of a daily limit " +
 		"at a provider, or the limits need more than an hour for its waiting mail. The usual cause is a program in a loop. The finding " +
 		"names the client by its address or Account, and has the command that deletes its waiting mail. The check itself holds no mail. " +
 		"A notice of this warning comes as soon as that of a failure."}

@@ -82,7 +82,7 @@ var hostChecks = []Check{
 			"`caFile` for an LDAP or ACME server, and it keeps warning after such an authority has expired."},
 	{Code: CertNotForClients, Area: Host, Limit: localLimit, Passed: "No mail is held for lack of a certificate for client authentication.",
 		Impact: Endangers, Title: "a certificate is not meant for client authentication",
-		Explanation: "The [client certificate](../providers.md#how-do-i-present-a-client-certificate) of a connector lacks the extended key usage " +
+		Explanation: "The [client certificate](../providers.md#client-certificates) of a connector lacks the extended key usage " +
 			"for client authentication, as those of Let's Encrypt do. The node presents it anyway. " +
 			"The check warns only while the smart host refuses the certificate or does not recognise this server."},
 	{Code: ACMEFailing, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{ClockWrong, DiskFull},
@@ -99,7 +99,7 @@ var hostChecks = []Check{
 	{Code: SecretExpired, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{ClockWrong}, Passed: "No secret is past its noted end.",
 		Impact: Hurts, Title: "a secret has expired",
 		Explanation: "The day in `credentials.expires` or `oidc.expires` is over, so the smart host, the LDAP directory or the OpenID Connect provider " +
-			"probably refuses the secret. If you have already replaced the secret, [note its new end](../providers.md#how-am-i-reminded-before-a-secret-expires)."},
+			"probably refuses the secret. If you have already replaced the secret, [note its new end](../providers.md#replace-the-secret)."},
 	{Code: SecretExpiring, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{ClockWrong}, Passed: "No secret expires within 30 days.",
 		Impact: Endangers, Title: "a secret expires soon",
 		Explanation: "The day in `credentials.expires` or `oidc.expires` is at most 30 days away. Postroad cannot ask a provider when a secret ends, so it " +

@@ -153,8 +153,8 @@ var worldChecks = []Check{
 		Impact: Hurts, OfWarning: Endangers, Title: "the sign-in at a smart host fails",
 		Explanation: "Each bridgehead signs in once, at the first smart host that answers. To keep the account from being locked, " +
 			"a refused password is not tried again for five minutes, even after a restart, unless the password file or the connector changes. " +
-			"Each node also [signs in by itself](../providers.md#when-is-the-sign-in-tested) at its start and after such a change. " +
-			"With [OAuth](../providers.md#what-if-the-sign-in-fails), the check requests a new token, " +
+			"Each node also signs in by itself at its start and after such a change. " +
+			"With OAuth, the check requests a new token, " +
 			"so it finds an expired secret while the token in use still works."},
 	smartHostRecoveredCheck,
 	smartHostSizeCheck,
@@ -218,11 +218,11 @@ var worldChecks = []Check{
 	{Code: PasswordEnding, Area: World, Limit: localLimit, Cheap: true, Passed: "Nothing signs in to a mailbox of Microsoft 365 with a password.",
 		Impact: Endangers, Title: "Microsoft 365 is ending passwords for SMTP",
 		Explanation: "A connector or a virtual server signs in to a mailbox of Microsoft 365 with a password. " +
-			"[Such passwords are off by default](../providers.md#what-if-i-sign-in-to-microsoft-365-with-a-password) from the end of December 2026, " +
+			"[Such passwords are off by default](../microsoft-365.md#if-you-still-use-a-password) from the end of December 2026, " +
 			"and Microsoft will later remove them. The check goes by the preset or by the name of the smart host."},
 	{Code: OutsideRecipients, Area: World, Limit: localLimit, Cheap: true, Passed: "No connector hands mail for every domain to High Volume Email.",
 		Impact: Endangers, Title: "High Volume Email would get outside recipients",
-		Explanation: "Microsoft's [High Volume Email](../providers.md#how-do-i-use-high-volume-email) takes only recipients inside your tenant. " +
+		Explanation: "Microsoft's [High Volume Email](../microsoft-365.md#microsofts-high-volume-email) takes only recipients inside your tenant. " +
 			"The check warns if its connector has the address space `*`, because mail for other domains would be refused."},
 	{Code: NoSecondCopy, Area: World, Limit: localLimit, Cheap: true, Passed: "Second copies are set up, declined, or not possible.",
 		Impact: Advice, Title: "second copies are not set up",

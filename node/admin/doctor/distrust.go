@@ -22,8 +22,8 @@ var distrustCheck = Check{Code: CertificateDistrusted, Area: World, Limit: local
 	Explanation: "Many applications start TLS whenever it is offered, and send nothing if they do not trust the certificate. The check names each " +
 		"client that may relay by its address and has given up at three handshakes with one node, also if other programs at that address send mail. " +
 		"The warning ends when the virtual server hides STARTTLS from the client or gets other certificate files or `tls.acme`. It also ends 25 hours " +
-		"after the last such handshake, or after one hour if the address has relayed since. The reference has " +
-		"[the exact rules](devices.md#clients-that-distrust-the-certificate)."}
+		"after the last such handshake, or after one hour if the address has relayed since. The manual has " +
+		"[the fixes](../devices.md#certificate-errors)."}
 
 // JudgeDistrust names the clients that keep giving up at TLS handshakes. They have their cures from [CureDistrust].
 func JudgeDistrust(clients []*trackingv1.RefusedClient) (found []Finding) {

@@ -13,7 +13,7 @@ const SmartHostSize = "smart-host-size"
 
 var smartHostSizeCheck = Check{Code: SmartHostSize, Area: World, Limit: localLimit, Cheap: true, Passed: "No smart host has lately refused a message for its size.",
 	Impact: Endangers, Title: "a smart host has refused a message for its size",
-	Explanation: "The check shows the [size limit](../providers.md#what-if-a-scan-is-too-large) that each smart host announces. It warns if a smart " +
+	Explanation: "The check shows the [size limit](../providers.md#size-limits) that each smart host announces. It warns if a smart " +
 		"host has refused a smaller message for its size, because such mail is accepted and then bounces. The warning ends when the connector has a " +
 		"lower limit, or after seven days. A node that restarts forgets the refusal, and skips the check until seven days have passed."}
 

@@ -13,13 +13,13 @@ import (
 
 const within = time.Minute
 
-// TestGRPCPage runs each command of docs/grpc.md against the demo. The command must print the lines that
+// TestGRPCPage runs each command of docs/reference/api.md against the demo. The command must print the lines that
 // the page shows below it, where "..." stands for any text.
 func TestGRPCPage(t *testing.T) {
 	t.Parallel()
 	demo := harness.Up(t, harness.Demo(t))
 	harness.Binary(t, "tools/grpcurl")
-	page := harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/grpc.md"))
+	page := harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/reference/api.md"))
 	variables := regexp.MustCompile("(?s)```sh\n(.*?)```").FindStringSubmatch(page)[1]
 	variables = strings.NewReplacer("$PWD/data", demo.Data, "$PWD", harness.Root(t)).Replace(variables)
 	// A command goes on in the next line after a backslash or a pipe.

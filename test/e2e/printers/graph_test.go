@@ -31,7 +31,7 @@ func TestOneCommandForGraphBehindAProxy(t *testing.T) {
 	s.env = []string{"HTTPS_PROXY=" + strings.Replace(harness.StartProxy(t, proxy, hosts), proxy.Addr.String(), "proxy.example.com", 1)}
 	s.write(t, "/provider.secret", standin.Secret+"\n")
 
-	command := readGuide(t, "providers.md")["How do I send through Microsoft Graph?"].commands[0]
+	command := readGuide(t, "microsoft-365.md")["Microsoft Graph"].commands[0]
 	harness.Has(t, s.start(t, command), " as "+devices, "!WARNING", "!older nodes")
 	s.run(t, scan(t, pat)).OK(t)
 	harness.Shows(t, time.Minute, func() string { return fmt.Sprintf("%+v", g.Accepted()) }, "From:"+devices+" To:["+pat+"]", "Reply-To:", scanner)

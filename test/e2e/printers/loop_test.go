@@ -50,7 +50,7 @@ func TestProgramInALoop(t *testing.T) {
 	script, ups := s.host("script.example.com"), s.host("ups.example.com")
 	s.network.Start()
 	s.write(t, "/provider.secret", google.secret+"\n")
-	s.start(t, readGuide(t, "printers.md")[google.heading].commands[0])
+	s.start(t, readGuide(t, "providers.md")[google.heading].commands[0])
 	oneLine := func(command string) func() string {
 		return func() string { return harness.OneLine(s.prints(t, command)()) }
 	}

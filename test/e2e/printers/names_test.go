@@ -73,7 +73,7 @@ func TestMailOfHostsToRootPassesAmazonSES(t *testing.T) {
 	amazon := amazonSES().serve(t, s)
 	s.network.Start()
 	s.write(t, "/provider.secret", amazon.secret+"\n")
-	s.start(t, readGuide(t, "printers.md")[amazon.heading].commands[0])
+	s.start(t, readGuide(t, "providers.md")[amazon.heading].commands[0])
 	const cron = "swaks --server 127.0.0.1 --from root@localhost --to root@localhost --h-From root --h-To root --h-Cc bob@localhost.localdomain"
 
 	s.run(t, cron).OK(t)
@@ -84,7 +84,7 @@ func TestMailOfHostsToRootPassesAmazonSES(t *testing.T) {
 	harness.Has(t, s.run(t, "postroadctl route explain root@localhost --client 127.0.0.1").OK(t).Stdout, "root@localhost to ada@example.com", amazon.Host)
 
 	t.Log("the manual's contact for root gets that mail too")
-	s.write(t, "/root.yaml", readGuide(t, "programs.md")["How do I forward root's mail to a real address?"].yaml)
+	s.write(t, "/root.yaml", readGuide(t, "programs.md")["Forward root's mail"].yaml)
 	s.run(t, "postroadctl apply -f /root.yaml").OK(t)
 	harness.Shows(t, time.Minute, s.prints(t, "postroadctl route explain root@localhost --client 127.0.0.1"), "team@example.net")
 	s.run(t, strings.ReplaceAll(cron, "root@localhost", "root")).OK(t)

@@ -1,9 +1,10 @@
-// Package printers follows quick-start.md, printers.md, cluster.md and move-from-iis.md, with the commands
+// Package printers follows quick-start.md, providers.md, cluster.md and move-from-iis.md, with the commands
 // and the YAML of those pages, against stand-ins that have the providers' host names.
 package printers
 
 import (
 	"cmp"
+	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -83,7 +84,8 @@ func TestOneRelayTakesOneCommandAndNoTheory(t *testing.T) {
 }
 
 func TestOneCommandForEachProvider(t *testing.T) {
-	guide := readGuide(t, "printers.md")
+	guide := readGuide(t, "providers.md")
+	maps.Copy(guide, readGuide(t, "microsoft-365.md"))
 	for _, p := range []provider{microsoftConnector(), microsoftMailbox(), highVolumeEmail(), googleRelay(), gmail(), amazonSES()} {
 		t.Run(p.heading, func(t *testing.T) {
 			t.Parallel()
@@ -118,10 +120,10 @@ func TestOneCommandForEachProvider(t *testing.T) {
 	}
 }
 
-// The relay of the quick start begins with a wrong password, and then goes through the other sections of printers.md.
+// The relay of the quick start begins with a wrong password, and then goes through the other sections of providers.md.
 func TestGuide(t *testing.T) {
 	t.Parallel()
-	guide := readGuide(t, "printers.md")
+	guide := readGuide(t, "providers.md")
 	s := newSite(t)
 	google := gmail().serve(t, s)
 	amazon := amazonSES().serve(t, s)
@@ -136,7 +138,7 @@ func TestGuide(t *testing.T) {
 	s.run(t, scan(t, early)).OK(t)
 	harness.Shows(t, time.Minute, s.prints(t, "postroadctl status"), "!All is well", "internet")
 	s.write(t, "/provider.secret", google.secret+"\n")
-	s.follow(t, guide["How do I correct a secret or a setting?"].commands)
+	s.follow(t, guide["Replace the secret"].commands)
 	google.takes(t, early)
 	s.isWell(t)
 
@@ -147,17 +149,17 @@ func TestGuide(t *testing.T) {
 
 	t.Log("a device outside the relay networks is allowed")
 	harness.Has(t, s.prints(t, explain("10.3.0.40"))(), "5.7.1")
-	devicesList := s.follow(t, guide["How do I allow another device?"].commands)
+	devicesList := s.follow(t, readGuide(t, "devices.md")["Allow a device"].commands)
 	harness.Has(t, devicesList.Stdout, "scanner-2", "Facilities")
 	harness.Shows(t, time.Minute, s.prints(t, explain("10.3.0.40")), "is the device scanner-2", "!5.7.1")
-	followChannelStep(t, s, guide["How am I told of trouble?"], teams, google)
+	followChannelStep(t, s, guide["Set up alerts"], teams, google)
 
 	t.Log("the page shows the objects that init has made, and changes the provider")
 	s.run(t, "postroadctl diff -f /etc/postroad/organization.yaml").OK(t)
-	s.write(t, "/shown.yaml", guide["What has the command set up?"].yaml)
+	s.write(t, "/shown.yaml", guide["Sender addresses"].yaml)
 	s.run(t, "postroadctl diff -f /shown.yaml").OK(t)
 	s.write(t, "/provider.secret", amazon.secret+"\n")
-	s.follow(t, guide["How do I change the provider?"].commands)
+	s.follow(t, guide["Change the provider"].commands)
 	harness.Shows(t, time.Minute, s.prints(t, explain("10.1.0.40")), amazon.Host)
 
 	// Amazon SES refuses a message with two signatures.

@@ -56,10 +56,14 @@ func quickStep(t *testing.T, heading string) string {
 // quickStart returns the quick start's `docker run`.
 func quickStart(t *testing.T) string { return quickStep(t, "2. Start the relay") }
 
-// quickStartFor does what the reader does: it turns the provider's flags from printers.md into variables.
+// quickStartFor does what the reader does: it turns the provider's flags from its page into variables.
 func quickStartFor(t *testing.T, heading string) string {
+	page := "providers.md"
+	if strings.HasPrefix(heading, "Microsoft") {
+		page = "microsoft-365.md"
+	}
 	var variables string
-	for _, flag := range regexp.MustCompile(`--(provider\S*) (\S+)`).FindAllStringSubmatch(blocks(t, "printers.md", heading, "sh")[0], -1) {
+	for _, flag := range regexp.MustCompile(`--(provider\S*) (\S+)`).FindAllStringSubmatch(blocks(t, page, heading, "sh")[0], -1) {
 		name := strings.ToUpper(strings.ReplaceAll(flag[1], "-", "_"))
 		variables += fmt.Sprintf("-e POSTROAD_%s=%s ", name, strings.Replace(flag[2], "provider.secret", "/run/secrets/provider", 1))
 	}

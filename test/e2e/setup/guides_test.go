@@ -21,7 +21,7 @@ func TestChangesOfTheGuides(t *testing.T) {
 	h.env = []string{harness.Editor}
 	h.write("/run/secrets/scanner", "q7Zr+Lw0/xUe5tKp2Nbd\n")
 	for _, page := range []string{"internet-mail", "concepts", "recipients", "acme", "virtual-servers", "scanners", "programs", "dane-and-mta-sts",
-		"sending-limits", "srs", "journal", "queues", "tracking", "logs-and-traces", "probes", "second-copy"} {
+		"providers#Sending limits", "srs", "journal", "queues", "tracking", "logs-and-traces", "probes", "second-copy"} {
 		if h.follow(page) == 0 {
 			t.Errorf("%s has no example that this test understands", page)
 		}
@@ -31,7 +31,13 @@ func TestChangesOfTheGuides(t *testing.T) {
 // follow makes the changes that a page shows, and counts them. Lines of a spec belong to the last `edit` of their section.
 func (h *host) follow(page string) (changes int) {
 	var edit string
-	for _, m := range guideStep.FindAllStringSubmatch(harness.ReadFile(h.t, filepath.Join(harness.Root(h.t), "docs", page+".md")), -1) {
+	page, heading, oneSection := strings.Cut(page, "#")
+	text := harness.ReadFile(h.t, filepath.Join(harness.Root(h.t), "docs", page+".md"))
+	if oneSection {
+		_, text, _ = strings.Cut(text, "\n## "+heading+"\n")
+		text, _, _ = strings.Cut(text, "\n## ")
+	}
+	for _, m := range guideStep.FindAllStringSubmatch(text, -1) {
 		block := strings.ReplaceAll("\n"+m[4], "\n"+m[2], "\n")[1:]
 		var line, want string
 		harness.InstallEditor(h.t, h.root, block)
