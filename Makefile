@@ -114,7 +114,7 @@ race: ## the unit tests under the race detector
 test-docker: image peers ## the container image, Compose and the guides that use them; needs Docker
 	$(LONG) ./test/e2e/setup -run 'TestContainer|TestCompose|TestGitPage' -image $(IMAGE)
 
-# RUNS divides the random steps among namespaces. docs/contributing/kubernetes.md says what the cluster needs.
+# RUNS divides the random steps among namespaces. docs/contributing/testing.md#kubernetes says what the cluster needs.
 RUNS ?= 2
 PREVIOUS_IMAGE ?= postroad:previous
 PREVIOUS_DEPLOY := $(BIN)/_deploy-$(PREVIOUS)
@@ -245,10 +245,10 @@ cover: ## statement coverage of the unit tests
 	$(GO) test -coverprofile $(BIN)/cover.out $(UNIT)
 	$(GO) tool cover -func $(BIN)/cover.out | tail -1
 
-year: build $(PACKERS) peers ## changes and accidents on hosts with systemd; see docs/contributing/year.md
+year: build $(PACKERS) peers ## changes and accidents on hosts with systemd; see docs/contributing/testing.md
 	$(LONG) ./test/e2e/year -run TestYear -v $(YEAR)
 
-# These are the sizes of `make nightly`. docs/contributing/README.md names larger ones.
+# These are the sizes of `make nightly`. docs/contributing/testing.md names larger ones.
 SEEDS ?= 4000
 KILLS ?= 300
 ACCIDENTS ?= 2

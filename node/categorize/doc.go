@@ -27,4 +27,7 @@
 //
 // Resolving is repeatable: the same message and the same directory give the
 // same targets in the same order, so that it can be done again after a crash.
+//
+// A list gets a copy because queues, transactions and reports rely on one reverse path for each message. A copy makes
+// no further copies, so lists cannot loop.
 package categorize

@@ -82,7 +82,7 @@ type Recipient struct {
 // content. It is written once, before the 250, and never changed after.
 //
 // A new field needs a place in the spool and in the passport, or an entry in the lists of
-// exceptions in node/mail/codec/fields_test.go. It also needs a row in decision 36.
+// exceptions in node/mail/codec/fields_test.go. It also needs a row in node/mail/codec/testdata/crossings.md.
 type Envelope struct {
 	ID        ID        // this node's own name for the message
 	Origin    ID        // given by the first node of the organisation

@@ -3,6 +3,10 @@
 // One node, the sender, runs the checks of the whole cluster and sends to the channels. All nodes keep a
 // copy of its log, so that another can take over. Package troubles makes the decisions, and package
 // channel writes and sends the messages.
+//
+// Alerts matter most while etcd is down, so neither the choice of the sender nor the silences are stored there. There
+// is one sender because causes can be told from effects only where all findings meet. A compromised node could claim
+// that role or forge a silence, so nodes in the perimeter take no part.
 package notice
 
 import (

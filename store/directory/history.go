@@ -28,7 +28,8 @@ const (
 )
 
 // History says who last changed each field of an object, and how much of that each file has seen.
-// See decision 43.
+// It uses revisions and not owners of fields, because a file replaces whole objects and would own every field. It is stored
+// beside the object, so that exports do not carry it and a deletion is known too.
 type History struct{ *directoryv1.History }
 
 // Record adds a change. The edit says who made it, and gets its fields.

@@ -19,7 +19,7 @@ import (
 )
 
 // ownCluster keeps a client away from foreign members: those of another cluster that answer at a
-// known address, and removed ones that have come back with their data (decision 40).
+// known address, and removed ones that have come back with their data.
 type ownCluster struct {
 	known atomic.Pointer[knownMembers] // nil: every member counts as own
 	// gone says that no own member answers. The client then takes what answers, because that may

@@ -1,5 +1,5 @@
 // Package steward is `postroad steward`. It makes the pods of one StatefulSet an organisation, and keeps them
-// one while pods and volumes come and go (decision 50).
+// one while pods and volumes come and go.
 //
 // Each pod has two containers. One runs the node, and the other the steward with the pod's member of etcd.
 // Only the steward has a token for Kubernetes. With it, the steward reads the CA from a Secret, and signs
@@ -26,4 +26,16 @@
 //	report.go        troubles, for the log and for doctor
 //	node.go          the start and the stop of the node in the other container
 //	settled.go       whether anything is left to do
+//
+// # Reasons
+//
+// An operator would be a second product, with rights in the whole cluster. Helm cannot make the CA, because Argo CD and
+// Flux render without lookup and would make a new one each time. There is no issuer, so no pod depends on another for
+// its start. The values come from the API server, because kubelet updates a mounted ConfigMap at another time in each
+// pod.
+//
+// A surplus pod that stopped too early is started again, because removing it as lost would strand mail that has no
+// copy. The steward creates that pod itself, since Argo CD would undo a raise of replicas. A Server's GUID follows from
+// its name, so keepers recognise a volume that returns. Only lost volumes, and never silence, lead to a restore of
+// etcd. Pods have no failure domain, because their volumes fail separately even on one machine.
 package steward

@@ -1,6 +1,12 @@
 // Package changes lets a member of etcd make the changes of a node. [Client] is the node's side and
 // [Service] the member's. The member plans with the same code as a node, store/etcd, and commits
-// only what package judge allows. See decision 38.
+// only what package judge allows.
+// docs/contributing/design.md#signed-changes has the reasons.
+//
+// A permit names one node, one call and the digest of one request. The change stores the permit's nonce in its first
+// transaction, so a permit makes only one change, whichever member is asked. The node writes directly only if no member
+// has the service. The member marks each node that has shown that it knows the service, so that an intruder cannot pose
+// as an older node.
 package changes
 
 import (

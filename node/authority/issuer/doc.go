@@ -8,4 +8,8 @@
 // Every node runs an [Issuer] on its admin port. A node without the key refers holders to the node
 // that has it, so a host that was switched off finds an issuer that has moved. Neither side of a
 // renewal needs etcd.
+//
+// A renewal keeps the key, so it writes one file, and no crash leaves a key without its certificate. A stolen key
+// therefore works until it is revoked. Joins and renewals select an ALPN name of their own and never reach the gRPC
+// server, whose calls can thus rely on a verified certificate.
 package issuer

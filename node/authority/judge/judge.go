@@ -1,5 +1,10 @@
 // Package judge decides whether a node may have the directory changed. It is pure: a member of etcd
-// plans the change, and asks [Judge] before it commits. See decision 38.
+// plans the change, and asks [Judge] before it commits.
+//
+// The help desk makes the ordinary calls and is judged by the planned change, so forms and commands need no rules of
+// their own. The judge asks the node's own functions whose an Account is, because each difference in a second
+// derivation would open a privileged Account. The rules are fixed, since a safe set depends on catch-alls, tags,
+// journals and forwarding.
 package judge
 
 import (

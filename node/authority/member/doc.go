@@ -7,5 +7,8 @@
 // does the chores that etcd leaves to its administrator: it joins as a learner, follows the
 // addresses of its peers, and frees space.
 //
+// etcd's own listeners would accept every certificate of the authority, and never check a connection again. etcd has no
+// hook for the connections that it opens to its peers, so a lost member must be removed as well as revoked.
+//
 // The client is store/etcd.
 package member

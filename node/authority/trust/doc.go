@@ -12,4 +12,9 @@
 //
 // Host names are not compared between nodes: nodes move between addresses, and
 // what matters is which node answers, not where.
+//
+// A certificate has a name and no GUID, because a GUID exists only after its Server was created. The host authority is
+// checked here and not by X.509 name constraints, which see only the host part of a URI. The record takes the place of
+// revocation lists, which expire and would need the root's key for each revocation. It is no object, so neither an undo
+// nor a restore takes a revocation back.
 package trust

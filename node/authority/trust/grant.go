@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A grant is a permit that a member of etcd signs for a person who has no key. See decision 44.
+// A grant is a permit that a member of etcd signs for a person who has no key. See package grants.
 
 // GrantCheck says why the holder of a chain may not sign grants for the node of that name.
 type GrantCheck func(signer Name, chain []*x509.Certificate, node string) error

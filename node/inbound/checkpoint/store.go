@@ -4,6 +4,8 @@
 // The sending node names one stored copy of a message by an ID. A recipient counts as taken only under that node and ID, and only
 // once the message is stored as safely as its virtual server demands. Nothing here is durable: a node that has restarted knows
 // nothing, and gets the message again. Forgetting can double a message, but never lose one.
+//
+// Durability would cost all mail a sync. Only nodes may name transfers, because another client could fill the disk.
 package checkpoint
 
 import (

@@ -30,4 +30,7 @@
 // BDAT needs no second goroutine either: the reader that Data gets reads the
 // next command itself when a chunk is used up, and answers those commands that
 // do not end the transfer.
+//
+// The engine reads the PROXY header itself. A library's listener would add a second buffer to each connection, and
+// limits must be counted again for the real client before TLS begins.
 package smtpd

@@ -24,6 +24,9 @@
 // ordered list of settings, in which the first refusal gives the reply and names its setting. At last the content
 // streams to the [Submitter], unless a content step, such as a milter, needs the whole message first.
 //
+// No entry of a list can accept a command, and administrators cannot change the order, so no setting after relay
+// control can open the relay.
+//
 // A change of the configuration makes new rules, which apply to open connections from their next command on. A change
 // of bindings leaves the other sockets open.
 //

@@ -7,5 +7,9 @@
 // confirm it. In all other cases the state is unknown, with the reason and the node. The clocks of two
 // nodes are never compared, and the text of a reply is never read.
 //
-// [Addressed] gives the same states for the addresses that the sender wrote. Decision 49 has the reasons.
+// [Addressed] gives the same states for the addresses that the sender wrote.
+//
+// Any event can be missing, so nothing follows from an event's absence. Syncing the events would slow every message,
+// and a removed node would still take its events along. The sender's addresses travel only as fingerprints, so that a
+// node in the perimeter cannot read the Bcc recipients of other routes.
 package journey

@@ -14,6 +14,9 @@
 //	quoted-printable, base64     stay; octets that have no place in them are encoded or dropped
 //	no MIME at all               becomes text/plain of an unknown 8-bit character set (RFC 1428)
 //
+// A line of more than 998 octets makes a part binary (RFC 2045 section 2.8). Such a part is encoded, because breaking
+// the line would change its content.
+//
 // Not everything can be rewritten. What a signature covers (RFC 1847 section
 // 2.1), parts of messages in pieces (RFC 2046 section 5.2.2.1), and local parts in the header
 // that are not ASCII are refused, with a [Refusal]. A DKIM signature (RFC 6376

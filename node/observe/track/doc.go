@@ -9,7 +9,7 @@
 //
 // The open file has JSON lines, and is named DAY.NUMBER.jsonl by UTC day. When it is full or
 // its day is over, another goroutine closes it: it writes DAY.NUMBER.trk, with compressed blocks
-// and an index, and then removes the lines. Decision 31 describes that format. The oldest files go
+// and an index, and then removes the lines. The oldest files go
 // when they are older than Config.Retention, or when all together exceed Config.MaxBytes. Many that
 // become too old at once (the clock was set, or the node was off) stay for another day.
 //
@@ -18,4 +18,14 @@
 //
 // [Log.Find] reads the files newest first. It asks the index of a closed file, and reads an open
 // file line by line. It stops after [MaxScan] octets (a few seconds) and says that it did.
+//
+// # Closed files
+//
+// Tracking only appends and expires. A database would need compaction and repair, and would compete with the spool for
+// syncs.
+//
+//	file     = segment... contents offset-of-contents   pack.go
+//	segment  = block... and 64 pages of the index       block.go, index.go, keys.go
+//
+// Blocks, pages and the contents are frames with checksums (frame.go), so a damaged block costs only its own events.
 package track

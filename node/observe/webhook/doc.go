@@ -9,5 +9,8 @@
 //
 // A backlog in memory has the keys of a webhook's notes, and says which to send when. It is rebuilt from the notes at the start.
 //
+// An event's ID is a hash of what has happened, so a delivery that a crash repeats keeps its ID. A full backlog drops
+// new events, because refusing mail would let one application's outage stop everybody's mail.
+//
 // event.go has the format, set.go follows the configuration, backlog.go decides, sender.go does the I/O, and request.go signs.
 package webhook

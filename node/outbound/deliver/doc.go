@@ -45,4 +45,7 @@
 // A third goroutine watches TCP's acknowledgements (stall.go). When data stalls, the mail in flight is
 // carried over to another connection that uses small packets, because the likely cause is a path that
 // silently drops large ones (an MTU black hole).
+//
+// TCP_USER_TIMEOUT cannot detect such a stall, because it also ends a connection whose host has closed its window while
+// it works.
 package deliver

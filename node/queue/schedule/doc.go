@@ -54,6 +54,19 @@
 // cannot block other mail. A host that hangs leaves its connections open, so [Scheduler.Doubt] breaks silent connections to a
 // host that link state reports as down. [Scheduler.Watch] is the watchdog for mail that is stuck for other reasons.
 //
+// # Reasons
+//
+// The scheduler counts time and not messages, because one scan can fill a slow WAN link for minutes. A connection for
+// each message would cost six round trips and an authentication, which providers count. A message behind a slow reply
+// is not sent again, because the host may have it already (RFC 1047).
+//
+// Mail in a frozen queue expires, so that a forgotten freeze is reported to the senders. A frozen message does not,
+// because somebody wants to decide about it. The client is not stored with an entry, so turns also apply to mail that
+// was queued before a limit was set.
+//
+// Listings, delay reports and forecasts share their conditions but not their order: they name what happens next, what
+// went wrong, and every obstacle, respectively.
+//
 // # Parts and files
 //
 // Scheduler embeds its parts. A method that needs only one part belongs to that part, and the methods of Scheduler itself

@@ -6,7 +6,7 @@ import "strings"
 const ByQuarantine = "quarantine"
 
 // A stored note can have a kind: kindMark and one of the bytes below precede its author. The kind is stored there because
-// version 0.3.0 reads such a note as an ordinary one, but treats a tag with an unknown field as damaged (decision 30).
+// version 0.3.0 reads such a note as an ordinary one, but treats a tag with an unknown field as damaged.
 const (
 	kindMark = "\x00"
 

@@ -1,5 +1,8 @@
 // Package live keeps the routing table of a running node current. It builds a new table after
 // each change of the configuration or of link state, and can restore earlier ones.
+//
+// A table is built beside the one in use, so decisions take no lock. During a storm of changes, the builder rests after
+// each table. A fixed delay before each table would slow every single failover.
 package live
 
 import (

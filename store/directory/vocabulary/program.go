@@ -8,7 +8,7 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// This file has the rule of decision 53: no program writes back, or calls a backup complete, what it has not understood.
+// This file has one rule: no program writes back, or calls a backup complete, what it has not understood.
 
 // Program is a program that handles objects, with the settings that it knows.
 type Program struct {

@@ -11,9 +11,9 @@ import (
 
 // The keys of gRPC metadata. A stock etcd sends none of them.
 const (
-	// ReadsHashesKey marks the request of a client that understands hashed recipients (decision 25).
+	// ReadsHashesKey marks the request of a client that understands hashed recipients.
 	ReadsHashesKey = "postroad-reads-hashes"
-	// ProposesKey marks the request of a client that has a member make its signed changes (decision 38).
+	// ProposesKey marks the request of a client that has a member make its signed changes.
 	ProposesKey = "postroad-proposes"
 	// RequestKey carries the signed request for the removal of a member.
 	RequestKey = "postroad-request-bin"

@@ -3,4 +3,7 @@
 // freeze the disk: every later write blocks forever, so the files stay unchanged (space.go). A disk that hangs is
 // declared dead after a timeout (watchdog.go, timed.go). table_writer.go buffers writes of tables, Pebble's sorted
 // data files. durable.go creates files and folders crash-safely, and stack.go detects which job of Pebble is calling.
+//
+// Pebble's own watch of the disk does not see reads. Probes decide whether a disk is slow (slow.go), because a node
+// that mail avoids has no syncs to measure.
 package disk

@@ -56,10 +56,10 @@ func newNamespace(t *testing.T) *namespace {
 func needCluster(t *testing.T) {
 	// Without this rule, the test would run in whichever cluster was used last.
 	if os.Getenv("KUBECONFIG") == "" {
-		t.Fatal("KUBECONFIG is not set; let it name a cluster for tests, as docs/contributing/kubernetes.md says")
+		t.Fatal("KUBECONFIG is not set; let it name a cluster for tests, as docs/contributing/testing.md#kubernetes says")
 	}
 	if !strings.Contains(*image, ":") || net.ParseIP(*address) == nil {
-		t.Fatalf("the test needs an image as NAME:TAG and an IP address, not %q and %q; see docs/contributing/kubernetes.md", *image, *address)
+		t.Fatalf("the test needs an image as NAME:TAG and an IP address, not %q and %q; see docs/contributing/testing.md#kubernetes", *image, *address)
 	}
 	if err := harness.Command(t, "", "kubectl", "get", "--raw", "/readyz").Err(); err != nil {
 		t.Fatalf("the cluster that KUBECONFIG names does not answer: %v", err)

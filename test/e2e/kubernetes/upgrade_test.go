@@ -20,7 +20,7 @@ var (
 func TestUpgradeFromThePreviousRelease(t *testing.T) {
 	t.Parallel()
 	if !strings.Contains(*previousImage, ":") || *previousChart == "" {
-		t.Fatalf("the test needs the previous image as NAME:TAG and its chart, not %q and %q; see docs/contributing/kubernetes.md", *previousImage, *previousChart)
+		t.Fatalf("the test needs the previous image as NAME:TAG and its chart, not %q and %q; see docs/contributing/testing.md#kubernetes", *previousImage, *previousChart)
 	}
 	r := newRelease(t)
 	chart := r.chart
