@@ -249,7 +249,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot get or renew the public certificate of {{ $labels.name }}.'
           description: 'Run `postroadctl doctor` to see the cause and its cure.'
-          manual: /usr/share/doc/postroad/acme.md#what-if-an-order-fails
+          manual: /usr/share/doc/postroad/tls.md#when-an-order-fails
 
       - alert: PostroadOutboundDisabled
         expr: postroad_outbound_disabled == 1
@@ -276,7 +276,7 @@ groups:
         annotations:
           summary: 'The import from the LDAP directory {{ $labels.source }} fails or waits for confirmation.'
           description: 'New people get no mail. `postroadctl source list` gives the reason.'
-          manual: /usr/share/doc/postroad/directories.md#what-if-the-ldap-directory-is-down-or-half-empty
+          manual: /usr/share/doc/postroad/directories.md#when-an-import-fails-or-stops
 
       - alert: PostroadRateLimitExceeded
         expr: postroad_rate_limit_exceeded{action!="dry run"} == 1
@@ -284,7 +284,7 @@ groups:
         annotations:
           summary: 'The {{ $labels.per }} {{ $labels.name }} has exceeded a rate limit of {{ $labels.virtual_server }}.'
           description: 'Its mail is deferred or held. A password may be stolen, or a program may be in a loop. Run `postroadctl top limits`.'
-          manual: /usr/share/doc/postroad/virtual-servers.md#who-has-exceeded-a-rate-limit
+          manual: /usr/share/doc/postroad/virtual-servers.md#rate-limits
 
       - alert: PostroadBadmail
         expr: increase(postroad_badmail_total[1h]) > 0
@@ -292,7 +292,7 @@ groups:
         annotations:
           summary: 'The node {{ $labels.instance }} could neither deliver nor bounce a message.'
           description: 'Read the files in the folder badmail of the data folder. They may include journal reports.'
-          manual: /usr/share/doc/postroad/journal.md#send-a-copy-of-all-mail-to-an-archive
+          manual: /usr/share/doc/postroad/rules.md#journal-mail-to-an-archive
 
       - alert: PostroadTrackingIncomplete
         expr: increase(postroad_tracking_dropped_total[1h]) > 0

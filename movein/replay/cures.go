@@ -158,10 +158,10 @@ func (f *finding) whyLetThrough() (why, cure string) {
 	case codeContent:
 		return "by a milter or because of its content", "Add the milter to milters of {vs}, or write a MailRule that tests the header field."
 	case codePregreet:
-		return "because the client failed a test of postscreen", "Add the defect pregreet to checks of {vs}, as docs/checks.md shows, or accept this mail."
+		return "because the client failed a test of postscreen", "Add the defect pregreet to checks of {vs}, as docs/refusing.md shows, or accept this mail."
 	case codeNames:
 		return "because of a check of host names or addresses",
-			"Add the defect to checks of {vs}, as docs/checks.md shows, or accept this mail."
+			"Add the defect to checks of {vs}, as docs/refusing.md shows, or accept this mail."
 	case reasonSize:
 		return "because of its size", "Lower limits.maxMessageSize of {vs}."
 	case "send_as":

@@ -46,7 +46,7 @@ func (a *Answers) checkACMEPort() error {
 	l, err := net.Listen("tcp", ":80")
 	if err != nil {
 		return fmt.Errorf("a public certificate needs port 80: %w; stop the program that has the port, "+
-			"or go on without the certificate and see acme.md in the manual", err)
+			"or go on without the certificate and see tls.md in the manual", err)
 	}
 	return l.Close()
 }

@@ -84,12 +84,12 @@ func endsDelivery(o *object) bool {
 // properties, and stands for their exceptions too.
 var counterparts = []struct{ names, cure string }{
 	{"AttachmentExtensionMatchesWords AttachmentNameMatchesPatterns",
-		"A check of mime-header in a virtual server tests the names of attachments, and submitter = stranger limits it to mail from outside; see checks.md."},
+		"A check of mime-header in a virtual server tests the names of attachments, and submitter = stranger limits it to mail from outside; see refusing.md."},
 	{"AttachmentHasExecutableContent AttachmentContainsWords AttachmentMatchesPatterns AttachmentIs AttachmentProp AttachmentProc",
-		"A milter such as rspamd looks into attachments, and a check of mime-header tests their names; see scanners.md and checks.md."},
+		"A milter such as rspamd looks into attachments, and a check of mime-header tests their names; see scanners.md and refusing.md."},
 	{"AttachmentSizeOver", "A MailRule can test the size of the whole message."},
 	// The words are not converted, because they would also be found by chance in the base64 of an attachment.
-	{"SubjectOrBody", "A MailRule can test header.Subject, and a check of body-line in a virtual server tests the body; see checks.md. " +
+	{"SubjectOrBody", "A MailRule can test header.Subject, and a check of body-line in a virtual server tests the body; see refusing.md. " +
 		"That check does not decode the text, and reads attachments too, so try it with dryRun."},
 	{"BlindCopyTo CopyTo AddToRecipients",
 		"A MailRule with the action journal sends a copy together with its envelope, and a check with the action BCC sends a plain copy."},

@@ -65,7 +65,7 @@ func (c *converter) writeUnits(s *service, setting string) (address string) {
 			"and run `systemctl enable --now " + unit + ".socket`. " + untilServiceRuns)
 	} else {
 		c.NotPossible(setting, "The service in master.cf lacks user= or argv=, so the mail that it checks gets its defaultAction.",
-			"Write systemd units that listen on "+listen+", as docs/checks.md shows.")
+			"Write systemd units that listen on "+listen+", as docs/refusing.md shows.")
 	}
 	return s.kind + ":" + listen
 }

@@ -11,7 +11,7 @@ const Rewriting = "rewriting"
 
 var rewritingCheck = Check{Code: Rewriting, Area: World, Limit: localLimit, Passed: "The rewrite rules apply, and bounces reach somebody.",
 	Impact: Hurts, OfWarning: Advice, Title: "a rewrite rule does not work as intended",
-	Explanation: "The check fails if this node cannot read a [rewrite rule](../rewriting.md). It warns if a rule sends bounces to an address of " +
+	Explanation: "The check fails if this node cannot read a [rewrite rule](../rules.md). It warns if a rule sends bounces to an address of " +
 		"yours that no recipient has, or if a rule is meant for clients whose sender it may not rewrite. It also warns if mail is rewritten to " +
 		"the mailbox with which a connector signs in, while Postroad's own bounces still leave over that connector with the null sender."}
 

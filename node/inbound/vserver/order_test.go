@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -38,19 +39,17 @@ func rulesOf(t *testing.T, objects string) *rules {
 }
 
 func TestReferenceHasTheOrder(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/refusals.md")
+	page, err := os.ReadFile("../../../docs/refusing.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	written := map[string][]string{}
-	heading := ""
-	for line := range strings.Lines(string(page)) {
-		if title, ok := strings.CutPrefix(line, "## "); ok {
-			heading = strings.TrimSpace(title)
-		}
-		if row, ok := strings.CutPrefix(line, "| `"); ok {
-			name := row[:strings.IndexAny(row, "`[ ")] // "checks[N]" and "MailRule NAME" stand for their entries
-			written[heading] = append(written[heading], name)
+	_, table, _ := strings.Cut(string(page), "## Order of the checks\n")
+	quoted := regexp.MustCompile("`([^`]+)`")
+	for line := range strings.Lines(table) {
+		stage, settings, _ := strings.Cut(strings.TrimPrefix(line, "| "), " | ")
+		for _, name := range quoted.FindAllStringSubmatch(settings, -1) {
+			written[stage] = append(written[stage], name[1])
 		}
 	}
 	for command, want := range rulesOf(t, base+fmt.Sprintf(anyVirtualServer, "")).fullOrder.settings() {
