@@ -52,7 +52,7 @@ func TestTablesNameWhatExists(t *testing.T) {
 	}
 }
 
-// A renamed test must not leave a decision or a page without its evidence.
+// A renamed test must not leave a page without its evidence.
 func TestPagesNameTestsThatExist(t *testing.T) {
 	tests := testSources(t)
 	for page, text := range pagesIn(t, "docs/contributing") {

@@ -365,11 +365,12 @@ func within(name, pattern string) bool {
 type goPackage struct {
 	ImportPath string
 	Imports    []string
+	Doc        string
 }
 
 func packages(t *testing.T) []goPackage {
 	t.Helper()
-	out, err := exec.Command("go", "list", "-json=ImportPath,Imports", "./...").Output()
+	out, err := exec.Command("go", "list", "-json=ImportPath,Imports,Doc", "./...").Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}

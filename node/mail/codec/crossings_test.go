@@ -14,9 +14,9 @@ import (
 
 type crossing struct{ hop, takeover, redirect string }
 
-// crossings reads the rows of decision 36, by the fields that they name.
+// crossings reads the rows of testdata/crossings.md, by the fields that they name.
 func crossings(t *testing.T) map[string]crossing {
-	page, err := os.ReadFile("../../../docs/contributing/decisions/0036-what-travels-with-a-message.md")
+	page, err := os.ReadFile("testdata/crossings.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func crossings(t *testing.T) map[string]crossing {
 
 // Every field of an envelope and of a place in a queue has a row. The rows of the envelope agree
 // with the passport, the spool and the envelope of a redirect.
-func TestDecision36IsCompleteAndTrue(t *testing.T) {
+func TestCrossingsAreCompleteAndTrue(t *testing.T) {
 	rows := crossings(t)
 	for prefix, typ := range map[string]reflect.Type{
 		"": reflect.TypeFor[mail.Envelope](), "Tag.": reflect.TypeFor[schedule.Tag](), "Key.": reflect.TypeFor[schedule.Key](),
@@ -43,7 +43,7 @@ func TestDecision36IsCompleteAndTrue(t *testing.T) {
 		for i := range typ.NumField() {
 			name := prefix + typ.Field(i).Name
 			if row, ok := rows[name]; !ok {
-				t.Errorf("%s has no row: decide what it crosses", name)
+				t.Errorf("%s has no row in testdata/crossings.md: decide what it crosses", name)
 			} else if prefix == "" {
 				checkCrossing(t, name, row)
 			}
