@@ -17,6 +17,7 @@ var update = flag.Bool("update", false, "write what is made in the pages of this
 
 func TestReferenceObjects(t *testing.T) {
 	var index, sections strings.Builder
+	groups := printedGroups{}
 	index.WriteString(Header("Kind", "What it is"))
 	for _, kind := range directory.Kinds() {
 		e, err := document.Explain(kind)
@@ -28,12 +29,18 @@ func TestReferenceObjects(t *testing.T) {
 		fmt.Fprintf(&sections, "\n## %s\n\n%s\n\n```yaml\n%s```\n", kind, e.Text, example(t, e))
 		common, rest := e.CommonFields()
 		if len(common) > 0 {
-			sections.WriteString("\nThese are the common fields:\n" + fieldTable(common, kind+".") + "\nThe other fields are needed less often:\n")
+			sections.WriteString("\nThese are the common fields:\n" + groups.table(common, kind+".") + "\nThe other fields are needed less often:\n")
 		}
-		sections.WriteString(fieldTable(rest, kind+"."))
+		sections.WriteString(groups.table(rest, kind+"."))
 		for _, f := range append(common, rest...) {
-			if len(f.Fields) > 0 {
-				fmt.Fprintf(&sections, "\n### %s\n\n%s\n%s", f.Path, f.Text, fieldTable(f.Fields, kind+"."))
+			if len(f.Fields) == 0 {
+				continue
+			}
+			fmt.Fprintf(&sections, "\n### %s\n\n%s\n", f.Path, f.Text)
+			if referral := groups.refer(f); referral != "" {
+				fmt.Fprintf(&sections, "\n%s\n", referral)
+			} else {
+				sections.WriteString(groups.table(f.Fields, kind+"."))
 			}
 		}
 	}
@@ -65,16 +72,53 @@ func example(t *testing.T, kind document.Explanation) string {
 	return b.String()
 }
 
-// fieldTable has a row for each field, and for those of its groups but the topmost, which
+// printedGroups has the path of each group of fields that the page has so far, by the description of its fields.
+// Groups of one type are thus printed apart if their defaults or texts differ.
+type printedGroups map[string]string
+
+// refer returns a sentence that leads to an earlier group with the same fields. If there is none, it returns ""
+// and counts this group as printed.
+func (p printedGroups) refer(group document.Explanation) string {
+	if len(group.Fields) == 0 {
+		return ""
+	}
+	key := describeFields(group)
+	first, printed := p[key]
+	if !printed {
+		p[key] = group.Path
+		return ""
+	}
+	return fmt.Sprintf("It has the same fields as [`%s`](#%s).", first, sectionOf(first))
+}
+
+// describeFields has everything that the page says about the fields of a group, except the group's path.
+func describeFields(group document.Explanation) (text string) {
+	for _, f := range group.Fields {
+		text += fmt.Sprintf("%q", []string{f.Name, f.Type, preset(f), meaning(f), describeFields(f)})
+	}
+	return text
+}
+
+// sectionOf is the anchor of the section that has a group of fields.
+func sectionOf(path string) string {
+	parts := strings.Split(path, ".")
+	return strings.ToLower(parts[0] + parts[1])
+}
+
+// table has a row for each field, and for those of its groups but the topmost, which
 // have tables of their own.
-func fieldTable(fields []document.Explanation, above string) string {
+func (p printedGroups) table(fields []document.Explanation, above string) string {
 	table := Header("Field", "Type", "Default", "Meaning")
 	var add func(document.Explanation)
 	add = func(e document.Explanation) {
 		path := strings.TrimPrefix(e.Path, above)
 		if len(e.Fields) > 0 && !strings.Contains(path, ".") {
-			table += Row(fmt.Sprintf("[`%s`](#%s)", path, strings.ToLower(strings.ReplaceAll(e.Path, ".", ""))), e.Type, "", "See below.")
+			table += Row(fmt.Sprintf("[`%s`](#%s)", path, sectionOf(e.Path)), e.Type, "", "See below.")
 			return
+		}
+		if referral := p.refer(e); referral != "" {
+			e.Text += " " + referral
+			e.Fields = nil
 		}
 		table += Row(Code(path), e.Type, preset(e), meaning(e))
 		for _, f := range e.Fields {
