@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -71,7 +72,9 @@ func anchors(text string) []string {
 }
 
 func TestLinksLeadSomewhere(t *testing.T) {
-	checkLinks(t, pages(t))
+	all := pages(t)
+	maps.Copy(all, pagesIn(t, "deploy", "test"))
+	checkLinks(t, all)
 }
 
 // The Debian package has only the pages for users, in another layout than the repository.
