@@ -86,10 +86,10 @@ func TestLinksOfThePackageLeadSomewhere(t *testing.T) {
 	all := pagesIn(t, doc)
 	checkLinks(t, all)
 	for page, want := range map[string]string{
-		"tour.md":      "[three-sites.yaml](three-sites.yaml)",
-		"upgrade.md":   "[changelog](changelog.gz)",
-		"libraries.md": "routing (`routing/doc.go` in the source code)",
-		"sizing.md":    "(`docs/contributing/testing.md` in the source code)",
+		"tour.md":          "[three-sites.yaml](three-sites.yaml)",
+		"upgrade.md":       "[changelog](changelog.gz)",
+		"reference/api.md": "routing (`routing/doc.go` in the source code)",
+		"sizing.md":        "(`docs/contributing/testing.md` in the source code)",
 	} {
 		if !strings.Contains(all[filepath.Join(doc, page)], want) {
 			t.Errorf("%s lacks %q", page, want)
