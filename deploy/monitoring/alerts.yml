@@ -58,7 +58,7 @@ groups:
         annotations:
           summary: 'The disk of {{ $labels.instance }} does not answer.'
           description: 'Read the kernel''s log on the host. The node exits when the wait reaches diskTimeout.'
-          manual: /usr/share/doc/postroad/troubleshooting.md#the-disk-makes-trouble
+          manual: /usr/share/doc/postroad/troubleshooting.md#the-disk-is-slow-or-damaged
 
       - alert: PostroadDiskFillsUp
         expr: predict_linear(postroad_spool_disk_free_bytes[1h], 4 * 3600) < 0
@@ -211,7 +211,7 @@ groups:
         annotations:
           summary: 'The node {{ $labels.instance }} cannot reach etcd.'
           description: 'Mail still flows, but changes of the configuration do not arrive. Bring back a majority of the members of etcd.'
-          manual: /usr/share/doc/postroad/troubleshooting.md#etcd-is-away
+          manual: /usr/share/doc/postroad/troubleshooting.md#etcd-is-unreachable
 
       - alert: PostroadConfigurationRefused
         expr: postroad_directory_refused > 0
@@ -220,7 +220,7 @@ groups:
         annotations:
           summary: 'The node {{ $labels.instance }} refuses the configuration in etcd.'
           description: 'etcd was emptied or replaced. Restore a backup, or run `postroadctl directory accept`.'
-          manual: /usr/share/doc/postroad/troubleshooting.md#a-node-refuses-the-directory
+          manual: /usr/share/doc/postroad/troubleshooting.md#a-node-refuses-the-configuration
 
       - alert: PostroadCertificateExpires
         # A certificate with a short life is healthy until the last third of it.
@@ -300,7 +300,7 @@ groups:
         annotations:
           summary: 'Message tracking on {{ $labels.instance }} has lost events.'
           description: 'The disk is too slow or full. `postroadctl track` and `postroadctl top` may miss messages.'
-          manual: /usr/share/doc/postroad/troubleshooting.md#the-disk-makes-trouble
+          manual: /usr/share/doc/postroad/troubleshooting.md#the-disk-is-slow-or-damaged
 
       - alert: PostroadQueueStalled
         expr: increase(postroad_queue_stalls_total[1h]) > 0
@@ -308,7 +308,7 @@ groups:
         annotations:
           summary: 'The watchdog of {{ $labels.instance }} has restarted a stuck {{ $labels.kind }}.'
           description: 'The node has recovered. Please report the log line queue_stalled as a bug.'
-          manual: /usr/share/doc/postroad/troubleshooting.md#the-program-has-a-fault
+          manual: /usr/share/doc/postroad/troubleshooting.md#report-a-bug
 
       - alert: PostroadDoctorWarns
         expr: postroad_doctor_findings{result="warn"} > 0

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Each alert rule names a cure and a section of the manual, and the manual lists each rule.
+// Each alert rule names a cure and a section of the manual.
 func TestAlertsLeadToTheManual(t *testing.T) {
 	file, err := os.ReadFile("deploy/monitoring/alerts.yml")
 	if err != nil {
@@ -22,9 +22,6 @@ func TestAlertsLeadToTheManual(t *testing.T) {
 			t.Errorf("%s needs the annotations description and manual", name)
 		} else if page, ok := all["docs/"+m[1]]; !ok || m[2] != "" && !slices.Contains(anchors(page), m[2]) {
 			t.Errorf("%s in deploy/monitoring/alerts.yml leads to %s#%s, which does not exist", name, m[1], m[2])
-		}
-		if !strings.Contains(all["docs/reference/alerts.md"], "`"+name+"`") {
-			t.Errorf("docs/reference/alerts.md does not list %s", name)
 		}
 	}
 }

@@ -98,7 +98,7 @@ func (f *founder) writeChannel(a Answers, p progress) error {
 func (f *founder) tryChannel(ctx context.Context, a Answers) {
 	switch {
 	case a.Channel == "":
-		f.say("- Nobody is told when something goes wrong. To add a channel, see %s.", f.manual("notices.md"))
+		f.say("- Nobody is told when something goes wrong. To add a channel, see %s.", f.manual("monitoring.md"))
 	case a.Channel == channelMail && a.AwaitsProvider():
 		f.say("- When the connector works, run 'postroadctl notify test'. Mail cannot tell you that the provider refuses mail, so add a second channel.")
 	default:

@@ -11,7 +11,7 @@ func addChannel(f *form) error {
 	to := entries(f.ask(field{Name: "to", Label: "Send notices to", Path: "to", Required: true, Lines: true, Example: "oncall@example.net",
 		Help: "One mail address on each line. Choose a mailbox outside this mail system. Mail cannot report that mail itself fails, so add a chat too. " +
 			"The console cannot add a channel for Slack, Teams, ntfy or a webhook, because its URL must be in a file on each host. " +
-			"Root adds such a channel with postroadctl, as the manual's page notices.md describes."}))
+			"Root adds such a channel with postroadctl, as the manual's page monitoring.md describes."}))
 	name := f.ask(field{Name: "name", Label: "Name of the channel", Path: "name", Required: true, Value: "mail", Folded: true})
 	if !f.ready() {
 		return nil

@@ -20,7 +20,7 @@ var channelChecks = []Check{
 		Impact: Advice, Title: "there is no channel for notices",
 		NextStep: "Add a channel, so that you are told when something goes wrong.",
 		Explanation: "The organisation has no Channel, so nobody is told when a check fails, unless Prometheus watches the nodes. " +
-			"[Notices](../notices.md) shows how to add one."},
+			"[Monitoring](../monitoring.md) shows how to add one."},
 	{Code: ChannelFails, Area: World, Limit: localLimit, Cheap: true, Causes: []string{LinkDown, ProviderHold, SmartHost},
 		Passed: "No channel has failed.",
 		Impact: Endangers, Title: "a channel for notices does not work",
@@ -38,7 +38,7 @@ func HasChannel(conf *directory.Configuration, demo bool) []Finding {
 	}
 	const (
 		write   = "Write the URL of Slack, Teams or ntfy into a file that the user postroad can read on each host, and apply a Channel like this one."
-		steps   = "notices.md has the steps, also for mail and heartbeats."
+		steps   = "monitoring.md has the steps, also for mail and heartbeats."
 		channel = "{kind: Channel, name: chat, spec: {type: slack, urlFile: /etc/postroad/chat.url}}"
 	)
 	return []Finding{{Code: NoChannel, Result: Warn, Object: "Organization/" + conf.Organization().Name,

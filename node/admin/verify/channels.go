@@ -12,7 +12,7 @@ import (
 // ChannelsTested returns an error if a node has failed to reach a channel, or if no node has sent to one.
 func ChannelsTested(results []*channelv1.ChannelResult) error {
 	if len(results) == 0 {
-		return errors.New("no node that answered has a Channel to send to; the manual's page notices.md shows how to add one")
+		return errors.New("no node that answered has a Channel to send to; the manual's page monitoring.md shows how to add one")
 	}
 	var failed []string
 	for _, r := range results {

@@ -171,7 +171,7 @@ func TestTheMostSeriousNoticesAreKept(t *testing.T) {
 }
 
 func TestTheManualShowsTheWebhooksJSON(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/notices.md")
+	page, err := os.ReadFile("../../../docs/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Package git follows docs/git.md with real git. The steps that need Docker are in test/e2e/setup.
+// Package git follows docs/configuration.md with real git. The steps that need Docker are in test/e2e/setup.
 package git
 
 import (
@@ -34,7 +34,7 @@ postroadctl() { %q --data %q "$@"; }
 // stepBelow returns the first commands below a heading of the page.
 func stepBelow(t *testing.T, heading string) string {
 	t.Helper()
-	_, section, _ := strings.Cut(harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/git.md")), "## "+heading+"\n")
+	_, section, _ := strings.Cut(harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/configuration.md")), "## "+heading+"\n")
 	block := regexp.MustCompile("(?ms)^```sh\n(.*?)^```").FindStringSubmatch(section)
 	if block == nil {
 		t.Fatalf("the page has no commands below %q", heading)
@@ -60,10 +60,10 @@ func TestEndingDriftKeepsTheCommitThatWaits(t *testing.T) {
 		t.Helper()
 		cluster.Apply(fmt.Sprintf("{kind: Schedule, name: night, spec: {open: [%q]}}", open), "--overwrite").OK(t)
 	}
-	apply := stepBelow(t, "How do I apply a change?")
-	endDrift := stepBelow(t, "How do I end drift?")
+	apply := stepBelow(t, "Apply a commit")
+	endDrift := stepBelow(t, "Resolve drift")
 	run(0, "git init -q -b main && git config user.name Ada && git config user.email ada@example.test")
-	run(0, stepBelow(t, "How do I start?"))
+	run(0, stepBelow(t, "Export the configuration"))
 
 	commit("08:00", "07:00")
 	drift("Mon-Fri 21:00-23:00")

@@ -73,7 +73,7 @@ func TestMoveFromIIS(t *testing.T) {
 	harness.Shows(t, time.Minute, s.prints(t, move[0]), "SEND", pat)
 	// The interface of the test's network has no ARP, so arping in move[2] has nothing to announce.
 	harness.Shows(t, time.Minute, s.prints(t, move[3]), "scanner-2", "10.1.0.25")
-	back := guide["The way back"].commands
+	back := guide["Roll back"].commands
 	s.changeAddress(t, back[0])
 	s.follow(t, back[1:])
 	if s.run(t, send).Code == 0 {

@@ -28,13 +28,15 @@ postroadctl() {
 }
 `
 
-// The commands of docs/git.md run as they are printed, against a host that `init` has made.
+// The steps for git in docs/configuration.md run as they are printed, against a host that `init` has made.
 func TestGitPage(t *testing.T) {
 	if *image == "" {
 		t.Skip("needs Docker and -image; `make test-docker` runs it")
 	}
+	page := harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/configuration.md"))
+	_, section, _ := strings.Cut(page, "## Keep the configuration in git\n")
 	var steps []string
-	for _, m := range regexp.MustCompile("(?ms)^```sh\n(.*?)^```").FindAllStringSubmatch(harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/git.md")), -1) {
+	for _, m := range regexp.MustCompile("(?ms)^```sh\n(.*?)^```").FindAllStringSubmatch(section, -1) {
 		steps = append(steps, m[1])
 	}
 	if len(steps) != 8 {

@@ -20,8 +20,8 @@ func TestChangesOfTheGuides(t *testing.T) {
 	h.start("sudo postroad init --foreground --domain example.com --hostname mail.example.test --admin ada").says(setUp)
 	h.env = []string{harness.Editor}
 	h.write("/run/secrets/scanner", "q7Zr+Lw0/xUe5tKp2Nbd\n")
-	for _, page := range []string{"internet-mail", "concepts", "recipients", "smtp-auth", "tls", "virtual-servers", "refusing", "scanners", "programs",
-		"providers#Sending limits", "dkim", "rules", "queues", "tracking", "logs-and-traces", "probes", "second-copy"} {
+	for _, page := range []string{"internet-mail", "configuration", "recipients", "smtp-auth", "tls", "virtual-servers", "refusing", "scanners", "programs",
+		"providers#Sending limits", "dkim", "rules", "queues", "tracking", "monitoring#Test mail flow with probes", "second-copy"} {
 		if h.follow(page) == 0 {
 			t.Errorf("%s has no example that this test understands", page)
 		}
