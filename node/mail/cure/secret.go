@@ -23,9 +23,9 @@ func ReplaceSecret(at container.Place, file string) string {
 		return "put the new value into a Kubernetes Secret, list that Secret in secrets in the values of the chart, and name " +
 			podSecrets + "NAME/KEY in place of " + file
 	case at.Kind == container.Image && isCopy(at, file):
-		return "write the new value into the file that is mounted as POSTROAD_PROVIDER_SECRET_FILE, and restart the container"
+		return "write the new value into the file that is mounted as POSTROAD_PROVIDER_SECRET_FILE, and restart the container if your editor has replaced the file"
 	case at.Kind == container.Image:
-		return "write the new value into the file that is mounted as " + file + ", and restart the container"
+		return "write the new value into the file that is mounted as " + file + ", and restart the container if your editor has replaced the file"
 	case isCopy(at, file):
 		return "save the new value in a file FILE, and run `sudo postroad reconfigure --provider-secret-file FILE` on each server that signs in; " +
 			"if you have made " + file + " yourself, write the new value into it instead"

@@ -13,7 +13,7 @@ import (
 
 // The ends of the cures for a container.
 const (
-	intoMountedFile = `[Ww]rite the new value into the file that is mounted as (\w+), and restart the container\.`
+	intoMountedFile = `[Ww]rite the new value into the file that is mounted as (\w+), and restart the container if your editor has replaced the file\.`
 	makeAgain       = `, and make the container again with the same volume\.$`
 )
 
