@@ -65,17 +65,24 @@ func explain(client string) string {
 	return "postroadctl route explain " + pat + " --sender " + scanner + " --client " + client
 }
 
+// quickStartText returns a page up to the end of its section "Quick start", or all of a page that has no such section.
+func quickStartText(t *testing.T, page string) string {
+	introduction, rest, _ := strings.Cut(harness.ReadFile(t, filepath.Join(harness.Root(t), "docs", page)), "\n## Quick start\n")
+	steps, _, _ := strings.Cut(rest, "\n## ")
+	return introduction + steps
+}
+
 func TestQuickStartsAreShort(t *testing.T) {
-	for _, name := range []string{"quick-start.md", "quick-start-docker.md", "quick-start-kubernetes.md"} {
-		if size := len(harness.ReadFile(t, filepath.Join(harness.Root(t), "docs", name))); size > 4500 {
+	for _, name := range []string{"quick-start.md", "containers.md", "kubernetes.md"} {
+		if size := len(quickStartText(t, name)); size > 4500 {
 			t.Errorf("%s has %d bytes, want about 4,000", name, size)
 		}
 	}
 }
 
 func TestOneRelayTakesOneCommandAndNoTheory(t *testing.T) {
-	for _, name := range []string{"quick-start.md", "quick-start-docker.md"} {
-		page := harness.ReadFile(t, filepath.Join(harness.Root(t), "docs", name))
+	for _, name := range []string{"quick-start.md", "containers.md"} {
+		page := quickStartText(t, name)
 		harness.Has(t, strings.ToLower(harness.OneLine(page)), "!routing group", "!bridgehead", "!etcd", "!```yaml")
 		if commands := readGuide(t, name)["2. Start the relay"].commands; len(commands) != 1 {
 			t.Errorf("%s starts the relay with the commands %q, want one", name, commands)
