@@ -27,5 +27,8 @@ relink ../ "$doc"/reference/*.md
 
 # node.yaml names this page. Another text in node.yaml would make dpkg ask at each upgrade which file to keep.
 ln -s install.md "$doc/deploy.md"
-# Copies of the alert rules of 0.4.0 name this page.
+# Copies of the alert rules of earlier versions name these pages.
 ln -s providers.md "$doc/provider-limits.md"
+ln -s tls.md "$doc/acme.md"
+ln -s rules.md "$doc/journal.md"
+ln -s queues.md "$doc/quarantine.md"
