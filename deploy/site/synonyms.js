@@ -11,14 +11,14 @@ const SYNONYMS = [
   ["another smart host", "SendGrid, Mailgun, Mailjet, Postmark, SMTP2GO, Brevo"],
   ["Kubernetes", "k8s, k3s"],
   ["Let's Encrypt", "letsencrypt, lets encrypt"],
-  ["monitor script", "Nagios, Icinga, Zabbix, Checkmk"],
+  ["Nagios", "Icinga, Checkmk"],
 
   // Mail
   ["smart host", "smarthost"],
   ["bounce", "NDR"],
   ["DSN bounces", "DSN"],
   ["catch-all", "catchall"],
-  ["stuck waiting queue", "stuck mail, mail stuck"],
+  ["stuck queued queue", "stuck mail, mail stuck"],
   ["throttle throttling sending limits", "throttle, throttling"],
   ["rate limit", "ratelimit"],
   ["journal archive", "archiving, journaling"],
@@ -43,7 +43,7 @@ const SYNONYMS = [
   ["OpenID single sign-on", "SSO, SAML, MFA, 2FA"],
 
   // Operation
-  ["availability failover second relay", "HA, high availability"],
+  ["high availability", "HA"],
   ["failover", "fail-over, fallback relay"],
   ["firewall port ports", "firewall"],
   ["uninstall remove", "uninstall"],

@@ -105,13 +105,13 @@ func TestSite(t *testing.T) {
 	tab.Open(home)
 	tab.See("The Postroad manual")
 	// The search library would read the colon and the dash as operators.
-	harness.Has(t, fmt.Sprint(search(tab, "grpcurl: -plaintext")), home+"grpc.html")
+	harness.Has(t, fmt.Sprint(search(tab, "grpcurl: -plaintext")), home+"reference/api.html")
 	photograph(tab, "search")
 	staysAtHome()
 	tab.Open(home)
-	harness.Has(t, fmt.Sprint(search(tab, "O365")), home+"printers.html")
+	harness.Has(t, fmt.Sprint(search(tab, "O365")), home+"microsoft-365.html")
 	checkSearches(t, tab)
-	for _, page := range []string{"grpc.html", "source/", "reference/syntax.html"} {
+	for _, page := range []string{"reference/api.html", "source/", "reference/syntax.html"} {
 		tab.Open(home + page)
 		tab.Wait(`document.querySelector('.md-nav--primary a[href$="dkim.html"]')`)
 		photograph(tab, strings.TrimSuffix(filepath.Base(page), ".html"))
