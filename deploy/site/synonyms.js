@@ -31,6 +31,7 @@ const SYNONYMS = [
   ["printers", "MFP, MFD, copier"],
 
   // Protection
+  ["avoid open relay", "open relay"],
   ["whitelist", "allowlist"],
   ["blacklist block", "blacklist, denylist"],
   ["DNS block list", "DNSBL, RBL"],
