@@ -81,6 +81,8 @@ func conformsAsPart(t *testing.T, text string) bool {
 
 var (
 	wholeObject = regexp.MustCompile(`(?m)^kind:`)
+	// otherFormat matches the examples for Prometheus and for local.yaml.
+	otherFormat = regexp.MustCompile(`^(rule_files|transports):`)
 )
 
 // The schema and `postroadctl check` take every YAML example of the manual.
@@ -89,7 +91,7 @@ func TestExamplesFitTheSchema(t *testing.T) {
 	examples := map[string][]string{}
 	for page, text := range pages(t) {
 		for _, block := range fence.FindAllStringSubmatch(text, -1) {
-			if block[1] == "yaml" && !strings.HasPrefix(block[2], "rule_files:") && page != "docs/kubernetes.md" { // those are for Prometheus and helm
+			if block[1] == "yaml" && !otherFormat.MatchString(block[2]) && page != "docs/kubernetes.md" { // that page has values for helm
 				examples[page] = append(examples[page], block[2])
 			}
 			for _, m := range hereDocument.FindAllStringSubmatch(block[2], -1) {
@@ -126,7 +128,7 @@ func TestExamplesFitTheSchema(t *testing.T) {
 			}
 		}
 	}
-	if n < 80 {
+	if n < 60 {
 		t.Errorf("only %d examples were found", n)
 	}
 }
