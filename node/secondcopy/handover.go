@@ -14,6 +14,7 @@ import (
 
 // A node that leaves the organisation copies all its mail to a node that stays, whatever the mode, and then asks that
 // keeper to take it over. A takeover carries everything that is known of a message, and survives a crash of either side.
+// SMTP would carry neither holds nor freezes. A plain drain hands nothing over, because it often only precedes a reboot.
 
 const (
 	// ownTurn is the time that the queues get to deliver mail themselves: after the node has begun to leave, and between

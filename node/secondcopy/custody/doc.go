@@ -30,6 +30,15 @@
 //	taken it over     has the message                                  the owner relinquishes the message
 //	nothing           has the message                                  the message is copied
 //
+// # Reasons
+//
+//   - A record of each finished message would cost a write, and would miss a disk that was rolled back. Marks do neither.
+//   - Copies are read from the owner's spool, so that new mail, bounces and late copies share one path.
+//   - Copies have their own spool, which keeps them out of the ledger and the queues. A copy is verified when it is needed.
+//   - An owner uses one keeper at a time, so that simultaneous copies share a request and a sync.
+//   - A takeover needs no vote, because mail must flow without etcd, and a duplicate is better than a loss.
+//   - Copies cost throughput and disk, so they are off until `postroad init` or an administrator turns them on.
+//
 // # Files
 //
 //	owner.go     the owner's messages: which need a copy, and which keeper holds each copy
