@@ -203,7 +203,7 @@ func wrong(flags map[string][]string, program, rest string) string {
 		return "no such command"
 	}
 	for _, w := range words {
-		f, _, _ := strings.Cut(w, "=")
+		f, _, _ := strings.Cut(strings.TrimSuffix(w, `"`), "=") // the whole command may stand in quotes
 		if len(f) > 1 && f[0] == '-' && f != "--" && !slices.Contains(own, f) && !slices.Contains(flags[program], f) {
 			return "no flag " + f
 		}
