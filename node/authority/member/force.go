@@ -29,7 +29,8 @@ const (
 // data that it has. The member must run under [Serve], or be started while the call waits. It
 // obeys only while it has no majority. kept is the folder with a copy of its earlier state.
 //
-// The other members count as removed, and stop when they reach this member again.
+// The other members count as removed, and stop when they reach this member again. Two of them that
+// reach only each other still form a quorum, which the nodes on their own hosts may use.
 func ForceNewCluster(ctx context.Context, dir string) (kept string, err error) {
 	if !HasData(dir) {
 		return "", fmt.Errorf("the member of etcd in %s has no data, so it cannot go on alone; use a host whose member has survived, or a backup", dir)

@@ -85,6 +85,7 @@ func (a *admission) identify(ctx context.Context, shown *presented) (c caller, e
 	case c.server != nil || a.roster.awaits(c):
 		c.standing = isJoiner
 	case c.Issued.Before(a.departures.last()) && !a.emptied(ctx):
+		// A hand-made certificate does not say which member it belongs to, so it may be that of the removed one.
 		return c, departedError{fmt.Errorf("%w (%s), no member of etcd uses it, and it is older than the last removal of a host; "+
 			"for a node, apply its Server; for a member, issue the certificate again", protocol.ErrNoServer, c.Name)}
 	default:
