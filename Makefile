@@ -136,7 +136,7 @@ race: $(if $(ONLY),,peers c-compiler) ## unit and integration under the race det
 test-docker: image peers ## the container image, Compose and the guides that use them; needs Docker
 	$(LONG) ./test/e2e/setup -run 'TestContainer|TestCompose|TestGitPage' -image $(IMAGE)
 
-# RUNS divides the random steps among namespaces. docs/contributing/kubernetes.md says what the cluster needs.
+# RUNS divides the random steps among namespaces. docs/contributing/testing.md#kubernetes says what the cluster needs.
 RUNS ?= 2
 PREVIOUS_IMAGE ?= postroad:previous
 PREVIOUS_DEPLOY := $(BIN)/_deploy-$(PREVIOUS)
@@ -270,10 +270,10 @@ cover: ## statement coverage of unit and integration; needs root and the peers
 	$(GO) test $(TAGS) -coverprofile $(BIN)/cover.out $(UNIT)
 	$(GO) tool cover -func $(BIN)/cover.out | tail -1
 
-year: build $(PACKERS) peers ## changes and accidents on hosts with systemd; see docs/contributing/year.md
+year: build $(PACKERS) peers ## changes and accidents on hosts with systemd; see docs/contributing/testing.md
 	$(LONG) ./test/e2e/year -run TestYear -v $(YEAR)
 
-# These are the sizes of `make nightly`. docs/contributing/README.md names larger ones.
+# These are the sizes of `make nightly`. docs/contributing/testing.md names larger ones.
 SEEDS ?= 4000
 KILLS ?= 300
 ACCIDENTS ?= 2

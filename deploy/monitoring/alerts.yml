@@ -32,7 +32,7 @@ groups:
         annotations:
           summary: 'Mail comes in, but none was delivered or sent for 30 minutes.'
           description: 'Run `postroadctl doctor`. `postroadctl queue list` says what the mail waits for.'
-          manual: /usr/share/doc/postroad/queues.md#why-is-this-message-waiting
+          manual: /usr/share/doc/postroad/queues.md#find-out-why-a-message-is-queued
 
       - alert: PostroadMailRefused
         expr: postroad_back_pressure_level == 2
@@ -58,7 +58,7 @@ groups:
         annotations:
           summary: 'The disk of {{ $labels.instance }} does not answer.'
           description: 'Read the kernel''s log on the host. The node exits when the wait reaches diskTimeout.'
-          manual: /usr/share/doc/postroad/troubleshooting.md#the-disk-makes-trouble
+          manual: /usr/share/doc/postroad/troubleshooting.md#the-disk-is-slow-or-damaged
 
       - alert: PostroadDiskFillsUp
         expr: predict_linear(postroad_spool_disk_free_bytes[1h], 4 * 3600) < 0
@@ -67,7 +67,7 @@ groups:
         annotations:
           summary: 'The disk of {{ $labels.instance }} will be full within four hours.'
           description: 'Free some space. `postroadctl queue shape` shows whether waiting mail fills the disk.'
-          manual: /usr/share/doc/postroad/queues.md#where-does-mail-pile-up
+          manual: /usr/share/doc/postroad/queues.md#see-what-is-queued
 
       - alert: PostroadLedgerOff
         expr: postroad_ledger_off != 0
@@ -76,7 +76,7 @@ groups:
         annotations:
           summary: 'The node {{ $labels.instance }} has more or less mail than it should.'
           description: 'Run `postroadctl node ledger`, and report its output as a bug.'
-          manual: /usr/share/doc/postroad/queues.md#was-any-mail-lost
+          manual: /usr/share/doc/postroad/queues.md#check-that-no-mail-was-lost
 
       - alert: PostroadMailLost
         expr: postroad_spool_lost_messages > 0
@@ -92,7 +92,7 @@ groups:
         annotations:
           summary: 'The node {{ $labels.instance }} has mail that it cannot read or that caused a crash.'
           description: 'The mail stays in quarantine until you release or delete it.'
-          manual: /usr/share/doc/postroad/quarantine.md#release-damaged-mail-from-quarantine
+          manual: /usr/share/doc/postroad/queues.md#recover-damaged-mail
 
       - alert: PostroadSecondCopyRefusesMail
         expr: increase(postroad_second_copy_refused_total[5m]) > 0
@@ -119,7 +119,7 @@ groups:
         annotations:
           summary: 'Mail for the smart host of {{ or $labels.connector $labels.instance }} is held, with the cause {{ $labels.cause }}.'
           description: 'Run `postroadctl doctor`, which prints the cure. The mail leaves by itself when the cause is gone.'
-          manual: /usr/share/doc/postroad/providers.md#what-if-the-provider-refuses-my-account
+          manual: /usr/share/doc/postroad/providers.md#when-the-provider-refuses-mail
 
       - alert: PostroadDoctorFails
         expr: postroad_doctor_findings{result="fail"} > 0
@@ -160,7 +160,7 @@ groups:
         annotations:
           summary: 'Mail on {{ $labels.instance }} has waited for {{ $value | humanizeDuration }} ({{ $labels.kind }}).'
           description: '`postroadctl queue list` says what the mail waits for.'
-          manual: /usr/share/doc/postroad/queues.md#why-is-this-message-waiting
+          manual: /usr/share/doc/postroad/queues.md#find-out-why-a-message-is-queued
 
       - alert: PostroadManyErrors
         expr: |
@@ -211,7 +211,7 @@ groups:
         annotations:
           summary: 'The node {{ $labels.instance }} cannot reach etcd.'
           description: 'Mail still flows, but changes of the configuration do not arrive. Bring back a majority of the members of etcd.'
-          manual: /usr/share/doc/postroad/troubleshooting.md#etcd-is-away
+          manual: /usr/share/doc/postroad/troubleshooting.md#etcd-is-unreachable
 
       - alert: PostroadConfigurationRefused
         expr: postroad_directory_refused > 0
@@ -220,7 +220,7 @@ groups:
         annotations:
           summary: 'The node {{ $labels.instance }} refuses the configuration in etcd.'
           description: 'etcd was emptied or replaced. Restore a backup, or run `postroadctl directory accept`.'
-          manual: /usr/share/doc/postroad/troubleshooting.md#a-node-refuses-the-directory
+          manual: /usr/share/doc/postroad/troubleshooting.md#a-node-refuses-the-configuration
 
       - alert: PostroadCertificateExpires
         # A certificate with a short life is healthy until the last third of it.
@@ -249,7 +249,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot get or renew the public certificate of {{ $labels.name }}.'
           description: 'Run `postroadctl doctor` to see the cause and its cure.'
-          manual: /usr/share/doc/postroad/acme.md#what-if-an-order-fails
+          manual: /usr/share/doc/postroad/tls.md#when-an-order-fails
 
       - alert: PostroadOutboundDisabled
         expr: postroad_outbound_disabled == 1
@@ -258,7 +258,7 @@ groups:
         annotations:
           summary: 'Outbound mail is still disabled on {{ $labels.instance }}.'
           description: 'Run `postroadctl node outbound enable NODE` when the work is done.'
-          manual: /usr/share/doc/postroad/queues.md#delete-hold-or-redirect-mail
+          manual: /usr/share/doc/postroad/queues.md#hold-redirect-or-delete-mail
 
       - alert: PostroadSecondCopyMissing
         expr: postroad_second_copy_missing_messages > 0 or postroad_second_copy_unavailable == 1
@@ -276,7 +276,7 @@ groups:
         annotations:
           summary: 'The import from the LDAP directory {{ $labels.source }} fails or waits for confirmation.'
           description: 'New people get no mail. `postroadctl source list` gives the reason.'
-          manual: /usr/share/doc/postroad/directories.md#what-if-the-ldap-directory-is-down-or-half-empty
+          manual: /usr/share/doc/postroad/directories.md#when-an-import-fails-or-stops
 
       - alert: PostroadRateLimitExceeded
         expr: postroad_rate_limit_exceeded{action!="dry run"} == 1
@@ -284,7 +284,7 @@ groups:
         annotations:
           summary: 'The {{ $labels.per }} {{ $labels.name }} has exceeded a rate limit of {{ $labels.virtual_server }}.'
           description: 'Its mail is deferred or held. A password may be stolen, or a program may be in a loop. Run `postroadctl top limits`.'
-          manual: /usr/share/doc/postroad/virtual-servers.md#who-has-exceeded-a-rate-limit
+          manual: /usr/share/doc/postroad/virtual-servers.md#rate-limits
 
       - alert: PostroadBadmail
         expr: increase(postroad_badmail_total[1h]) > 0
@@ -292,7 +292,7 @@ groups:
         annotations:
           summary: 'The node {{ $labels.instance }} could neither deliver nor bounce a message.'
           description: 'Read the files in the folder badmail of the data folder. They may include journal reports.'
-          manual: /usr/share/doc/postroad/journal.md#send-a-copy-of-all-mail-to-an-archive
+          manual: /usr/share/doc/postroad/rules.md#journal-mail-to-an-archive
 
       - alert: PostroadTrackingIncomplete
         expr: increase(postroad_tracking_dropped_total[1h]) > 0
@@ -300,7 +300,7 @@ groups:
         annotations:
           summary: 'Message tracking on {{ $labels.instance }} has lost events.'
           description: 'The disk is too slow or full. `postroadctl track` and `postroadctl top` may miss messages.'
-          manual: /usr/share/doc/postroad/troubleshooting.md#the-disk-makes-trouble
+          manual: /usr/share/doc/postroad/troubleshooting.md#the-disk-is-slow-or-damaged
 
       - alert: PostroadQueueStalled
         expr: increase(postroad_queue_stalls_total[1h]) > 0
@@ -308,7 +308,7 @@ groups:
         annotations:
           summary: 'The watchdog of {{ $labels.instance }} has restarted a stuck {{ $labels.kind }}.'
           description: 'The node has recovered. Please report the log line queue_stalled as a bug.'
-          manual: /usr/share/doc/postroad/troubleshooting.md#the-program-has-a-fault
+          manual: /usr/share/doc/postroad/troubleshooting.md#report-a-bug
 
       - alert: PostroadDoctorWarns
         expr: postroad_doctor_findings{result="warn"} > 0

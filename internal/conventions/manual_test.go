@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -71,7 +72,9 @@ func anchors(text string) []string {
 }
 
 func TestLinksLeadSomewhere(t *testing.T) {
-	checkLinks(t, pages(t))
+	all := pages(t)
+	maps.Copy(all, pagesIn(t, "deploy", "test"))
+	checkLinks(t, all)
 }
 
 // The Debian package has only the pages for users, in another layout than the repository.
@@ -83,10 +86,10 @@ func TestLinksOfThePackageLeadSomewhere(t *testing.T) {
 	all := pagesIn(t, doc)
 	checkLinks(t, all)
 	for page, want := range map[string]string{
-		"tour.md":      "[three-sites.yaml](three-sites.yaml)",
-		"upgrade.md":   "[changelog](changelog.gz)",
-		"libraries.md": "routing (`routing/doc.go` in the source code)",
-		"sizing.md":    "(`docs/contributing/performance.md` in the source code)",
+		"tour.md":          "[three-sites.yaml](three-sites.yaml)",
+		"upgrade.md":       "[changelog](changelog.gz)",
+		"reference/api.md": "routing (`routing/doc.go` in the source code)",
+		"sizing.md":        "(`docs/contributing/testing.md` in the source code)",
 	} {
 		if !strings.Contains(all[filepath.Join(doc, page)], want) {
 			t.Errorf("%s lacks %q", page, want)
@@ -122,7 +125,7 @@ func TestNoPageAppliesTheFileOfInit(t *testing.T) {
 	stale := regexp.MustCompile(`(apply|diff) +-f /etc/postroad/organization.yaml|your\s+organisation\s+file`)
 	for page, text := range pages(t) {
 		if found := stale.FindString(text); found != "" {
-			t.Errorf("%s says %q; use `postroadctl patch`, as in docs/concepts.md", page, found)
+			t.Errorf("%s says %q; use `postroadctl patch`, as in docs/configuration.md", page, found)
 		}
 	}
 }
@@ -200,7 +203,7 @@ func wrong(flags map[string][]string, program, rest string) string {
 		return "no such command"
 	}
 	for _, w := range words {
-		f, _, _ := strings.Cut(w, "=")
+		f, _, _ := strings.Cut(strings.TrimSuffix(w, `"`), "=") // the whole command may stand in quotes
 		if len(f) > 1 && f[0] == '-' && f != "--" && !slices.Contains(own, f) && !slices.Contains(flags[program], f) {
 			return "no flag " + f
 		}

@@ -153,8 +153,8 @@ var worldChecks = []Check{
 		Impact: Hurts, OfWarning: Endangers, Title: "the sign-in at a smart host fails",
 		Explanation: "Each bridgehead signs in once, at the first smart host that answers. To keep the account from being locked, " +
 			"a refused password is not tried again for five minutes, even after a restart, unless the password file or the connector changes. " +
-			"Each node also [signs in by itself](../providers.md#when-is-the-sign-in-tested) at its start and after such a change. " +
-			"With [OAuth](../providers.md#what-if-the-sign-in-fails), the check requests a new token, " +
+			"Each node also signs in by itself at its start and after such a change. " +
+			"With OAuth, the check requests a new token, " +
 			"so it finds an expired secret while the token in use still works."},
 	smartHostRecoveredCheck,
 	smartHostSizeCheck,
@@ -164,12 +164,12 @@ var worldChecks = []Check{
 		Explanation: "The node applies its relay rules to addresses from all over the Internet, without opening a connection. " +
 			"It tries a foreign domain, and sender-specified routing with `%`, `!` and a quoted `@` at your own, shared and relayed domains. " +
 			"An open relay is a failure on a public address. On a private address it is a warning, because a firewall may protect it. " +
-			"In a container, the check also warns if the [default gateway](../containers.md#which-clients-may-relay) may relay. " +
-			"It warns too if clients have come from the [container's own address](../containers.md#how-do-i-run-it-in-rootless-podman) " +
+			"In a container, the check also warns if the [default gateway](../containers.md#avoid-an-open-relay) may relay. " +
+			"It warns too if clients have come from the [container's own address](../containers.md#avoid-an-open-relay) " +
 			"in the last seven days, and a network lets that address relay."},
 	{Code: ForwardedClients, Area: World, Limit: localLimit, Cheap: true, Passed: "No client was refused at a container's own address since the node started.",
 		Impact: Hurts, Title: "a forwarder hides the addresses of clients",
-		Explanation: "[Rootless Podman](../containers.md#how-do-i-run-it-in-rootless-podman) forwards all clients of a published port from the container's " +
+		Explanation: "[Rootless Podman](../containers.md#avoid-an-open-relay) forwards all clients of a published port from the container's " +
 			"own address, so relay networks and devices cannot match them. The check warns for seven days after such a client was refused, " +
 			"or until the node restarts."},
 	{Code: WideNetworks, Area: World, Limit: localLimit, Cheap: true, Causes: []string{OpenRelay}, Passed: "Only narrow or private networks are trusted.",
@@ -218,11 +218,11 @@ var worldChecks = []Check{
 	{Code: PasswordEnding, Area: World, Limit: localLimit, Cheap: true, Passed: "Nothing signs in to a mailbox of Microsoft 365 with a password.",
 		Impact: Endangers, Title: "Microsoft 365 is ending passwords for SMTP",
 		Explanation: "A connector or a virtual server signs in to a mailbox of Microsoft 365 with a password. " +
-			"[Such passwords are off by default](../providers.md#what-if-i-sign-in-to-microsoft-365-with-a-password) from the end of December 2026, " +
+			"[Such passwords are off by default](../microsoft-365.md#if-you-still-use-a-password) from the end of December 2026, " +
 			"and Microsoft will later remove them. The check goes by the preset or by the name of the smart host."},
 	{Code: OutsideRecipients, Area: World, Limit: localLimit, Cheap: true, Passed: "No connector hands mail for every domain to High Volume Email.",
 		Impact: Endangers, Title: "High Volume Email would get outside recipients",
-		Explanation: "Microsoft's [High Volume Email](../providers.md#how-do-i-use-high-volume-email) takes only recipients inside your tenant. " +
+		Explanation: "Microsoft's [High Volume Email](../microsoft-365.md#microsofts-high-volume-email) takes only recipients inside your tenant. " +
 			"The check warns if its connector has the address space `*`, because mail for other domains would be refused."},
 	{Code: NoSecondCopy, Area: World, Limit: localLimit, Cheap: true, Passed: "Second copies are set up, declined, or not possible.",
 		Impact: Advice, Title: "second copies are not set up",
@@ -282,5 +282,5 @@ var storeChecks = []Check{
 		Explanation: "A server with `signIn` needs a console that is switched on. For OpenID Connect, the node reads " +
 			"the client secret's file, and both the node and one member of etcd fetch the provider's signing keys. For LDAP, that member signs in " +
 			"with the source's credentials and looks for the groups. No person's password is tried, and only a sign-in shows whether the client secret " +
-			"is right. The check fails if Active Directory hides the state of users. See [signing in](../sign-in.md#why-can-somebody-not-sign-in)."},
+			"is right. The check fails if Active Directory hides the state of users. See [signing in](../users.md#if-sign-in-fails)."},
 }

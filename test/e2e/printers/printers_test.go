@@ -1,11 +1,12 @@
 //go:build integration
 
-// Package printers follows quick-start.md, printers.md, second-relay.md and move-from-iis.md, with the commands
+// Package printers follows quick-start.md, providers.md, cluster.md and move-from-iis.md, with the commands
 // and the YAML of those pages, against stand-ins that have the providers' host names.
 package printers
 
 import (
 	"cmp"
+	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -66,17 +67,24 @@ func explain(client string) string {
 	return "postroadctl route explain " + pat + " --sender " + scanner + " --client " + client
 }
 
+// quickStartText returns a page up to the end of its section "Quick start", or all of a page that has no such section.
+func quickStartText(t *testing.T, page string) string {
+	introduction, rest, _ := strings.Cut(harness.ReadFile(t, filepath.Join(harness.Root(t), "docs", page)), "\n## Quick start\n")
+	steps, _, _ := strings.Cut(rest, "\n## ")
+	return introduction + steps
+}
+
 func TestQuickStartsAreShort(t *testing.T) {
-	for _, name := range []string{"quick-start.md", "quick-start-docker.md", "quick-start-kubernetes.md", "quick-start-sites.md"} {
-		if size := len(harness.ReadFile(t, filepath.Join(harness.Root(t), "docs", name))); size > 4500 {
+	for _, name := range []string{"quick-start.md", "containers.md", "kubernetes.md"} {
+		if size := len(quickStartText(t, name)); size > 4500 {
 			t.Errorf("%s has %d bytes, want about 4,000", name, size)
 		}
 	}
 }
 
 func TestOneRelayTakesOneCommandAndNoTheory(t *testing.T) {
-	for _, name := range []string{"quick-start.md", "quick-start-docker.md"} {
-		page := harness.ReadFile(t, filepath.Join(harness.Root(t), "docs", name))
+	for _, name := range []string{"quick-start.md", "containers.md"} {
+		page := quickStartText(t, name)
 		harness.Has(t, strings.ToLower(harness.OneLine(page)), "!routing group", "!bridgehead", "!etcd", "!```yaml")
 		if commands := readGuide(t, name)["2. Start the relay"].commands; len(commands) != 1 {
 			t.Errorf("%s starts the relay with the commands %q, want one", name, commands)
@@ -85,7 +93,8 @@ func TestOneRelayTakesOneCommandAndNoTheory(t *testing.T) {
 }
 
 func TestOneCommandForEachProvider(t *testing.T) {
-	guide := readGuide(t, "printers.md")
+	guide := readGuide(t, "providers.md")
+	maps.Copy(guide, readGuide(t, "microsoft-365.md"))
 	for _, p := range []provider{microsoftConnector(), microsoftMailbox(), highVolumeEmail(), googleRelay(), gmail(), amazonSES()} {
 		t.Run(p.heading, func(t *testing.T) {
 			t.Parallel()
@@ -120,10 +129,10 @@ func TestOneCommandForEachProvider(t *testing.T) {
 	}
 }
 
-// The relay of the quick start begins with a wrong password, and then goes through the other sections of printers.md.
+// The relay of the quick start begins with a wrong password, and then goes through the other sections of providers.md.
 func TestGuide(t *testing.T) {
 	t.Parallel()
-	guide := readGuide(t, "printers.md")
+	guide := readGuide(t, "providers.md")
 	s := newSite(t)
 	google := gmail().serve(t, s)
 	amazon := amazonSES().serve(t, s)
@@ -138,7 +147,7 @@ func TestGuide(t *testing.T) {
 	s.run(t, scan(t, early)).OK(t)
 	harness.Shows(t, time.Minute, s.prints(t, "postroadctl status"), "!All is well", "internet")
 	s.write(t, "/provider.secret", google.secret+"\n")
-	s.follow(t, guide["How do I correct a secret or a setting?"].commands)
+	s.follow(t, guide["Replace the secret"].commands)
 	google.takes(t, early)
 	s.isWell(t)
 
@@ -149,17 +158,17 @@ func TestGuide(t *testing.T) {
 
 	t.Log("a device outside the relay networks is allowed")
 	harness.Has(t, s.prints(t, explain("10.3.0.40"))(), "5.7.1")
-	devicesList := s.follow(t, guide["How do I allow another device?"].commands)
+	devicesList := s.follow(t, readGuide(t, "devices.md")["Allow a device"].commands)
 	harness.Has(t, devicesList.Stdout, "scanner-2", "Facilities")
 	harness.Shows(t, time.Minute, s.prints(t, explain("10.3.0.40")), "is the device scanner-2", "!5.7.1")
-	followChannelStep(t, s, guide["How am I told of trouble?"], teams, google)
+	followChannelStep(t, s, guide["Set up alerts"], teams, google)
 
 	t.Log("the page shows the objects that init has made, and changes the provider")
 	s.run(t, "postroadctl diff -f /etc/postroad/organization.yaml").OK(t)
-	s.write(t, "/shown.yaml", guide["What has the command set up?"].yaml)
+	s.write(t, "/shown.yaml", guide["Sender addresses"].yaml)
 	s.run(t, "postroadctl diff -f /shown.yaml").OK(t)
 	s.write(t, "/provider.secret", amazon.secret+"\n")
-	s.follow(t, guide["How do I change the provider?"].commands)
+	s.follow(t, guide["Change the provider"].commands)
 	harness.Shows(t, time.Minute, s.prints(t, explain("10.1.0.40")), amazon.Host)
 
 	// Amazon SES refuses a message with two signatures.

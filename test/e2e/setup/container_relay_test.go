@@ -52,16 +52,20 @@ func (e *engine) saveSecret(secret string) {
 
 // quickStep returns the commands below a heading of the quick start for Docker.
 func quickStep(t *testing.T, heading string) string {
-	return blocks(t, "quick-start-docker.md", heading, "sh")[0]
+	return blocks(t, "containers.md", heading, "sh")[0]
 }
 
 // quickStart returns the quick start's `docker run`.
 func quickStart(t *testing.T) string { return quickStep(t, "2. Start the relay") }
 
-// quickStartFor does what the reader does: it turns the provider's flags from printers.md into variables.
+// quickStartFor does what the reader does: it turns the provider's flags from its page into variables.
 func quickStartFor(t *testing.T, heading string) string {
+	page := "providers.md"
+	if strings.HasPrefix(heading, "Microsoft") {
+		page = "microsoft-365.md"
+	}
 	var variables string
-	for _, flag := range regexp.MustCompile(`--(provider\S*) (\S+)`).FindAllStringSubmatch(blocks(t, "printers.md", heading, "sh")[0], -1) {
+	for _, flag := range regexp.MustCompile(`--(provider\S*) (\S+)`).FindAllStringSubmatch(blocks(t, page, heading, "sh")[0], -1) {
 		name := strings.ToUpper(strings.ReplaceAll(flag[1], "-", "_"))
 		variables += fmt.Sprintf("-e POSTROAD_%s=%s ", name, strings.Replace(flag[2], "provider.secret", "/run/secrets/provider", 1))
 	}
@@ -120,7 +124,7 @@ func TestContainerFollowsItsVariables(t *testing.T) {
 
 	t.Log("the right password needs no restart")
 	e.write("new.secret", appPassword+"\n")
-	e.sh(blocks(t, "containers.md", "How do I change a variable or the secret?", "sh")[0]).OK(t)
+	e.sh(blocks(t, "containers.md", "Replace a secret", "sh")[0]).OK(t)
 	e.arrives(gmail, "early")
 
 	t.Log("the next start has no mistyped variable")
@@ -142,7 +146,7 @@ func TestContainerFollowsItsVariables(t *testing.T) {
 	e.isWell()
 
 	t.Log("the page adds a file to the variables")
-	e.write("postroad/organization.yaml", blocks(t, "containers.md", "How do I change the configuration?", "yaml")[0])
+	e.write("postroad/organization.yaml", blocks(t, "containers.md", "Mount configuration files", "yaml")[0])
 	e.start(strings.Replace(run, "-e ", `-v "$PWD/postroad:/etc/postroad:ro" -e `, 1))
 	harness.Shows(t, patience, e.prints("get Recipient helpdesk"), "helpdesk@example.com")
 }
