@@ -5,9 +5,11 @@ package testnode
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"io"
 	"net"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -25,6 +27,7 @@ import (
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/observe/pressure"
 	"github.com/postroad/postroad/node/observe/track"
+	"github.com/postroad/postroad/node/outbound/deliver"
 	"github.com/postroad/postroad/node/queue"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -56,6 +59,12 @@ type Parts struct {
 	MaySend        func(context.Context) error
 	HearsDirectory func() bool
 	Logger         *zap.Logger
+
+	OutsideDialer   deliver.Dialer
+	OutsideResolver deliver.Resolver
+	OutsideTLS      *tls.Config
+	TokenTransport  http.RoundTripper
+	Jitter          func(n int) int
 }
 
 // New opens the stores; the test closes them. Nothing runs, so nothing is sent.

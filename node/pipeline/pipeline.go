@@ -3,8 +3,10 @@ package pipeline
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
+	"net/http"
 	"net/netip"
 	"path/filepath"
 	"sync"
@@ -98,6 +100,13 @@ type Config struct {
 	// HearsDirectory says whether etcd answers.
 	HearsDirectory func() bool
 	Logger         *zap.Logger
+
+	// Simulations replace the network outside the organisation, and the jitter of link state. A node leaves these nil.
+	OutsideDialer   deliver.Dialer
+	OutsideResolver deliver.Resolver
+	OutsideTLS      *tls.Config
+	TokenTransport  http.RoundTripper
+	Jitter          func(n int) int
 }
 
 // Pipeline is a node's stages, wired. What is exported, administrators see and steer by
@@ -174,7 +183,7 @@ func New(c Config) (*Pipeline, error) {
 	p := &Pipeline{Config: c, member: &member{self: c.Self, catalog: c.Catalog, identity: c.Identity}}
 	p.catchUp = newCatchUp(c.Catalog.CaughtUp())
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	p.tokens = signin.NewTokens(nil, c.Logger.Named("deliver"))
+	p.tokens = signin.NewTokens(c.TokenTransport, c.Logger.Named("deliver"))
 	p.tokens.Place = container.Here()
 	p.Rollbacks = rollback.Open(c.Spool, c.Logger.Named("spool"))
 	limits := func() failed.Limits { return failed.LimitsOf(c.Catalog.Config(), c.Self.Name, c.Data) }
@@ -214,6 +223,7 @@ func (p *Pipeline) wireLinks() (err error) {
 		Connections:  c.Connections,
 		DialMail:     p.dialMail,
 		StatePath:    filepath.Join(c.Data, "linkstate"),
+		Random:       c.Jitter,
 		Probe:        p.probe,
 		ProbeTimeout: longestProbe,
 		Load:         p.load,
@@ -333,6 +343,8 @@ func (p *Pipeline) wireOut() {
 		Hostname:    c.Self.Spec.GetFqdn(),
 		NodeTLS:     p.member.mailTLSTo,
 		DialNode:    c.Dial,
+		Dialer:      c.OutsideDialer,
+		TLS:         c.OutsideTLS,
 		Connections: c.Connections,
 		Members:     p.member,
 		Tokens:      p.tokens,
@@ -445,6 +457,9 @@ func (p *Pipeline) settings(h mail.Hop) deliver.Settings {
 		s.MaxRecipients = int(c.Spec.GetLimits().GetMaxRecipientsPerMessage())
 	}
 	s.Resolver = p.DNS.Of(h)
+	if p.OutsideResolver != nil {
+		s.Resolver = p.OutsideResolver
+	}
 	s.Proofs = p.Proofs.Of(by.Spec.GetOutbound(), h)
 	return s
 }

@@ -1,0 +1,33 @@
+// Package stories records what a relay does when its smart hosts are slow or fail. It has only tests. They run the real pipeline in
+// simulated time against SMTP hosts in memory, and see only what those hosts and an administrator can see.
+//
+// A story is a file in testdata. Its indented lines are the transcript, which `go test ./test/stories -update` writes. A transcript
+// records faults too, so read each difference against the comment at the top of its story.
+//
+// A story begins with its settings. FIELDS are YAML, in which $password and $oauth stand for valid credentials.
+//
+//	connector NAME FIELDS    an SMTP connector for all domains, which costs more than those before it
+//	virtual-server FIELDS    more settings for the virtual server of each node
+//	node NAME                another node in the routing group of the first one, "relay"
+//	dns NAME HOST...         the hosts behind a name; otherwise gw.example leads to the host gw
+//
+// Then things happen:
+//
+//	mail [N every TIME] [from ADDRESS] [to ADDRESS,...]    the messages are m1, m2 and so on, by default to m1@example.net and so on
+//	wait TIME
+//	host HOST at STAGE [for TEXT] [once | every N] waits TIME | hangs | replies REPLY
+//	host HOST stops          it closes its connections and refuses new ones
+//	host HOST recovers       it forgets its rules and sends the replies that hang
+//	graph replies STATUS CODE [and sends]                  for one call
+//	graph denies | permits
+//	secret expires | works
+//	queue retry
+//	drain CONNECTOR
+//	fixes                    prints the advice for held mail
+//
+// The stages are connect, greeting, EHLO, AUTH, MAIL, RCPT and dot. A rule with "for" applies if the node's name, the sender or a
+// recipient contains the text. The last rule that applies wins. Hosts offer STARTTLS and AUTH on port 587.
+//
+// Times in a transcript are seconds since the start. Events of one kind share a line until the next command or change of state.
+// The connections have no TCP_INFO, so all that is written counts as acknowledged, and packet loss cannot be told here.
+package stories

@@ -1,0 +1,142 @@
+package stories
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"go.uber.org/zap"
+
+	"github.com/postroad/postroad/node/authority/trust"
+	"github.com/postroad/postroad/node/observe/pressure"
+	"github.com/postroad/postroad/node/observe/track"
+	"github.com/postroad/postroad/node/pipeline"
+	"github.com/postroad/postroad/node/queue"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/catalog"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/spool"
+)
+
+// relay is one running node.
+type relay struct {
+	*pipeline.Pipeline
+	directory snapshots
+}
+
+func startRelay(w *world, name string) *relay {
+	t := w.t
+	r := &relay{directory: make(snapshots)}
+	roots := &tls.Config{RootCAs: w.authority.Roots}
+	c := pipeline.Config{
+		Version: "test", Data: t.TempDir(), Identity: identityOf(w, name), Pressure: unpressed(), Logger: zap.NewNop(),
+		HearsDirectory: func() bool { return true },
+		Listen:         w.listen,
+		Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			return w.lan.DialContext(ctx, "tcp", address)
+		},
+
+		OutsideDialer: uplink{w.network, name}, OutsideResolver: w.network, OutsideTLS: roots,
+		TokenTransport: &http.Transport{DialContext: w.microsoft.login.DialContext, TLSClientConfig: roots.Clone(), DisableKeepAlives: true},
+		Jitter:         func(n int) int { return n / 7 },
+	}
+	if *showLog {
+		c.Logger = zap.NewExample().Named(name)
+	}
+	openStores(w, &c)
+	run(t, func(ctx context.Context) error { return c.Catalog.Follow(ctx, r.directory) })
+	r.directory <- w.objects()
+	<-c.Catalog.CaughtUp()
+	c.Self, _ = c.Catalog.Config().Server(name)
+	c.Gossip = w.lan.Listen(directory.GossipAddress(c.Self.Spec))
+
+	var err error
+	r.Pipeline, err = pipeline.New(c)
+	must(t, err)
+	t.Cleanup(func() { must(t, r.Close()) })
+	run(t, r.Links.Run)
+	r.Table.Rebuild()
+	run(t, r.RunMap)
+	run(t, r.Copies.Run)
+	run(t, r.RunQueues)
+	must(t, r.OpenServers(nil))
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_ = r.Servers.Shutdown(ctx) // Another node may keep its connection open.
+	})
+	run(t, func(ctx context.Context) error { return r.watch(ctx, w.journal) })
+	return r
+}
+
+func openStores(w *world, c *pipeline.Config) {
+	t := w.t
+	plenty := func() (uint64, error) { return 1 << 40, nil }
+	var err error
+	c.Catalog, err = catalog.Open(filepath.Join(c.Data, "catalog"), catalog.Options{Free: plenty})
+	must(t, err)
+	c.Spool, err = spool.Open("spool", spool.Options{FS: vfs.NewMem(), Free: plenty, MemTable: 2 << 20, Recipients: queue.Recipients})
+	must(t, err)
+	c.Tracking, err = track.New(track.Config{Dir: filepath.Join(c.Data, "tracking"), Watcher: w.journal.watchBounces})
+	must(t, err)
+	t.Cleanup(func() { must(t, errors.Join(c.Tracking.Close(), c.Spool.Close(), c.Catalog.Close())) })
+}
+
+// run starts a part of a node. The parts stop in reverse order when the test ends.
+func run(t *testing.T, part func(context.Context) error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() { done <- part(ctx) }()
+	synctest.Wait()
+	t.Cleanup(func() {
+		cancel()
+		// The queues run out of time if a host still owes a reply.
+		if err := <-done; err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded) {
+			t.Error(err)
+		}
+	})
+}
+
+func identityOf(w *world, node string) *trust.Identity {
+	dir := filepath.Join(w.dir, "ca")
+	ca, err := trust.OpenAuthority(dir, "example", time.Now())
+	must(w.t, err)
+	f := trust.Files{CA: filepath.Join(dir, trust.AuthorityCert), Cert: filepath.Join(dir, node+".crt"), Key: filepath.Join(dir, node+".key")}
+	must(w.t, ca.Issue(trust.Name{Organization: "example", Role: trust.RoleServer, Name: node}, nil, f.Cert, f.Key, time.Now()))
+	id, err := trust.Load(f)
+	must(w.t, err)
+	return id
+}
+
+func unpressed() *pressure.Sampler {
+	return pressure.New(pressure.Config{
+		Measure: func() pressure.Sample {
+			return pressure.Sample{pressure.Unknown, pressure.Unknown, pressure.Unknown, pressure.Unknown}
+		},
+		Limits: func() pressure.Limits { return pressure.Limits{} },
+	})
+}
+
+// snapshots stands in for etcd. Each value replaces all objects.
+type snapshots chan []*directoryv1.Object
+
+func (s snapshots) Watch(ctx context.Context, _ directory.Position, apply func(directory.Event) error) error {
+	for revision := int64(1); ; revision++ {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case objects := <-s:
+			at := directory.Position{Identity: "test", Revision: revision}
+			if err := apply(directory.Event{Position: at, Put: objects, Snapshot: true, Begin: true, End: true}); err != nil {
+				return err
+			}
+		}
+	}
+}

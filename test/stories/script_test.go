@@ -1,0 +1,195 @@
+package stories
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/postroad/postroad/node/admin/operator"
+	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
+	"github.com/postroad/postroad/test/standin"
+)
+
+// command is one line of a story, which is read from left to right.
+type command struct {
+	t     *testing.T
+	line  string
+	words []string
+}
+
+func (c *command) require(ok bool) {
+	if !ok {
+		c.t.Fatalf("cannot read %q; doc.go lists the commands", c.line)
+	}
+}
+
+// has consumes a phrase if it comes next.
+func (c *command) has(phrase string) bool {
+	words := strings.Fields(phrase)
+	if len(words) > len(c.words) || !slices.Equal(c.words[:len(words)], words) {
+		return false
+	}
+	c.words = c.words[len(words):]
+	return true
+}
+
+func (c *command) word() string {
+	c.require(len(c.words) > 0)
+	word := c.words[0]
+	c.words = c.words[1:]
+	return word
+}
+
+func (c *command) rest() string {
+	text := strings.Join(c.words, " ")
+	c.words = nil
+	return text
+}
+
+func (c *command) number() int {
+	n, err := strconv.Atoi(c.word())
+	c.require(err == nil && n > 0)
+	return n
+}
+
+func (c *command) duration() time.Duration {
+	d, err := time.ParseDuration(c.word())
+	c.require(err == nil)
+	return d
+}
+
+// do performs a command. The nodes start at the first that is no setting.
+func (w *world) do(line string) {
+	c := &command{w.t, line, strings.Fields(line)}
+	if w.relays == nil && !w.configure(c) {
+		w.start()
+	}
+	if w.relays != nil {
+		w.act(c)
+		w.wait(0)
+	}
+	c.require(len(c.words) == 0)
+}
+
+func (w *world) configure(c *command) bool {
+	switch {
+	case c.has("connector"):
+		w.connectors = append(w.connectors, connector{c.word(), c.rest()})
+	case c.has("virtual-server"):
+		w.virtualServer = c.rest()
+	case c.has("node"):
+		w.nodes = append(w.nodes, c.word())
+	case c.has("dns"):
+		name := c.word()
+		w.names[name] = strings.Fields(c.rest())
+	default:
+		return false
+	}
+	return true
+}
+
+func (w *world) act(c *command) {
+	switch {
+	case c.has("mail"):
+		w.mail(c)
+	case c.has("wait"):
+		w.wait(c.duration())
+	case c.has("host"):
+		instruct(w.host(c.word()), c)
+	case c.has("graph replies"):
+		w.microsoft.graph.Fail(standin.GraphError{Status: c.number(), Code: c.word(), Sends: c.has("and sends")})
+	case c.has("graph denies"):
+		w.microsoft.graph.AssignRole(false)
+	case c.has("graph permits"):
+		w.microsoft.graph.AssignRole(true)
+	case c.has("secret expires"):
+		w.microsoft.tokens.Refuse(standin.SecretExpired)
+	case c.has("secret works"):
+		w.microsoft.tokens.Refuse(nil)
+	case c.has("queue retry"):
+		_, err := operator.New(w.relays[0].Pipeline).Act(w.t.Context(), &queuev1.ActRequest{Action: queuev1.Action_ACTION_RETRY}, "admin")
+		must(w.t, err)
+	case c.has("drain"):
+		w.drain(c)
+	case c.has("fixes"):
+		for _, a := range w.relays[0].Queues.Alarms() {
+			w.journal.add(event{text: a.Text + "; fix: " + a.Cure})
+		}
+	}
+}
+
+// mail lets time pass after each message, so that the random parts of their IDs never decide their order.
+func (w *world) mail(c *command) {
+	count, gap, from := 1, 100*time.Millisecond, usualSender
+	var to []string
+	if slices.Contains(c.words, "every") {
+		count = c.number()
+		c.require(c.has("every"))
+		gap = c.duration()
+	}
+	if c.has("from") {
+		from = c.word()
+	}
+	if c.has("to") {
+		to = strings.Split(c.word(), ",")
+	}
+	for range count {
+		w.send(from, to...)
+		w.wait(gap)
+	}
+}
+
+func (w *world) drain(c *command) {
+	name := c.word()
+	i := slices.IndexFunc(w.connectors, func(c connector) bool { return c.name == name })
+	c.require(i >= 0)
+	w.connectors[i].fields += ", drain: hard"
+	for _, r := range w.relays {
+		r.directory <- w.objects()
+	}
+}
+
+func instruct(h *host, c *command) {
+	switch {
+	case c.has("stops"):
+		h.stop()
+	case c.has("recovers"):
+		h.recover()
+	default:
+		c.require(c.has("at"))
+		h.follow(ruleOf(h, c))
+	}
+}
+
+func ruleOf(h *host, c *command) rule {
+	where := stage(c.word())
+	c.require(slices.Contains(stages, where))
+	text, period, seen := "", 1, 0
+	if c.has("for") {
+		text = c.word()
+	}
+	once := c.has("once")
+	if c.has("every") {
+		period = c.number()
+	}
+	var r reaction
+	if c.has("waits") {
+		r.wait = c.duration()
+	} else if c.has("hangs") {
+		r.until = h.recovered
+	}
+	if c.has("replies") {
+		r.reply = c.rest()
+	}
+	return func(at stage, about string) reaction {
+		if at != where || !strings.Contains(about, text) {
+			return reaction{}
+		}
+		if seen++; once && seen > 1 || seen%period != 0 {
+			return reaction{}
+		}
+		return r
+	}
+}

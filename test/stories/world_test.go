@@ -1,0 +1,108 @@
+package stories
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/postroad/postroad/internal/testnode"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/test/standin"
+)
+
+const (
+	firstNode   = "relay"
+	usualSender = "scan@example.com"
+	usualDomain = "@example.net"
+)
+
+// world is an organisation and all that it sends mail to.
+type world struct {
+	*network
+	t   *testing.T
+	dir string
+
+	nodes         []string
+	connectors    []connector
+	virtualServer string
+
+	lan       standin.Network // between nodes
+	devices   standin.Network // without delay, so that submitting takes no time
+	microsoft *microsoft
+	relays    []*relay
+	sent      int
+}
+
+type connector struct{ name, fields string }
+
+func newWorld(t *testing.T) *world {
+	w := &world{t: t, dir: t.TempDir(), nodes: []string{firstNode}}
+	w.network = &network{journal: &journal{messages: map[string]*message{}}, authority: standin.NewAuthority(t), names: map[string][]string{}}
+	w.lan.Delay = latency
+	t.Cleanup(func() {
+		for _, h := range w.hosts {
+			h.stop()
+		}
+		w.sessions.Wait()
+		time.Sleep(time.Second) // Time stops when the test ends, and data may still be on its way.
+	})
+	w.microsoft = newMicrosoft(t, w.network)
+	must(t, os.WriteFile(filepath.Join(w.dir, "secret"), []byte(standin.Secret), 0o600))
+	return w
+}
+
+// warmUp lets the nodes find each other. It is odd, so that a story does not act in step with their tickers.
+const warmUp = 5*time.Second + 37*time.Millisecond + 100*time.Microsecond
+
+func (w *world) start() {
+	w.journal.start = time.Now().Add(warmUp)
+	for _, name := range w.nodes {
+		w.relays = append(w.relays, startRelay(w, name))
+		w.wait(13 * time.Millisecond)
+	}
+	w.wait(time.Until(w.journal.start))
+}
+
+func (w *world) wait(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+func (w *world) objects() []*directoryv1.Object {
+	text := `
+- {kind: Organization, name: example, spec: {}}
+- {kind: RoutingGroup, name: office, spec: {}}
+`
+	for i, name := range w.nodes {
+		text += fmt.Sprintf(`
+- {kind: Server, name: %[1]s, spec: {routingGroup: office, fqdn: %[1]s.example.com, smtpAddress: "%[2]s:25", gossipAddress: "%[2]s:691"}}
+- {kind: VirtualServer, name: %[1]s, spec: {server: %[1]s, bindings: ["%[2]s:25", "%[2]s:2525"], relay: {networks: [198.51.100.0/24]}, %[3]s}}
+`, name, fmt.Sprint("198.51.100.", i+1), w.virtualServer)
+	}
+	for i, c := range w.connectors {
+		text += fmt.Sprintf("- {kind: SMTPConnector, name: %s, spec: {routingGroup: office, addressSpaces: [{pattern: '*', cost: %d}], %s}}\n",
+			c.name, 10*i+1, c.fields)
+	}
+	secret := filepath.Join(w.dir, "secret")
+	text = strings.NewReplacer(
+		"$password", fmt.Sprintf("{user: %s, passwordFile: %q}", usualSender, secret),
+		"$oauth", fmt.Sprintf("{user: %s, oauth: {tenant: %s, clientId: %s, secretFile: %q}}", usualSender, standin.Tenant, standin.ClientID, secret),
+	).Replace(text)
+	objects := testnode.Objects(w.t, []byte(text))
+	must(w.t, directory.Invalid(directory.Validate(objects)))
+	return objects
+}
+
+// news returns the events since the last call.
+func (w *world) news() []event {
+	for _, r := range w.relays {
+		must(w.t, r.Tracking.Flush())
+	}
+	w.microsoft.report(w.journal)
+	return w.journal.take()
+}
