@@ -321,6 +321,8 @@ nightly-properties:
 	RAPID_CHECKS=$(CHECKS) $(LONG) $(UNIT)
 nightly-worlds:
 	$(LONG) ./linkstate/sim ./node/cluster/topo/mailsim ./node/secondcopy/custody -seeds $(SEEDS)
+nightly-healthy-hosts:
+	$(LONG) ./test/stories -run TestHealthyHosts -seeds $$(($(SEEDS) / 100 + 1)) -days 2
 nightly-notices:
 	$(LONG) ./node/notice -seeds $$(($(SEEDS) / 100 + 1))
 	$(LONG) ./test/e2e/doctor -run TestNotices -v -parallel 5 -notice-speed 10

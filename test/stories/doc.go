@@ -30,4 +30,6 @@
 //
 // Times in a transcript are seconds since the start. Events of one kind share a line until the next command or change of state.
 // The connections have no TCP_INFO, so all that is written counts as acknowledged, and packet loss cannot be told here.
+//
+// TestHealthyHostsKeepTheirMail draws hosts and traffic at random on the same rig. The flags -seeds and -days make it longer.
 package stories
