@@ -15,7 +15,6 @@ import (
 	"github.com/postroad/postroad/node/categorize"
 	"github.com/postroad/postroad/node/inbound/submit"
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/mail/codes"
 	"github.com/postroad/postroad/node/outbound/badmail"
 	"github.com/postroad/postroad/node/outbound/deliver"
 	"github.com/postroad/postroad/node/outbound/dsn"
@@ -183,11 +182,6 @@ func (p *Pipeline) dialMail(ctx context.Context, peer mail.GUID) (net.Conn, erro
 	return p.Agent.LinkState(ctx, mail.Hop{
 		Kind: mail.HopNode, Name: s.Name, Server: peer, Hosts: []string{directory.SMTPAddress(s.Spec)},
 	})
-}
-
-func refusalOf(reply mail.Reply) (schedule.Refusal, bool) {
-	r, ok := codes.AboutAccount(reply)
-	return schedule.Refusal(r), ok
 }
 
 // loggedRouter logs each choice of a next hop at the level debug.

@@ -403,7 +403,6 @@ func (p *Pipeline) wireQueues() {
 		Connections: senders.Connections,
 		Bandwidths:  senders.Bandwidths,
 		Accounts:    senders.Accounts,
-		Refusal:     refusalOf,
 		Refused:     p.Table.Refused,
 		Hosts:       p.hosts,
 		MayPlan:     p.catchUp.await,

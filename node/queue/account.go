@@ -38,7 +38,7 @@ func (f *connection) admit(d *delivery) bool {
 func (f *connection) spend(who schedule.Identity, outcomes []mail.Outcome) {
 	accepted := 0
 	for _, o := range outcomes {
-		if o.Result == mail.Delivered || o.Unanswered || broken(o) && o.Reply == nil {
+		if o.Result == mail.Delivered || o.Unanswered || schedule.Broken(o) && o.Reply == nil {
 			accepted++
 		}
 	}

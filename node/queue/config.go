@@ -147,8 +147,6 @@ type Config struct {
 	// Hosts looks up the mail hosts of a hop, and returns errors like Agent.Serve. Site rules require it.
 	Hosts func(context.Context, mail.Hop) ([]string, error)
 
-	// Refusal classifies a smart host's reply if it is about our account rather than the message. It may be nil.
-	Refusal func(mail.Reply) (schedule.Refusal, bool)
 	// Refused is called when a connector's smart host has refused a message. It returns a visited list that makes the Router
 	// choose another bridgehead. anew clears earlier refusals from the list. If Refused is nil or ok is false, the message
 	// stays here.
@@ -220,7 +218,7 @@ func (c *Config) hop(k schedule.Key) mail.Hop {
 	}
 	hop := c.Router.Hop(k.Destination, k.Class, k.Visited)
 	if hop.AroundIsWell && c.spares.failed(hop) {
-		k = backTo(k, hop.Around)
+		k = k.BackTo(hop.Around)
 		return c.Router.Hop(k.Destination, k.Class, k.Visited)
 	}
 	return hop

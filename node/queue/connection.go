@@ -74,9 +74,7 @@ type part struct {
 	plan     []int
 	// earlier and later are the entry's other targets, if its attempt takes several transactions.
 	earlier, later []int
-	held           schedule.Held // is set if the smart host has refused the entry, and it waits
-	troubled       bool          // see schedule.Ref
-	goesBack       bool          // it returns from a spare exit to its own; see detour.go
+	schedule.Fate
 }
 
 // serve runs the connection until it ends.
@@ -102,12 +100,11 @@ func (f *connection) conclude(end schedule.Ending) {
 		return
 	}
 	f.reclaim(end.Err)
-	if end.Err != "" && f.onDetour() && f.c.spares.fails(f.hop) {
+	if end.Err != "" && schedule.ToBackup(&f.hop) && f.c.spares.fails(f.hop) {
 		pace.Wake(f.dispatcher.rerouted)
 	}
 	f.dispatcher.do(func(now int64) {
 		delete(f.dispatcher.connections, f.id)
-		f.noteRefusal(&end, now)
 		f.dispatcher.sched.Closed(f.id, end, now)
 	})
 	if f.counted {

@@ -100,7 +100,7 @@ func TestALinkThatFailsIsTriedSoonAndThenAsBefore(t *testing.T) {
 		"an MX host":               {mail.Hop{Kind: mail.HopMX, Name: "x", Domain: "x"}, refused, nil, regular},
 		"a throttle":               {relayHost, greets("421 Too many concurrent SMTP connections", mail.StatusNoAnswer), nil, regular},
 		"a policy":                 {relayHost, greets("421 4.7.0 try again later", mail.StatusNoAnswer), nil, regular},
-		"a failed sign-in":         {relayHost, greets("451 4.3.0 no directory", statusCredentials), nil, regular},
+		"a failed sign-in":         {relayHost, greets("451 4.3.0 no directory", mail.Status{Class: 4, Subject: 7, Detail: 8}), nil, regular},
 		"chosen retry intervals":   {relayHost, refused, chosenIntervals, regular},
 		"a chosen glitch interval": {chosenGlitch, refused, nil, regular},
 	} {
@@ -222,7 +222,7 @@ func TestGreylistedMailOnDiskDoesNotFollow(t *testing.T) {
 
 // A further connection that fails beside two large transfers is tried ever more rarely, and a failed sign-in after a minute.
 func TestAFurtherConnectionIsNotTriedWithoutPause(t *testing.T) {
-	for most, refusal := range map[int]failedDial{9: greets("421 4.3.2 busy", mail.StatusNoAnswer), 3: greets("535 5.7.8 no", statusCredentials)} {
+	for most, refusal := range map[int]failedDial{9: greets("421 4.3.2 busy", mail.StatusNoAnswer), 3: greets("535 5.7.8 no", mail.Status{Class: 4, Subject: 7, Detail: 8})} {
 		synctest.Test(t, func(t *testing.T) {
 			g := newRig()
 			g.router.set("SMTP:x", relayHost)

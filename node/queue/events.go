@@ -6,6 +6,7 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/journey"
+	"github.com/postroad/postroad/node/queue/schedule"
 )
 
 // events returns the tracking events for the outcomes of an entry.
@@ -26,13 +27,13 @@ func events(d *delivery, p part, outcomes []mail.Outcome, hop mail.Hop) []mail.E
 		case hop.Kind == mail.HopNode:
 			peer = hop.Name + " " + peer // operators know a node by its name, not by its address
 		}
-		if p.held.Why != "" && o.Result == mail.Deferred && o.Status == statusHeld {
-			o.Text += " (held, because " + p.held.Why + ")"
+		if p.Held.Why != "" && o.Result == mail.Deferred && o.Status == schedule.StatusHeld {
+			o.Text += " (held, because " + p.Held.Why + ")"
 		}
-		if p.goesBack && o.Result == mail.Deferred {
+		if p.GoesBack && o.Result == mail.Deferred {
 			o.Text += " (this was a spare exit, so the message goes back to its own)"
 		}
-		if kind == mail.EventSend && (goesRound(&hop) || !hop.RefusedFrom.IsZero()) {
+		if kind == mail.EventSend && (schedule.FailsOver(&hop) || !hop.RefusedFrom.IsZero()) {
 			o.Text += " (" + hop.Reason + ")"
 		}
 		status := o.Status.String()

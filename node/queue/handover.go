@@ -18,7 +18,7 @@ const (
 // handOver moves an entry that a smart host has refused to a queue whose key records the refusal. Routing sends that queue
 // to another bridgehead whenever one is available. The result is nil if the entry was quarantined instead.
 func (se *settler) handOver(s *settled, d *delivery, p part, hop mail.Hop, now time.Time) *settled {
-	if s == nil || p.held.Why == "" || se.c.Refused == nil {
+	if s == nil || p.Held.Why == "" || se.c.Refused == nil {
 		return s
 	}
 	staysWhole := s.next != nil && s.to == "" && len(p.later) == 0
@@ -31,7 +31,7 @@ func (se *settler) handOver(s *settled, d *delivery, p part, hop mail.Hop, now t
 		return s
 	}
 	anew := now.Sub(d.Envelope.Received) >= nextRound && d.Envelope.Hops < roundHops
-	if visited, ok := se.c.Refused(hop.Connector, key.Visited, anew); ok && p.held.OfServer {
+	if visited, ok := se.c.Refused(hop.Connector, key.Visited, anew); ok && p.Held.OfServer {
 		key.Visited = schedule.KeyOf(key.Destination, key.Class, visited).Visited
 	}
 	due := s.next.Due

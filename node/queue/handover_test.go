@@ -32,12 +32,12 @@ func refusedHere(cause string) (*rig, *twoBridgeheads) {
 		if h.Kind == mail.HopNode || to.Address.Local == "welcome" {
 			return delivered
 		}
-		return mail.FromReply(mail.Reply{Code: 550}, h.Name)
+		reply, _ := mail.ParseReply(map[string]string{"relay": "550 5.7.64 TenantAttribution", "quota": "550 5.7.233 Daily limit"}[cause])
+		return mail.FromReply(reply, h.Name)
 	}
 	g.start(noNotice, func(c *Config) {
 		c.Router = r
 		c.Retry.Subsequent = time.Hour
-		c.Refusal = func(mail.Reply) (schedule.Refusal, bool) { return schedule.Refusal{Cause: cause, Text: cause}, true }
 		c.Refused = func(_ mail.GUID, visited []mail.GUID, anew bool) ([]mail.GUID, bool) {
 			if anew {
 				visited = nil

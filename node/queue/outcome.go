@@ -29,70 +29,20 @@ type settler struct {
 	ruleSet       *ruleSet
 }
 
-// broken reports whether an outcome is about the connection rather than the message: the peer did not answer, dropped the
-// connection, violated the protocol, or replied 421 (RFC 5321 section 3.8).
-func broken(o mail.Outcome) bool {
-	if o.Result != mail.Deferred || o.Quarantine || o.Stalled {
-		return false
-	}
-	if o.Reply != nil {
-		return o.Reply.Code == 421
-	}
-	return o.Status == mail.StatusNoAnswer || o.Status == mail.StatusDropped || o.Status == mail.Status{Class: 4, Subject: 5}
-}
-
-// allDeferred reports whether the peer answered 4yz for every recipient.
-func allDeferred(outcomes []mail.Outcome) bool {
-	for _, o := range outcomes {
-		if o.Result != mail.Deferred || o.Reply == nil || o.Quarantine {
-			return false
-		}
-	}
-	return true
-}
-
 // finish turns the outcomes of a transaction into results to be written.
 func (se *settler) finish(d *delivery, outcomes []mail.Outcome, f *connection) {
 	if se.quarantine.contentDamaged(d, outcomes) {
 		return
 	}
 	now := se.c.Now()
-	lost := true
 	for i := range outcomes {
 		if outcomes[i].At.IsZero() {
 			outcomes[i].At = now
 		}
 		outcomes[i].Connector, outcomes[i].Exit = f.hop.ConnectorName, f.hop.Exit
-		lost = lost && broken(outcomes[i])
 	}
-	if f.onDetour() && !lost {
-		se.turnBack(d, outcomes, f.hop)
-	}
-	se.dispatcher.do(func(now int64) {
-		s := se.dispatcher.sched
-		s.Judge(f.id, d.Envelope, d.Targets, outcomes, &d.transfer, now)
-		f.holdRefused(d, outcomes, now)
-		for i := range d.parts {
-			p := &d.parts[i]
-			p.troubled = p.held.Why == "" && s.Troubled(f.id, outcomes[p.from:p.to])
-		}
-		if lost {
-			return
-		}
-		if allDeferred(outcomes) {
-			s.Slowed(f.id, &outcomes[0], now)
-		} else {
-			s.Worked(f.id, now)
-		}
-		s.Spoke(f.id, outcomes[0].Remote)
-		s.Replied(f.id, d.Targets, outcomes, now)
-		var measured *mail.Transfer
-		if reached(outcomes) { // a refusal is quicker than the work on a message
-			measured = &d.transfer
-		}
-		s.Ended(d.parts[0].queue, d.parts[0].ref.ID, measured, now)
-	})
-	if lost && se.giveBack(d, outcomes) {
+	se.decideFates(d, outcomes, f)
+	if len(d.parts) == 0 {
 		return
 	}
 	d.pickSuspects(outcomes)
@@ -132,22 +82,24 @@ func reached(outcomes []mail.Outcome) bool {
 	return slices.ContainsFunc(outcomes, func(o mail.Outcome) bool { return o.Result == mail.Delivered })
 }
 
-// giveBack returns the entries of a broken connection to their queues unchanged. Entries that have broken too many
-// connections stay in d.parts to be deferred, and the result is then false.
-func (se *settler) giveBack(d *delivery, outcomes []mail.Outcome) bool {
-	all := true
-	se.dispatcher.do(func(now int64) {
-		var kept []part
-		for _, p := range d.parts {
-			// If the host never answered, the message is not to blame.
-			if !se.dispatcher.sched.Return(p.queue, p.ref.ID, outcomes[p.from].Status != mail.StatusNoAnswer, now) {
-				kept = append(kept, p)
-				all = false
-			}
+// decideFates tells the scheduler how a transaction has ended. Only the entries whose results must be written stay in d.parts.
+func (se *settler) decideFates(d *delivery, outcomes []mail.Outcome, f *connection) {
+	a := schedule.Attempt{Serial: d.serial, Envelope: d.Envelope, Targets: d.Targets, Outcomes: outcomes, Transfer: &d.transfer}
+	for _, p := range d.parts {
+		a.Parts = append(a.Parts, schedule.Part{Queue: p.queue, Ref: p.ref, From: p.from, To: p.to})
+	}
+	var fates []schedule.Fate
+	se.dispatcher.do(func(now int64) { fates = se.dispatcher.sched.Finished(f.id, &a, now) })
+	for n, fate := range fates {
+		d.parts[n].Fate = fate
+		for _, i := range fate.BackupRefused {
+			se.c.spares.refused(f.hop, &outcomes[i], se.log)
 		}
-		d.parts = kept
-	})
-	return all
+	}
+	if schedule.ToBackup(&f.hop) && reached(outcomes) {
+		se.c.spares.took(f.hop, outcomes[0].At)
+	}
+	d.parts = slices.DeleteFunc(d.parts, func(p part) bool { return p.Returned })
 }
 
 // giveUp fails the deferred recipients of an expired message. Recipients that follow at once have not had their last attempt yet.
@@ -331,15 +283,15 @@ func (se *settler) settlement(d *delivery, p part, outcomes []mail.Outcome, hop 
 		s.requeue(left, p.ref.Due)
 		s.next.From = int32(from)
 	} else if len(left.Targets) > 0 {
-		left.Failed = cmp.Or(p.held.Failed, now.UnixMilli())
-		s.requeue(left, cmp.Or(p.held.Due, now.Add(se.dispatcher.retryPolicy(hop).Interval(attempts)).UnixMilli()))
-		s.next.Troubled = p.troubled
+		left.Failed = cmp.Or(p.Held.Failed, now.UnixMilli())
+		s.requeue(left, cmp.Or(p.Held.Due, now.Add(se.dispatcher.retryPolicy(hop).Interval(attempts)).UnixMilli()))
+		s.next.Troubled = p.Troubled
 	}
 	s.commit.Ends = ends(outcomes[p.from:p.to], hop)
 	s.events = events(d, p, outcomes, hop)
 	s.commit.Notes = se.c.outcomeNotes(d, p, outcomes, hop)
 	s = se.freezeSuspects(s, d, p, outcomes, now)
-	if p.goesBack {
+	if p.GoesBack {
 		return se.goBack(s, p, hop, now)
 	}
 	return se.handOver(s, d, p, hop, now)

@@ -23,7 +23,7 @@ func (d *delivery) markOverflow(outcomes []mail.Outcome) {
 		return
 	}
 	for _, p := range d.parts {
-		if p.held.Why != "" {
+		if p.Held.Why != "" {
 			continue // the provider has refused our account
 		}
 		for i := p.from; i < p.to; i++ {

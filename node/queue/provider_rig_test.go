@@ -14,7 +14,6 @@ import (
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/mail/codes"
 	"github.com/postroad/postroad/node/outbound/deliver"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/test/standin"
@@ -104,10 +103,6 @@ func (o *office) start(i int, g *rig, m schedule.Memory) {
 			c.Accounts = nil
 		}
 		c.Retry.Subsequent = subsequent
-		c.Refusal = func(reply mail.Reply) (schedule.Refusal, bool) {
-			r, ok := codes.AboutAccount(reply)
-			return schedule.Refusal(r), ok
-		}
 	})
 	g.Remember(m)
 	o.mu.Lock()

@@ -257,9 +257,7 @@ func TestTheSameReplyOfARecipientsHostBounces(t *testing.T) {
 			reply, _ := mail.ParseReply(standin.MicrosoftNoConnector)
 			return mail.FromReply(reply, "mx.example.net")
 		}
-		g.start(func(c *Config) {
-			c.Refusal = func(mail.Reply) (schedule.Refusal, bool) { return schedule.Refusal{Cause: "relay"}, true }
-		})
+		g.start()
 		defer g.stop()
 		g.send(1, "pat@example.net")
 		pass(time.Second)

@@ -204,7 +204,7 @@ func standstill(q schedule.Info) (mail.DeliveryEventType, mail.Outcome) {
 	case q.WaitsFor(schedule.WaitRoute):
 		return mail.DeliveryDeferred, mail.Defer(mail.Status{Class: 4, Subject: 4, Detail: 4}, "waiting for "+q.WaitingFor)
 	case q.Alarm != nil && q.State != schedule.Active:
-		return mail.DeliveryDeferred, mail.Defer(statusHeld, q.Alarm.Text)
+		return mail.DeliveryDeferred, mail.Defer(schedule.StatusHeld, q.Alarm.Text)
 	case q.State == schedule.Retry && q.LastError != "":
 		return mail.DeliveryDeferred, mail.Defer(mail.StatusNoAnswer, q.LastError)
 	}

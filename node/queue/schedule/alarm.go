@@ -75,9 +75,9 @@ func (p *policies) RetryPolicy(h mail.Hop) RetryPolicy {
 	return c
 }
 
-// Refused records that the smart host of a connection refused an entry because of our account. An empty queue name means
+// refused records that the smart host of a connection refused an entry because of our account. An empty queue name means
 // that the connection itself was refused.
-func (s *Scheduler) Refused(id ConnID, queue string, message mail.ID, r Refusal, o *mail.Outcome, now int64) Held {
+func (s *Scheduler) refused(id ConnID, queue string, message mail.ID, r Refusal, o *mail.Outcome, now int64) Held {
 	held := Held{Why: r.Text, OfServer: r.OfServer()}
 	c := s.conns[id]
 	if c == nil {

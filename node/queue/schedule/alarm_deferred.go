@@ -51,8 +51,8 @@ func (p *policies) streakOf(h mail.Hop, now int64) *Streak {
 	return k
 }
 
-// Deferred notes a smart host's temporary refusal of an entry, and says whether the entry is held.
-func (s *Scheduler) Deferred(id ConnID, queue string, ref Ref, o *mail.Outcome, now int64) (Held, bool) {
+// deferred notes a smart host's temporary refusal of an entry, and says whether the entry is held.
+func (s *Scheduler) deferred(id ConnID, queue string, ref Ref, o *mail.Outcome, now int64) (Held, bool) {
 	c := s.conns[id]
 	if c == nil {
 		return Held{}, false
@@ -66,19 +66,11 @@ func (s *Scheduler) Deferred(id ConnID, queue string, ref Ref, o *mail.Outcome, 
 		return Held{}, false
 	}
 	d.Witness, d.Reply = SavedEntry{}, ""
-	return s.Refused(id, queue, ref.ID, defersAll(), o, now), true
+	return s.refused(id, queue, ref.ID, defersAll(), o, now), true
 }
 
-// PartlyDeferred notes that a smart host has deferred some recipients of a message that it has accepted for others. It must come
-// before [Scheduler.Accepted], which then marks the message as passed.
-func (s *Scheduler) PartlyDeferred(id ConnID, now int64) {
-	if c := s.conns[id]; c != nil {
-		s.streakOf(c.link.hop, now)
-	}
-}
-
-// ShutOut notes how a connection to a smart host has ended. o is the host's temporary refusal, or nil for any other end.
-func (s *Scheduler) ShutOut(id ConnID, o *mail.Outcome, now int64) {
+// shutOut notes how a connection to a smart host has ended. o is the host's temporary refusal, or nil for any other end.
+func (s *Scheduler) shutOut(id ConnID, o *mail.Outcome, now int64) {
 	c := s.conns[id]
 	if c == nil {
 		return

@@ -97,12 +97,10 @@ func (s *Scheduler) ClockStep(by, now int64) {
 		}
 	}
 	for _, l := range s.links {
-		for _, at := range []*int64{&l.nextTry, &l.failedAt, &l.forcedUntil, &l.stalled, &l.hostsAt, &l.dueSince, &l.earlyAt, &l.concurrency.widenAt} {
+		for _, at := range []*int64{&l.forcedUntil, &l.stalled, &l.hostsAt, &l.dueSince, &l.concurrency.widenAt} {
 			shift(at)
 		}
-		if by < 0 { // like the failures that it is compared with
-			shift(&l.ailment.tookAt)
-		}
+		l.backoff.shift(by)
 		switch {
 		case l.nextTry > now:
 			s.timers.set(&l.timer, l.nextTry)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/mail/codes"
 )
 
 // conn is one connection, from EffectDial to Closed.
@@ -53,16 +52,16 @@ type conn struct {
 	flights       []flight
 }
 
-// Worked records that the peer replied to a message.
-func (cs *connections) Worked(id ConnID, now int64) {
+// worked records that the peer replied to a message.
+func (cs *connections) worked(id ConnID, now int64) {
 	if c := cs.conns[id]; c != nil {
 		c.answered(now)
 		c.link.concurrency.succeeded(c.link.perLink())
 	}
 }
 
-// Slowed is called in place of Worked when the peer deferred (4yz) all recipients. o is the outcome of the first.
-func (cs *connections) Slowed(id ConnID, o *mail.Outcome, now int64) {
+// slowed is called in place of Worked when the peer deferred (4yz) all recipients. o is the outcome of the first.
+func (cs *connections) slowed(id ConnID, o *mail.Outcome, now int64) {
 	if c := cs.conns[id]; c != nil {
 		c.answered(now)
 		if why := c.link.setbackOf(o); why != unexplained || !aboutRecipient(o) {
@@ -71,29 +70,15 @@ func (cs *connections) Slowed(id ConnID, o *mail.Outcome, now int64) {
 	}
 }
 
-// aboutRecipient reports whether a deferral concerns an address or a mailbox (RFC 3463 section 2), or is greylisting. Fewer
-// connections would not help then.
-func aboutRecipient(o *mail.Outcome) bool {
-	return o.Status.Subject == 1 || o.Status.Subject == 2 || o.Reply != nil && codes.Read(*o.Reply, o.Command).Is(codes.Greylisted)
-}
-
 func (c *conn) answered(now int64) {
 	c.worked = true
 	c.alive = now
 	c.stall = ""
 	l := c.link
 	if l.verdict == nil {
-		l.failures = 0
-		l.earlyTries, l.earlyAt = 0, 0
+		l.backoff.succeed()
 		l.replacedAt, l.replacedAfter = 0, 0
 		l.lastErr = ""
-	}
-}
-
-// Spoke records which of the hop's hosts has answered on a connection.
-func (cs *connections) Spoke(id ConnID, host string) {
-	if c := cs.conns[id]; c != nil && host != "" {
-		c.link.lastHost = host
 	}
 }
 
@@ -136,6 +121,7 @@ func (s *Scheduler) Closed(id ConnID, end Ending, now int64) {
 		return
 	}
 	l := c.link
+	s.noteRefusal(c, &end, now)
 	if c.asleep {
 		c.rouse()
 	}
@@ -181,7 +167,7 @@ func (cs *connections) conclude(c *conn, end Ending, now int64) {
 		}
 	case end.Verdict != nil:
 		l.verdict = end.Verdict
-		l.nextTry = 0
+		l.backoff.skip()
 		l.lastErr = end.Verdict.Text
 		cs.timers.set(&l.timer, 0)
 	case end.Err == "" && !c.endedInVain(end):
@@ -193,7 +179,8 @@ func (cs *connections) conclude(c *conn, end Ending, now int64) {
 		// Other connections are open, so the host is up but accepts no further connection.
 		l.concurrency.refused(l.setbackOf(end.Refusal), len(l.conns), now)
 	case cs.crowdedOut(l, end, now):
-		l.lastErr, l.nextTry = end.Err, now+crowdedRetry
+		l.lastErr = end.Err
+		l.backoff.waitUntil(now + crowdedRetry)
 		cs.timers.set(&l.timer, l.nextTry)
 	default:
 		end.Err = cmp.Or(end.Err, "the connection ended without taking mail")

@@ -139,7 +139,7 @@ func (s *Scheduler) Tried(connector mail.GUID, r *mail.TrialResult, now int64) {
 	}
 	for _, l := range j.sortedLinks() { // mail without another way need not wait for its next retry
 		if l.nextTry > now && l.earlyAt != 0 {
-			l.nextTry = 0
+			l.backoff.skip()
 			s.timers.set(&l.timer, now)
 		}
 	}
@@ -153,8 +153,8 @@ func reasonOf(o *mail.Outcome) string {
 	return o.Text
 }
 
-// Judge tells the judge of a connection's connector how a transaction has ended. It must be called before Ended.
-func (s *Scheduler) Judge(id ConnID, env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, t *mail.Transfer, now int64) {
+// judge tells the judge of a connection's connector how a transaction has ended. It must be called before Ended.
+func (s *Scheduler) judge(id ConnID, env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, t *mail.Transfer, now int64) {
 	c := s.conns[id]
 	if c == nil || c.link.judged == nil {
 		return

@@ -139,7 +139,7 @@ func (w *shared) take(c ConnID) {
 	}
 	h.waits -= len(taken)
 	w.after(rapid.Int64Range(1, slowestMessage).Draw(w.t, "message"), func() {
-		w.s.Worked(c, w.now)
+		w.s.worked(c, w.now)
 		w.s.Gone(taken[0].Queue, taken[0].Ref.ID, w.now)
 		for h.endless && h.waits < 3 {
 			w.mail(h)
@@ -353,7 +353,7 @@ func TestSmallLinkIsNotHeldUp(t *testing.T) {
 						dialled()
 						continue
 					}
-					s.Worked(id, now)
+					s.worked(id, now)
 					s.Gone(taken[0].Queue, taken[0].Ref.ID, now)
 					dialled()
 				}
@@ -451,7 +451,7 @@ func TestConnectionsPerDomain(t *testing.T) {
 	for range 4 {
 		for c := range open {
 			s.Take(c, 1)
-			s.Worked(c, 1)
+			s.worked(c, 1)
 			n += dialled()
 		}
 	}
@@ -473,7 +473,7 @@ func TestConnectionsPerDomain(t *testing.T) {
 	s.SetSenders(alone(Limits{PerLink: 4, PerDomain: 5}, testPolicy), 1)
 	for range 2 {
 		for c := range open {
-			s.Worked(c, 1)
+			s.worked(c, 1)
 			s.Take(c, 1)
 		}
 	}
@@ -560,12 +560,12 @@ func TestConcurrencyShrinks(t *testing.T) {
 	for range 20 {
 		dialled()
 		takeAndAnswer(s, open[0], epoch)
-		s.Worked(open[0], epoch)
+		s.worked(open[0], epoch)
 	}
 	if q := s.List(epoch)[0]; len(open) != 8 || q.Connections != 8 || q.Window != 8 {
 		t.Fatalf("%d connections, listed %d of %d", len(open), q.Connections, q.Window)
 	}
-	s.Slowed(open[0], new(mail.FromReply(mail.Reply{Code: 450}, "x")), epoch)
+	s.slowed(open[0], new(mail.FromReply(mail.Reply{Code: 450}, "x")), epoch)
 	left := 0
 	for _, id := range open {
 		if takeAndAnswer(s, id, epoch) != nil {

@@ -37,13 +37,7 @@ type link struct {
 	concurrency concurrency
 	leaving     int
 
-	failures int   // failed connections in a row
-	failedAt int64 // when the last of them failed (Unix ms)
-	nextTry  int64 // earliest time of the next connection (Unix ms), or 0
-	// earlyAt is the time of an attempt before the first regular retry (Unix ms), or 0. earlyTries of them have failed.
-	earlyAt    int64
-	earlyTries int
-	ailment    ailment
+	backoff
 	// replacedAt is when stalled connections were broken in favour of new ones (Unix ms), and replacedAfter how many octets they had
 	// carried. Both are 0 again once mail has got further.
 	replacedAt, replacedAfter int64
@@ -89,7 +83,7 @@ func (s *Scheduler) link(q *queue) *link {
 		if l.left {
 			// Routing has chosen the link again, which is newer information than its last failure.
 			l.left = false
-			l.nextTry = 0
+			l.backoff.skip()
 			s.timers.set(&l.timer, 0)
 		}
 		return l
@@ -255,7 +249,7 @@ func (cs *connections) report(l *link, ok bool, reason string, now int64) {
 func (s *Scheduler) Answers(match func(mail.Hop) bool, now int64) {
 	for _, k := range slices.Sorted(maps.Keys(s.links)) {
 		if l := s.links[k]; l.nextTry > now && match(l.hop) {
-			l.nextTry = 0
+			l.backoff.skip()
 			s.timers.set(&l.timer, 0)
 			s.forget(l, now)
 		}
@@ -267,20 +261,15 @@ func (s *Scheduler) Answers(match func(mail.Hop) bool, now int64) {
 	}
 }
 
-// fail records a failed connection and starts the link's retry wait. An early attempt does not count, so the regular retries
-// and the time until a connector is down stay what they would be without it.
+// fail records a failed connection and starts the link's backoff.
 func (cs *connections) fail(l *link, end Ending, now int64) {
 	why := l.setbackOf(end.Refusal)
-	if why == ownTrouble && l.earlyAt != 0 && now < l.regularTry() {
-		l.earlyTries++
-	} else {
-		l.failures++
-		l.failedAt = now
-		cs.report(l, false, end.Err, now)
+	early := 0
+	if why == ownTrouble && l.configured() {
+		early = earlyAttempts
 	}
-	l.earlyAt = 0
-	if why == ownTrouble && l.failures == 1 && l.configured() {
-		l.earlyAt = now + earlyPause(l.earlyTries+1)
+	if l.backoff.fail(early, l.regularWait(), now) {
+		cs.report(l, false, end.Err, now)
 	}
 	l.concurrency.failed(why)
 	l.up, l.lastErr = false, end.Err
@@ -288,21 +277,15 @@ func (cs *connections) fail(l *link, end Ending, now int64) {
 	cs.timers.await(l, now)
 }
 
-// regularTry returns when the intervals allow the next attempt of a link that has failed (Unix ms).
-func (l *link) regularTry() int64 {
+// regularWait returns the wait (ms) that the retry intervals demand after the last failure of a link.
+func (l *link) regularWait() int64 {
 	wait, _ := l.by.Retry.linkWait(l.hop.Options, l.failures)
-	return l.failedAt + max(wait.Milliseconds(), 1)
+	return max(wait.Milliseconds(), 1)
 }
 
 // await sets the time of a link's next attempt, counted from its last failure.
 func (t *timers) await(l *link, now int64) {
-	if !l.retriesEarly() {
-		l.earlyAt = 0
-	}
-	l.nextTry = l.regularTry()
-	if l.earlyAt != 0 {
-		l.nextTry = min(l.nextTry, l.earlyAt)
-	}
+	l.backoff.plan(l.regularWait(), l.retriesEarly())
 	t.set(&l.timer, max(l.nextTry, now)) // a time in the past fires at once
 }
 

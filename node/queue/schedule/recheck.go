@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/mail/codes"
 )
 
 // The retry intervals are made for long outages, but most troubles of a host end within seconds. So a configured host is tried
@@ -31,27 +30,6 @@ func (l *link) retriesEarly() bool { return l.by.Retry.Early && !l.hop.Options.G
 
 // configured reports whether an administrator has named the hosts of a link.
 func (l *link) configured() bool { return l.hop.Kind != mail.HopMX }
-
-// setbackOf classifies a failed connection or a deferral. o may be nil.
-func (l *link) setbackOf(o *mail.Outcome) setback {
-	switch {
-	case o == nil || o.Result != mail.Deferred || o.Quarantine || o.Stalled:
-		return unexplained
-	case o.Reply == nil && (o.Status == mail.StatusNoAnswer || o.Status == mail.StatusDropped || o.Status == mail.StatusDirectory):
-		return ownTrouble
-	case o.Reply == nil:
-		return unexplained
-	}
-	reading := codes.Read(*o.Reply, o.Command)
-	policy := o.Status.Subject == mail.StatusNoPermission.Subject // which includes a failed sign-in, whatever the reply
-	switch {
-	case reading.Is(codes.Throttled), pushbackOf(o.Reply) == complaint && (l.site != nil || l.account != nil || !reading.HostTrouble(true)):
-		return askedForLess
-	case !policy && reading.HostTrouble(l.configured()), l.hop.Kind == mail.HopNode && o.Status == mail.StatusDirectory:
-		return ownTrouble
-	}
-	return unexplained
-}
 
 // ailment is the state of a link whose host defers mail for a trouble of its own.
 type ailment struct {
@@ -81,9 +59,9 @@ func (t deferrals) covers(failed int64) bool {
 	return t.until != 0 && t.from <= failed && failed <= t.until
 }
 
-// Troubled reports whether the host of a connection has deferred all that is left of an entry for a trouble of its own, and
+// troubled reports whether the host of a connection has deferred all that is left of an entry for a trouble of its own, and
 // the entry may therefore be retried early. The caller passes that on as [Ref].Troubled.
-func (cs *connections) Troubled(id ConnID, outcomes []mail.Outcome) (is bool) {
+func (cs *connections) troubled(id ConnID, outcomes []mail.Outcome) (is bool) {
 	c := cs.conns[id]
 	if c == nil || !c.link.retriesEarly() && c.link.hop.Kind != mail.HopNode {
 		return false

@@ -194,7 +194,7 @@ func (c *limitedConnector) land(id ConnID) {
 	if c.s.Limited(id) {
 		c.s.Spent(id, c.identities[tr.Ref.Client], tr.recipients, tr.recipients, c.now)
 	}
-	c.s.Worked(id, c.now)
+	c.s.worked(id, c.now)
 	c.s.Gone(tr.Queue, tr.Ref.ID, c.now)
 }
 

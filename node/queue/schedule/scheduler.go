@@ -119,7 +119,7 @@ func (s *Scheduler) route(q *queue, hop mail.Hop, now int64) bool {
 	q.link = s.link(q)
 	q.link.queues[q] = struct{}{}
 	// Routing has just chosen this link, which is newer information than its last failure.
-	q.link.nextTry = 0
+	q.link.backoff.skip()
 	s.timers.set(&q.link.timer, 0)
 	s.carryAilment(q, old, now)
 	s.spareRerouted(q, shorter, now)
@@ -170,7 +170,7 @@ func (s *Scheduler) Retry(names []string, dry bool, now int64) (links int, waite
 			q.link.forcedUntil = now + forcedFor
 		}
 		if q.link.nextTry > now {
-			q.link.nextTry = 0
+			q.link.backoff.skip()
 			s.timers.set(&q.link.timer, 0)
 		}
 		q.retryNow(now)

@@ -109,7 +109,7 @@ func TestPeerWantsFewerConnections(t *testing.T) {
 	}
 	for range 2 {
 		takeAndAnswer(s, 1, 1)
-		s.Worked(1, 1)
+		s.worked(1, 1)
 	}
 	dials := 0
 	for _, e := range s.Effects() {
@@ -232,7 +232,7 @@ func TestRerouteMovesWhatChanged(t *testing.T) {
 func takeAndAnswer(s *Scheduler, id ConnID, now int64) []Taken {
 	taken := s.Take(id, now)
 	if taken != nil {
-		s.Ended(taken[0].Queue, taken[0].Ref.ID, nil, now)
+		s.ended(taken[0].Queue, taken[0].Ref.ID, nil, now)
 	}
 	return taken
 }

@@ -133,7 +133,7 @@ func (w *internet) take(c ConnID) {
 	if taken := w.Take(c, w.now); taken != nil {
 		w.got = append(w.got, arrival{w.now, w.open[c]})
 		w.after(w.delay(), func() {
-			w.Worked(c, w.now)
+			w.worked(c, w.now)
 			w.say(c, mxOf(w.open[c]), "somebody", w.reply)
 			w.Gone(taken[0].Queue, taken[0].Ref.ID, w.now)
 			w.take(c)
@@ -159,7 +159,7 @@ func (w *internet) take(c ConnID) {
 
 func (w *internet) say(c ConnID, host, recipient, reply string) {
 	r, _ := mail.ParseReply(reply)
-	w.Replied(c, []mail.Target{{Address: mail.Address{Local: recipient, Domain: "x"}}}, []mail.Outcome{mail.FromReply(r, host+" [192.0.2.1]:25")}, w.now)
+	w.replied(c, []mail.Target{{Address: mail.Address{Local: recipient, Domain: "x"}}}, []mail.Outcome{mail.FromReply(r, host+" [192.0.2.1]:25")}, w.now)
 }
 
 // times are those at which a domain or a host got messages.

@@ -142,9 +142,9 @@ func (d *slowdown) lapse(now int64) bool {
 	return true
 }
 
-// Replied slows the site of a connection down, or speeds it up, according to the outcomes of a transaction. An accepted message
+// replied slows the site of a connection down, or speeds it up, according to the outcomes of a transaction. An accepted message
 // also lets the link's troubled mail follow.
-func (s *Scheduler) Replied(id ConnID, targets []mail.Target, outcomes []mail.Outcome, now int64) {
+func (s *Scheduler) replied(id ConnID, targets []mail.Target, outcomes []mail.Outcome, now int64) {
 	c := s.conns[id]
 	if c == nil {
 		return

@@ -43,9 +43,9 @@ func (p *policies) retriesOf(q *queue) retries {
 	return t
 }
 
-// Accepted records that a smart host accepted the transaction with this serial number. If that shows that the cause of an
+// accepted records that a smart host accepted the transaction with this serial number. If that shows that the cause of an
 // alarm is gone, the held mail is retried.
-func (s *Scheduler) Accepted(id ConnID, serial uint64, queue string, message mail.ID, o *mail.Outcome, now int64) {
+func (s *Scheduler) accepted(id ConnID, serial uint64, queue string, message mail.ID, o *mail.Outcome, now int64) {
 	c := s.conns[id]
 	if c == nil {
 		return

@@ -83,9 +83,9 @@ func codesOf(o *mail.Outcome) string {
 	return strconv.Itoa(o.Reply.Code) + " " + o.Status.String()
 }
 
-// Rejected notes a permanent refusal by a smart host that may or may not be the fault of the message.
+// rejected notes a permanent refusal by a smart host that may or may not be the fault of the message.
 // It says whether the entry is held instead of bounced.
-func (s *Scheduler) Rejected(id ConnID, serial uint64, queue string, ref Ref, o *mail.Outcome, now int64) (Held, bool) {
+func (s *Scheduler) rejected(id ConnID, serial uint64, queue string, ref Ref, o *mail.Outcome, now int64) (Held, bool) {
 	c := s.conns[id]
 	if c == nil {
 		return Held{}, false
@@ -96,7 +96,7 @@ func (s *Scheduler) Rejected(id ConnID, serial uint64, queue string, ref Ref, o 
 	switch {
 	case serial <= ended.serial:
 		// The attempt began before the hold ended, so it does not count as the last attempt.
-		s.Refused(id, queue, ref.ID, refusesAll(), o, now)
+		s.refused(id, queue, ref.ID, refusesAll(), o, now)
 		if q := s.queues[queue]; q != nil {
 			q.retriedAt = max(q.retriedAt, ended.Until)
 		}
@@ -110,7 +110,7 @@ func (s *Scheduler) Rejected(id ConnID, serial uint64, queue string, ref Ref, o 
 	case !k.add(r, s.heldBefore(queue), now):
 		return Held{}, false
 	}
-	held := s.Refused(id, queue, ref.ID, refusesAll(), o, now)
+	held := s.refused(id, queue, ref.ID, refusesAll(), o, now)
 	held.Failed = max(now, k.HeldFrom)
 	return held, true
 }

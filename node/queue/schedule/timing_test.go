@@ -236,8 +236,8 @@ func (r *scheduled) answered(w *wire, p *parcel) {
 	if r.chunking && r.letters[p.n].size <= smallMessage {
 		t.Sent = t.Began // the kernel has taken it at once
 	}
-	r.s.Worked(w.id, r.now)
-	r.s.Ended(r.queue, letterID(p.n), t, r.now)
+	r.s.worked(w.id, r.now)
+	r.s.ended(r.queue, letterID(p.n), t, r.now)
 	r.s.Gone(r.queue, letterID(p.n), r.now)
 }
 

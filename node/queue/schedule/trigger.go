@@ -47,7 +47,7 @@ func (s *Scheduler) Trigger(match func(Key, mail.Hop) bool, now int64) (names []
 		q.trigger = triggeredByETRN
 		s.route(q, q.hop, now)
 		q.link.forcedUntil = now + forcedFor
-		q.link.nextTry = 0
+		q.link.backoff.skip()
 		s.timers.set(&q.link.timer, 0)
 		q.retryNow(now)
 	}
@@ -103,7 +103,7 @@ func (s *Scheduler) Adopt(match func(Key, mail.Hop) bool, now int64) []Effect {
 			s.addConn(c)
 			l.handedOver++
 			l.forcedUntil = now + forcedFor
-			l.nextTry = 0
+			l.backoff.skip()
 			l.lastTry = now
 			s.timers.set(&l.timer, 0)
 			out = append(out, Effect{Kind: EffectDial, Conn: c.id, Hop: l.hop})

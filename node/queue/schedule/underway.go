@@ -63,9 +63,9 @@ func (s *Scheduler) land(e *entry, now int64) {
 	s.resumeAfterTrial(c.link, now)
 }
 
-// Ended records the end of a transaction that began with an entry, so that its connection may take the next. t has its
+// ended records the end of a transaction that began with an entry, so that its connection may take the next. t has its
 // measures, and is nil unless the host has answered.
-func (s *Scheduler) Ended(queue string, message mail.ID, t *mail.Transfer, now int64) {
+func (s *Scheduler) ended(queue string, message mail.ID, t *mail.Transfer, now int64) {
 	e := s.queues.inFlight(queue, message)
 	if e == nil || s.conns[e.conn] == nil {
 		return

@@ -205,15 +205,15 @@ func TestSilentNode(t *testing.T) {
 		"takes and is mute":                {mail.HopNode, func(s *Scheduler, id ConnID) { s.Take(id, epoch) }, 1},
 		"a host outside":                   {mail.HopMX, func(s *Scheduler, id ConnID) { s.Take(id, epoch) }, 0},
 		"has nothing more to do meanwhile": {mail.HopNode, func(s *Scheduler, id ConnID) { s.Take(id, epoch); s.Idle(id, epoch) }, 1},
-		"answers":                          {mail.HopNode, func(s *Scheduler, id ConnID) { takeAndAnswer(s, id, epoch); s.Worked(id, epoch+1) }, 0},
+		"answers":                          {mail.HopNode, func(s *Scheduler, id ConnID) { takeAndAnswer(s, id, epoch); s.worked(id, epoch+1) }, 0},
 		"answers slowly": {mail.HopNode, func(s *Scheduler, id ConnID) {
 			gap := leastReplyLimit.Milliseconds() - 1
 			for i := range int64(3) {
 				taken := s.Take(id, epoch+i*gap)
 				at := epoch + (i+1)*gap
 				s.Tick(at)
-				s.Worked(id, at)
-				s.Ended(taken[0].Queue, taken[0].Ref.ID, nil, at)
+				s.worked(id, at)
+				s.ended(taken[0].Queue, taken[0].Ref.ID, nil, at)
 			}
 		}, 0},
 	} {

@@ -341,7 +341,7 @@ func (w *world) end(t Taken) {
 	case 1:
 		w.requeue(t)
 	default:
-		w.s.Worked(c, w.now)
+		w.s.worked(c, w.now)
 		w.leave(t.Queue, t.Ref.ID)
 		// Sometimes others run between the commit and the news of it.
 		w.s.Gone(t.Queue, t.Ref.ID, w.now)

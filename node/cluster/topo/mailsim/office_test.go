@@ -14,7 +14,7 @@ import (
 )
 
 // office is a server with the real routes, the real scheduler and its judges. The code between them runs goroutines and writes to
-// a disk, so this file repeats its decisions: those of outcome.go and detour.go in node/queue, and of degraded.go in node/pipeline.
+// a disk, so this file stores the results in its place, and passes verdicts on like degraded.go in node/pipeline.
 type office struct {
 	*country
 	self     linkstate.GUID
@@ -191,43 +191,23 @@ func (o *office) settle(s *session, t schedule.Taken, out mail.Outcome, measured
 	m, ref := o.spool[t.Ref.ID], t.Ref
 	o.w.Note("%s: message %d to %s: %s", sim.Label(o.self), m.number, s.hop.Name, out.Text)
 	key, _ := schedule.ParseName(t.Queue)
-	lost := out.Reply == nil || out.Reply.Code == 421
-	onDetour := !s.hop.Around.IsZero() && s.hop.Around != mail.NoDetour() && s.hop.Kind != mail.HopNode
-	goesBack := onDetour && !lost && (out.Result == mail.Failed || out.Result == mail.Deferred && o.hop(key).AroundIsWell)
-	if goesBack && out.Result == mail.Failed {
-		out.Result, out.Status = mail.Deferred, mail.Status{Class: 4, Subject: 7}
-		o.turnedBack++
+	a := schedule.Attempt{
+		Envelope: &mail.Envelope{ID: ref.ID, From: sender}, Targets: []mail.Target{{Address: m.to}}, Outcomes: []mail.Outcome{out},
+		Parts: []schedule.Part{{Queue: t.Queue, Ref: ref, To: 1}}, Transfer: measured,
 	}
-	targets, outcomes := []mail.Target{{Address: m.to}}, []mail.Outcome{out}
 	o.do(func(now int64) {
-		if !o.old {
-			o.sched.Judge(s.id, &mail.Envelope{From: sender}, targets, outcomes, measured, now)
-		}
-		troubled := o.sched.Troubled(s.id, outcomes)
-		if lost && o.sched.Return(t.Queue, ref.ID, out.Status != mail.StatusNoAnswer, now) {
-			return
-		}
-		if !lost {
-			if out.Result == mail.Deferred {
-				o.sched.Slowed(s.id, &out, now)
-			} else {
-				o.sched.Worked(s.id, now)
-			}
-			o.sched.Replied(s.id, targets, outcomes, now)
-			if out.Result != mail.Delivered {
-				measured = nil
-			}
-			o.sched.Ended(t.Queue, ref.ID, measured, now)
-		}
+		fate := o.sched.Finished(s.id, &a, now)[0]
+		out = a.Outcomes[0]
+		o.turnedBack += len(fate.BackupRefused)
 		ref.Attempts++
 		switch {
-		case goesBack:
-			key.Destination.Connector = s.hop.Around
-			key = schedule.KeyOf(key.Destination, key.Class, append(key.Visited, mail.NoDetour()))
+		case fate.Returned:
+		case fate.GoesBack:
+			key = key.BackTo(s.hop.Around)
 			ref.Due, ref.Failed = now, 0
 			o.sched.Moved(t.Queue, o.reserve(key, ref.ID, now), ref, nil, now)
 		case out.Result == mail.Deferred:
-			ref.Due, ref.Failed, ref.Troubled = now+o.sched.RetryPolicy(s.hop).Interval(ref.Attempts).Milliseconds(), now, troubled
+			ref.Due, ref.Failed, ref.Troubled = now+o.sched.RetryPolicy(s.hop).Interval(ref.Attempts).Milliseconds(), now, fate.Troubled
 			o.sched.Requeued(t.Queue, ref, out.Text, now)
 		default:
 			if out.Result == mail.Failed {

@@ -1,0 +1,92 @@
+package schedule
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/postroad/postroad/node/mail"
+)
+
+// Attempt is a transaction that has ended. Outcomes[i] belongs to Targets[i].
+type Attempt struct {
+	Serial   uint64 // see [policies.Serial]
+	Envelope *mail.Envelope
+	Targets  []mail.Target
+	Outcomes []mail.Outcome
+	Parts    []Part
+	Transfer *mail.Transfer
+}
+
+// Part is one entry of an attempt. Its targets are Targets[From:To].
+type Part struct {
+	Queue    string
+	Ref      Ref
+	From, To int
+}
+
+// Fate says what becomes of a part. Unless it is Returned, the caller stores its outcomes, and then calls Gone, Requeued or Moved.
+type Fate struct {
+	// Returned says that the connection has broken, and the entry is back in its queue unchanged.
+	Returned bool
+	// Held is set if the smart host has refused the entry, and it waits under an alarm.
+	Held Held
+	// Troubled is the new value of [Ref].Troubled.
+	Troubled bool
+	// GoesBack says that the entry returns from a backup to its own exit; see [Key.BackTo].
+	GoesBack bool
+	// BackupRefused has the indexes of the outcomes by which a backup has refused mail that another exit may accept.
+	BackupRefused []int
+}
+
+// Finished records how a transaction has ended, and returns the fate of each part. It changes the failures that must not
+// bounce into deferrals.
+func (s *Scheduler) Finished(id ConnID, a *Attempt, now int64) []Fate {
+	fates := make([]Fate, len(a.Parts))
+	lost := !slices.ContainsFunc(a.Outcomes, func(o mail.Outcome) bool { return !Broken(o) })
+	if c := s.conns[id]; c != nil {
+		s.learnFrom(c, a, fates, lost, now)
+	}
+	for n, p := range a.Parts {
+		broke := a.Outcomes[p.From].Status != mail.StatusNoAnswer // if the host never answered, the message is not to blame
+		fates[n].Returned = lost && s.Return(p.Queue, p.Ref.ID, broke, now)
+	}
+	return fates
+}
+
+// learnFrom passes an attempt to each part of the scheduler. The end of the transaction comes last, because the connection then
+// takes its next message under the new limits.
+func (s *Scheduler) learnFrom(c *conn, a *Attempt, fates []Fate, lost bool, now int64) {
+	if !lost {
+		s.turnBack(c.link, a, fates)
+	}
+	s.judge(c.id, a.Envelope, a.Targets, a.Outcomes, a.Transfer, now)
+	s.holdRefused(c, a, fates, now)
+	for n, p := range a.Parts {
+		fates[n].Troubled = fates[n].Held.Why == "" && s.troubled(c.id, a.Outcomes[p.From:p.To])
+	}
+	if lost {
+		return
+	}
+	if allDeferred(a.Outcomes) {
+		s.slowed(c.id, &a.Outcomes[0], now)
+	} else {
+		s.worked(c.id, now)
+	}
+	c.link.lastHost = cmp.Or(a.Outcomes[0].Remote, c.link.lastHost)
+	s.replied(c.id, a.Targets, a.Outcomes, now)
+	var measured *mail.Transfer
+	if firstDelivered(a.Outcomes) >= 0 { // a refusal is quicker than the work on a message
+		measured = a.Transfer
+	}
+	s.ended(a.Parts[0].Queue, a.Parts[0].Ref.ID, measured, now)
+}
+
+// firstDelivered returns the index of the first delivered recipient, or -1.
+func firstDelivered(outcomes []mail.Outcome) int {
+	for i := range outcomes {
+		if outcomes[i].Result == mail.Delivered {
+			return i
+		}
+	}
+	return -1
+}
