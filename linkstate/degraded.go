@@ -3,7 +3,7 @@ package linkstate
 import "time"
 
 // Degradation says in which way a link half works. The bridgehead judges that by the progress of its mail, and link state only
-// carries the verdict. A value above OnTrial comes from a newer version, and counts like Silent.
+// carries the verdict. A value above Forbidden comes from a newer version, and counts like Silent.
 type Degradation uint8
 
 // Kinds of degradation.
@@ -15,7 +15,12 @@ const (
 	Deferring             // the host defers mail for a trouble of its own
 	Hanging               // the host does not reply to the end of a message
 	OnTrial               // the link takes mail again, but none of high priority
+	Mute                  // the host accepts connections and acknowledges packets, but does not answer
+	Forbidden             // the host does not let our account send, from any bridgehead
 )
+
+// OfAllBridgeheads reports whether the fault concerns the connector's other bridgeheads too.
+func (d Degradation) OfAllBridgeheads() bool { return d == Hanging || d == Forbidden }
 
 // degradation is the last verdict on a link.
 type degradation struct {

@@ -1,6 +1,9 @@
 package mail
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Degradation says in which way a link half works. The numbers are those of link state.
 type Degradation uint8
@@ -15,7 +18,13 @@ const (
 	Hanging               // the host does not reply to the end of a message
 	// OnTrial follows a fault that only a real message can show. The link takes mail again, but none of high priority.
 	OnTrial
+	Mute      // the host accepts connections and acknowledges packets, but does not answer
+	Forbidden // the host does not let our account send, from any bridgehead
 )
+
+// HostPatience is how long a host outside the cluster may take for a greeting or a reply, while it acknowledges our packets, before
+// any mail goes elsewhere. Healthy hosts need up to 30 s, as Exchange does for its delayed acknowledgement.
+const HostPatience = 36 * time.Second
 
 // Line is what TCP has seen of a line since the last such report.
 type Line struct {
@@ -33,7 +42,8 @@ func LongQueue(delay, least time.Duration) bool {
 
 // Trial is a session without a message that tests a link.
 type Trial struct {
-	// Within bounds the opening of the connection, and each later step.
+	// Within bounds each step at a node. At any other host it bounds only the wait until packets are acknowledged, and the
+	// timeouts of mail apply beyond that. With 0, they alone apply.
 	Within time.Duration
 	// Delay is the round trip that the connection should expect.
 	Delay time.Duration
@@ -55,3 +65,25 @@ type TrialResult struct {
 
 // NoDetour stands among the visited groups of a message that a spare exit has refused. It does not go round a degraded link again.
 func NoDetour() GUID { return GUID{0: 0xff, 15: 0xde} }
+
+// SentBack reports whether a backup has sent mail back to the exit that its destination names.
+func SentBack(to Destination, visited []GUID) bool {
+	return slices.Contains(visited, NoDetour()) && slices.Contains(visited, to.Connector)
+}
+
+// Marked returns the visited list of a message with the marks that the next node needs to know.
+func (h *Hop) Marked(visited []GUID) []GUID {
+	var back GUID
+	if h.SentBack {
+		back = h.Travel
+	}
+	if i := slices.Index(visited, NoDetour()); i >= 0 && !h.Around.IsZero() { // Around replaces it if the mail fails over once more
+		visited = slices.Concat(visited[:i], visited[i+1:])
+	}
+	for _, mark := range [...]GUID{h.RefusedFrom, h.Around, back} {
+		if !mark.IsZero() && !slices.Contains(visited, mark) {
+			visited = append(slices.Clip(visited), mark)
+		}
+	}
+	return visited
+}

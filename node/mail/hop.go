@@ -45,10 +45,14 @@ type Hop struct {
 	// RefusedFrom is this server if the hop hands mail to another bridgehead of the connector, because
 	// the smart host refuses it from here (HopNode). It is added to Envelope.Visited on the way.
 	RefusedFrom GUID
-	// Around is the exit that the mail would take if no link were degraded, or [NoDetour]. It is added to Envelope.Visited on the
-	// way. AroundIsWell says that this exit is sound again.
-	Around       GUID
-	AroundIsWell bool
+	// Around is the exit that the mail would take if no link were degraded or down, or [NoDetour]. It is added to Envelope.Visited on
+	// the way. AroundIsWell says that this exit is sound again, and AroundIsDown that mail cannot go back to it now.
+	Around                     GUID
+	AroundIsWell, AroundIsDown bool
+	// SentBack says that a backup has sent the mail back to the exit Travel, which is added to Envelope.Visited on the way.
+	SentBack bool
+	// HasTaker says that another bridgehead would try the mail if the smart host refused it from here (HopSmartHost).
+	HasTaker bool
 	// HeldBefore says that some bridgehead has already held the mail for the smart host (HopSmartHost).
 	HeldBefore bool
 	// VirtualServer is the one by whose settings mail for the hop is sent, and
@@ -148,6 +152,9 @@ func (h Hop) Key() string {
 	}
 	if !h.Around.IsZero() {
 		key += "|around " + h.Around.String()
+	}
+	if h.SentBack {
+		key += "|back"
 	}
 	if h.Options.RequireTLS {
 		key += "|requiretls"

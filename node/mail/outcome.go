@@ -66,6 +66,8 @@ type Outcome struct {
 	Stalled bool
 	// Unanswered says that the connection ended without a reply after all of the message was written, so the host may have it.
 	Unanswered bool
+	// Backup is set if a later entry of the smart hosts has answered in place of the first.
+	Backup Backup
 	// RetryAfter qualifies Deferred: the provider wants no mail of the account for so long, and then takes this message.
 	RetryAfter time.Duration
 	// Follows qualifies Deferred: the host had no room for the recipient, who follows at once in another
@@ -80,6 +82,16 @@ type Outcome struct {
 	// Exit is the [Hop.Exit] of its queue.
 	Exit string
 }
+
+// Backup says whether a host has stood in for another, and in which state that other host is.
+type Backup uint8
+
+// Values of Backup.
+const (
+	NoBackup        Backup = iota
+	BackupOfFailing        // the other host may accept the mail in a moment
+	BackupOfDown
+)
 
 // Command is an SMTP command of the envelope.
 type Command uint8

@@ -32,7 +32,7 @@ type Transfer struct {
 type TransferProgress struct {
 	Message     ID
 	Size, Acked int64 // octets of the message, and those of them that the host has acknowledged
-	// Moved says that the host has acknowledged more since the last report.
+	// Moved says that the host has acknowledged more, or has replied to a command, since the last report.
 	Moved bool
 	// Rate is the number of octets acknowledged in a second. It is 0 unless the line was the limit since the last report.
 	Rate int64
@@ -56,6 +56,9 @@ type Opening interface {
 	Delay() time.Duration
 	// Measured is told the shortest round trip of the new connection, if that is long.
 	Measured(roundTrip time.Duration)
+	// Waiting is called several times a second while a host outside the cluster has acknowledged all packets. It has owed its
+	// greeting or reply for so long.
+	Waiting(owed time.Duration)
 }
 
 type openingKey struct{}

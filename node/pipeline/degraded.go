@@ -67,9 +67,9 @@ func (p *Pipeline) noteVerdicts(old, r, own *linkstate.Record) {
 		switch {
 		case r == own && is.IsDown() != was.IsDown():
 			p.Queues.DropVerdict(connector)
-		case r != own && ours && newlyAvoided && is.Degraded != linkstate.Hanging:
+		case r != own && ours && newlyAvoided && !is.Degraded.OfAllBridgeheads():
 			if hops := p.Table.Probes(connector, mail.GUID{}); len(hops) > 0 {
-				p.Queues.Warn(hops[0])
+				p.Queues.Warn(hops[0], mail.Degradation(is.Degraded))
 			}
 		}
 	}

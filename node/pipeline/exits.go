@@ -27,15 +27,19 @@ func (p *Pipeline) FailedLast(h mail.Hop) bool {
 	return failed
 }
 
-// ProbeDown probes now the selected SMTP connectors that are down at this node, and names them.
-// Their mail has no next hop, so a retry of its queues alone would not move it.
+// ProbeDown probes now the selected SMTP connectors that are down or degraded at this node, and names them.
+// Their mail has another next hop or none, so a retry of its queues alone would not move it.
 func (p *Pipeline) ProbeDown(selected func(connector string) bool, dryRun bool) (names []string) {
 	own := p.Links.Table().Get(linkstate.GUID(p.member.guid()))
 	for _, c := range p.Catalog.Config().SMTPConnectors() {
-		if state, _ := own.Connector(linkstate.GUID(c.GUID)); state.IsDown() && selected(c.Name) {
+		if state, _ := own.Connector(linkstate.GUID(c.GUID)); state.Down && selected(c.Name) {
 			names = append(names, c.Name)
-			if !dryRun {
+			switch {
+			case dryRun:
+			case state.IsDown():
 				p.Links.LookAtLink(c.GUID)
+			default:
+				p.Queues.Hurry(c.GUID)
 			}
 		}
 	}

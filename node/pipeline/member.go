@@ -122,10 +122,6 @@ func (m *member) passport(t *mail.Transaction, h mail.Hop) string {
 	pass.Connector = h.Travel
 	pass.Revision = m.catalog.Revision()
 	pass.Resolved = !slices.ContainsFunc(t.Targets, func(to mail.Target) bool { return to.Destination.Inside() })
-	for _, mark := range [...]mail.GUID{h.RefusedFrom, h.Around} {
-		if !mark.IsZero() && !slices.Contains(pass.Visited, mark) {
-			pass.Visited = append(slices.Clip(pass.Visited), mark)
-		}
-	}
+	pass.Visited = h.Marked(pass.Visited)
 	return codec.EncodePassport(pass)
 }

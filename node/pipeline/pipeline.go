@@ -438,7 +438,7 @@ func (p *Pipeline) settings(h mail.Hop) deliver.Settings {
 	hello := cmp.Or(s.Hostname, self.Spec.GetFqdn(), p.Self.Spec.GetFqdn())
 	s.Hostname = hello
 	s.VirtualServer = by.Name
-	s.MayDetour = !h.Connector.IsZero() && (len(conf.Servers()) > 1 || len(conf.SMTPConnectors()) > 1)
+	s.MayDetour = len(h.Hosts) > 1 || !h.Connector.IsZero() && (len(conf.Servers()) > 1 || len(conf.SMTPConnectors()) > 1)
 	s.Masquerade.Ours = func(domain string) bool {
 		ours, _ := p.Catalog.Config().Domain(domain)
 		return ours

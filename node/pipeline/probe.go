@@ -2,7 +2,6 @@ package pipeline
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
@@ -16,25 +15,28 @@ func (p *Pipeline) probe(ctx context.Context, connector, server mail.GUID) error
 	return deliver.ProbeAny(ctx, p.Table.Probes(connector, server), p.probeHop)
 }
 
-// A probe gets probeWithin on a quick line, and up to longestProbe on a slow one.
-const probeWithin, longestProbe = 10 * time.Second, 2 * time.Minute
+// A probe of a node gets probeWithin on a quick line. Any other host gets the timeouts of mail, and longestProbe for all its addresses.
+const probeWithin, longestProbe = 10 * time.Second, 30 * time.Minute
 
 // probeHop tests whether a hop takes mail. A transfer that moves proves that already, and a probe would only wait behind it.
 func (p *Pipeline) probeHop(ctx context.Context, hop mail.Hop) error {
 	if p.Queues.Moves(hop) {
 		return nil
 	}
-	ctx, cancel := deliver.WithPatience(ctx, probeWithin, p.Queues.Delay(hop))
-	defer cancel()
-	err := p.Agent.Probe(ctx, hop)
-	refusal, _ := errors.AsType[*deliver.ConnectError](err)
-	switch {
-	case err == nil && hop.Kind == mail.HopNode:
+	var t mail.Trial
+	if hop.Kind == mail.HopNode {
+		t = mail.Trial{Within: probeWithin, Delay: p.Queues.Delay(hop)}
+	}
+	failure := p.Agent.Try(ctx, hop, t).Failure
+	if hop.Kind != mail.HopNode {
+		p.Queues.Probed(hop, failure)
+	} else if failure == nil {
 		p.Queues.Reached(hop.Server)
-	case refusal != nil && refusal.Outcome.Reply == nil && p.Queues.Moves(hop):
+	}
+	if failure == nil || failure.Reply == nil && p.Queues.Moves(hop) {
 		return nil
 	}
-	return err
+	return &deliver.ConnectError{Outcome: *failure, Temporary: true}
 }
 
 // linkResult hears what became of a mail connection to another host.

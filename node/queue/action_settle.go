@@ -113,7 +113,7 @@ func (o *Action) to(k schedule.Key) schedule.Key {
 		k.Destination.Connector = o.To.Connector
 		k.Part = 0
 		if !o.To.Connector.IsZero() && len(k.Visited) > 0 { // mail on a detour must not go back from there to its own exit
-			k = k.BackTo(o.To.Connector)
+			k = k.PinnedTo(o.To.Connector)
 		}
 	}
 	return k

@@ -313,6 +313,10 @@ func (f *connection) Measured(roundTrip time.Duration) {
 	f.dispatcher.do(func(now int64) { f.dispatcher.sched.Measured(f.id, roundTrip, now) })
 }
 
+func (f *connection) Waiting(owed time.Duration) {
+	f.dispatcher.do(func(now int64) { f.dispatcher.sched.Waiting(f.id, owed, now) })
+}
+
 func (f *connection) Stalled(reason string) {
 	f.dispatcher.do(func(int64) { f.dispatcher.sched.Stalled(f.id, reason) })
 }

@@ -18,7 +18,7 @@ func TestAHostThatDefersEverythingHasItsMailHeld(t *testing.T) {
 		messages int
 	}{
 		{standin.AtHello, "421 4.0.0", 1}, {standin.AtMail, "451 4.3.0", 3}, {standin.AtRcpt, "450", 1},
-		{standin.AtData, "450 4.0.0", 1}, {standin.AtData, "432 4.9.99", 5},
+		{standin.AtData, "450 4.0.0", 2}, {standin.AtData, "432 4.9.99", 5},
 	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -78,13 +78,13 @@ func TestMailThatOtherMailPassesBeginsNoHold(t *testing.T) {
 	}
 }
 
-func TestAnAcceptedMessageEndsTheHoldOfOneRecipientForGood(t *testing.T) {
+func TestOneDeferredRecipientRaisesNoAlarm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := plainOffice(t)
 		o.refuse(standin.AtRcpt, "450 4.0.0", "slow")
 		o.sendEach("slow", 1)
 		pass(time.Hour)
-		o.wantAlarms(schedule.CauseDefersAll)
+		o.wantAlarms()
 		o.sendEach("scan", 1)
 		o.wantAlarms()
 		pass(3 * subsequent)
@@ -101,6 +101,9 @@ func TestABacklogIsHeldAgainAfterOneAcceptedMessage(t *testing.T) {
 		pass(24 * time.Hour)
 		o.sendEach("lucky", 1)
 		pass(96 * time.Hour)
+		o.wantAlarms() // retries alone keep the mail, but do not blame the host
+		o.sendEach("scans", 2)
+		pass(time.Hour)
 		o.wantAlarms(schedule.CauseDefersAll)
 		o.want(1, 0)
 	})

@@ -3,6 +3,7 @@ package queue
 import (
 	"time"
 
+	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
@@ -18,6 +19,10 @@ func (se *settler) goBack(s *settled, p part, hop mail.Hop, now time.Time) *sett
 	if err != nil || tagErr != nil {
 		return s
 	}
-	t.Failed = 0 // the wait was meant for the spare
-	return se.moveInstead(s, p, key.BackTo(hop.Around), t, now.UnixMilli())
+	t.Failed = 0                                             // the wait was meant for the spare
+	if key = key.BackTo(hop.Around); key.Name() == p.queue { // a forced retry has sent it to the backup again
+		pace.Wake(se.dispatcher.rerouted)
+		return s
+	}
+	return se.moveInstead(s, p, key, t, now.UnixMilli())
 }

@@ -101,7 +101,7 @@ func TestTheFirstDeferredMessageFindsTheSpareExit(t *testing.T) {
 		pass(2 * time.Second)
 		equal(t, "delivered", x.agent.got(), []string{"spare a@x"})
 		pass(25 * time.Minute)
-		equal(t, "verdicts while the fault lasts", x.told(), []string{"0 " + localError})
+		equal(t, "verdicts while the fault lasts", x.told(), []string{"1 " + localError})
 
 		x.says("relay", "")
 		pass(70 * time.Second)

@@ -96,11 +96,11 @@ func TestALinkThatFailsIsTriedSoonAndThenAsBefore(t *testing.T) {
 		"another node":             {illNode, refused, nil, early},
 		"LMTP":                     {mail.Hop{Kind: mail.HopLMTP, Name: "store"}, refused, nil, early},
 		"no connection, in limits": {relayHost, refused, withLimits, early},
-		"421 under limits":         {relayHost, greets("421 4.3.2 restarting", mail.StatusNoAnswer), withLimits, regular},
+		"421 under limits":         {relayHost, greets("421 4.3.2 restarting", mail.StatusNoAnswer), withLimits, "0 1.9 60 120 180 780"},
 		"an MX host":               {mail.Hop{Kind: mail.HopMX, Name: "x", Domain: "x"}, refused, nil, regular},
 		"a throttle":               {relayHost, greets("421 Too many concurrent SMTP connections", mail.StatusNoAnswer), nil, regular},
-		"a policy":                 {relayHost, greets("421 4.7.0 try again later", mail.StatusNoAnswer), nil, regular},
-		"a failed sign-in":         {relayHost, greets("451 4.3.0 no directory", mail.Status{Class: 4, Subject: 7, Detail: 8}), nil, regular},
+		"a policy":                 {relayHost, greets("421 4.7.0 try again later", mail.StatusNoAnswer), nil, "0 1 60 120 180 780"},
+		"a failed sign-in":         {relayHost, greets("451 4.3.0 no directory", mail.Status{Class: 4, Subject: 7, Detail: 8}), nil, "0 1 60 120 180 780"},
 		"chosen retry intervals":   {relayHost, refused, chosenIntervals, regular},
 		"a chosen glitch interval": {chosenGlitch, refused, nil, regular},
 	} {
@@ -187,7 +187,11 @@ func TestOnlyMailWithATroubleOfTheHostFollows(t *testing.T) {
 				if got := slices.Contains(g.agent.got(), c.hop.Name+" old@x"); got != c.follows {
 					t.Errorf("it has followed: %v; attempts at %v", got, g.attempts("old"))
 				}
-				if old, grey := g.attempts("old"), g.attempts("grey"); len(grey) != 1 || !c.follows && len(old) != 1 {
+				want := 1
+				if name == "greylisting in no words" || name == "a full mailbox" { // after the content, both may be an error of the host
+					want = 2
+				}
+				if old, grey := g.attempts("old"), g.attempts("grey"); len(grey) != 1 || !c.follows && len(old) != want {
 					t.Errorf("attempts at %v, and of the greylisted message at %v", old, grey)
 				}
 			})

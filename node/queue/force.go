@@ -3,6 +3,7 @@ package queue
 import (
 	"slices"
 
+	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
@@ -30,6 +31,7 @@ func (r *Runner) Retry(ids []string, dry bool) (f Forced) {
 		f.Queues = len(waited)
 		f.Messages = r.weigh(waited)
 	})
+	pace.Wake(r.rerouted)
 	if slices.Contains(ids, schedule.IDPoison) {
 		f.add(r.retryCrashed(dry))
 	}

@@ -78,6 +78,16 @@ func (d *dispatcher) Reached(node mail.GUID) {
 }
 
 // Warn records that another bridgehead has just found the connector of a hop degraded.
-func (d *dispatcher) Warn(h mail.Hop) {
-	d.do(func(now int64) { d.sched.Warn(h, now) })
+func (d *dispatcher) Warn(h mail.Hop, cause mail.Degradation) {
+	d.do(func(now int64) { d.sched.Warn(h, cause, now) })
+}
+
+// Probed takes the result of a probe that link state has asked for. failure is nil if it has passed.
+func (d *dispatcher) Probed(h mail.Hop, failure *mail.Outcome) {
+	d.do(func(now int64) { d.sched.Probed(h, failure, now) })
+}
+
+// Hurry probes a degraded connector now.
+func (d *dispatcher) Hurry(connector mail.GUID) {
+	d.do(func(now int64) { d.sched.Hurry(connector, now) })
 }

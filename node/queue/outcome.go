@@ -96,7 +96,7 @@ func (se *settler) decideFates(d *delivery, outcomes []mail.Outcome, f *connecti
 			se.c.spares.refused(f.hop, &outcomes[i], se.log)
 		}
 	}
-	if schedule.ToBackup(&f.hop) && reached(outcomes) {
+	if (schedule.ToBackup(&f.hop) || outcomes[0].Backup != mail.NoBackup) && reached(outcomes) {
 		se.c.spares.took(f.hop, outcomes[0].At)
 	}
 	d.parts = slices.DeleteFunc(d.parts, func(p part) bool { return p.Returned })

@@ -8,29 +8,78 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// Mail that leaves by a spare exit because its own is degraded names its own exit in its visited list, like the bridgeheads in
+// Mail that leaves by a spare exit because its own has failed names its own exit in its visited list, like the bridgeheads in
 // handover.go. The spare's bridgehead needs that name to send refused mail back, even if the exit is well again by then.
 
-// markDetour sets Hop.Around. A hop to a node carries only a mark that the visited list of the envelope may lack.
-func (s *snapshot) markDetour(hop mail.Hop, decision routing.Decision, visited []mail.GUID) mail.Hop {
+// markDetour sets Hop.Around, and the fields that describe that exit.
+func (s *snapshot) markDetour(hop mail.Hop, decision routing.Decision, dest mail.Destination, class mail.Class, visited []mail.GUID) mail.Hop {
 	if hop.Kind == mail.HopUnreachable || hop.Kind == mail.HopFail {
 		return hop
 	}
-	i := slices.IndexFunc(visited, s.isExitConnector)
-	switch {
-	case slices.Contains(visited, mail.NoDetour()):
-		if hop.Kind == mail.HopNode || hop.Options.Joins {
-			hop.Around = mail.NoDetour()
+	switch own := s.ownExit(decision, dest, class, visited); {
+	case !own.IsZero() && own != mail.GUID(decision.Connector):
+		hop.Around, dest.Connector = own, own
+		if hop.Kind != mail.HopNode {
+			back := s.decide(dest, class, append(slices.Clip(visited), own, mail.NoDetour()))
+			hop.AroundIsDown = mail.GUID(back.Connector) != own
+			hop.AroundIsWell = !hop.AroundIsDown && s.isWell(own)
 		}
-	case i < 0:
-		hop.Around = mail.GUID(decision.Around)
-	case hop.Kind != mail.HopNode && visited[i] != mail.GUID(decision.Connector):
-		hop.Around, hop.AroundIsWell = visited[i], s.isWell(visited[i])
+	case slices.Contains(visited, mail.NoDetour()) && (hop.Kind == mail.HopNode || hop.Options.Joins):
+		hop.Around, hop.SentBack = mail.NoDetour(), mail.SentBack(dest, visited)
 	}
 	if !decision.Around.IsZero() {
 		hop.Reason = "round connector " + s.connectorName(decision.Around) + ", whose way is degraded; " + hop.Reason
 	}
 	return hop
+}
+
+// ownExit returns the exit that mail would take without a failure. It may be zero if that is the exit of the decision.
+func (s *snapshot) ownExit(decision routing.Decision, dest mail.Destination, class mail.Class, visited []mail.GUID) mail.GUID {
+	switch i := slices.IndexFunc(visited, s.isExitConnector); {
+	case dest.Place != mail.PlaceForeign:
+	case mail.SentBack(dest, visited) && s.isExitConnector(dest.Connector):
+		return dest.Connector
+	case slices.Contains(visited, mail.NoDetour()): // an administrator has chosen the exit
+	case i >= 0:
+		return visited[i]
+	case !decision.Around.IsZero():
+		return mail.GUID(decision.Around)
+	case s.withExitsUp() != nil:
+		m := routingMessage(dest, class, visited)
+		return mail.GUID(s.withExitsUp().ToAddress(dest.Type, dest.Domain, &m).Connector)
+	}
+	return mail.GUID{}
+}
+
+// tableWithExitsUp returns the routing table in which no exit is down, or nil if none is.
+func tableWithExitsUp(top routing.Topology) *routing.Table {
+	changed := false
+	top.Connectors = slices.Clone(top.Connectors)
+	for i := range top.Connectors {
+		c := &top.Connectors[i]
+		if len(c.Targets) > 0 || slices.ContainsFunc(c.Bridgeheads, func(b routing.Bridgehead) bool { return b.Up }) {
+			continue
+		}
+		c.Bridgeheads = slices.Clone(c.Bridgeheads)
+		for j, b := range c.Bridgeheads {
+			c.Bridgeheads[j], changed = routing.Bridgehead{Server: b.Server, Up: true}, true
+		}
+	}
+	if !changed {
+		return nil
+	}
+	return routing.Build(top)
+}
+
+// message is like routingMessage, but a drained exit does not keep the mail that a backup has sent back to it.
+func (s *snapshot) message(dest mail.Destination, class mail.Class, visited []mail.GUID) routing.Message {
+	m := routingMessage(dest, class, visited)
+	if mail.SentBack(dest, visited) {
+		if c := s.findConnector(m.Connector); c != nil && c.Drain != routing.DrainNone {
+			m.Connector = routing.GUID{}
+		}
+	}
+	return m
 }
 
 // TrialHop returns the hop that a trial of a connector tests. That is the remote bridgehead which has had the mail, unless it is

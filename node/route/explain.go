@@ -57,7 +57,7 @@ func (s *snapshot) explain(holds *Holds, dest mail.Destination, class mail.Class
 
 // decideWithReasons asks the routing table for its decision together with the alternatives that it considered.
 func (s *snapshot) decideWithReasons(dest mail.Destination, class mail.Class, visited []mail.GUID) routing.Explanation {
-	m := routingMessage(dest, class, visited)
+	m := s.message(dest, class, visited)
 	switch dest.Place {
 	case mail.PlaceLocal:
 		return s.table.ExplainServer(s.topology.Self, &m)

@@ -112,11 +112,12 @@ func (s *snapshot) handOverIfRefused(holds *Holds, hop mail.Hop, visited []mail.
 		return hop
 	}
 	hop.HeldBefore = slices.ContainsFunc(visited, s.isServer)
+	taker, hasTaker := s.nextTaker(holds, hop.Connector, visited)
+	hop.HasTaker = hasTaker
 	hold := holds.Connectors[hop.ConnectorName]
 	if !hop.HeldBefore && hold == 0 {
 		return hop
 	}
-	taker, hasTaker := s.nextTaker(holds, hop.Connector, visited)
 	if s.isDrained(s.topology.Self) {
 		if !hasTaker { // The mail must leave this server, even for a bridgehead that has tried it before.
 			taker, hasTaker = s.nextTaker(holds, hop.Connector, nil)

@@ -46,6 +46,8 @@ type snapshot struct {
 	obstacles map[routing.GUID]string
 	// unheard has the servers that count as up although they have not been heard of yet, or take no connections from here.
 	unheard map[routing.GUID]bool
+	// withExitsUp returns the result of tableWithExitsUp, which is built when mail first needs it.
+	withExitsUp func() *routing.Table
 }
 
 // New returns a Route with an empty table, so all mail for other hosts waits until the first Update.
@@ -83,6 +85,7 @@ func newSnapshot(topology routing.Topology, config *directory.Configuration) *sn
 		downReasons: make(map[routing.GUID]string),
 		obstacles:   obstaclesIn(&topology),
 		unheard:     make(map[routing.GUID]bool),
+		withExitsUp: sync.OnceValue(func() *routing.Table { return tableWithExitsUp(topology) }),
 	}
 	s.self, _ = config.ServerByGUID(directory.GUID(topology.Self))
 	if s.self.Spec == nil { // The configuration does not have this server.
@@ -195,7 +198,7 @@ func (r *Route) Hop(dest mail.Destination, class mail.Class, visited []mail.GUID
 		return s.toUnresolvedHost(dest.Connector) // For such a destination, this field holds a virtual server.
 	}
 	decision := s.decide(dest, class, visited)
-	return s.markDetour(s.handOverIfRefused(r.holds.Load(), s.hopFor(dest, decision), visited), decision, visited)
+	return s.markDetour(s.handOverIfRefused(r.holds.Load(), s.hopFor(dest, decision), visited), decision, dest, class, visited)
 }
 
 // routingMessage converts the properties of mail into the form that package routing takes.
@@ -249,7 +252,7 @@ func (r *Route) Bucket(dest mail.Destination, class mail.Class, visited []mail.G
 
 // decide asks the routing table for the way to a server of the organisation or to an outside address.
 func (s *snapshot) decide(dest mail.Destination, class mail.Class, visited []mail.GUID) routing.Decision {
-	m := routingMessage(dest, class, visited)
+	m := s.message(dest, class, visited)
 	if dest.Place == mail.PlaceServer {
 		return s.table.ToServer(s.destinationServer(dest, &m), &m)
 	}

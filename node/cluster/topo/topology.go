@@ -174,7 +174,7 @@ func degraded(st linkstate.ConnectorState) routing.Degraded {
 		return routing.DegradedOnTrial
 	case !st.Down:
 		return routing.DegradedReported
-	case st.Degraded == linkstate.Hanging:
+	case st.Degraded.OfAllBridgeheads():
 		return routing.DegradedHost
 	}
 	return routing.DegradedHere

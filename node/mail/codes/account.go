@@ -41,10 +41,11 @@ const GrantSendRole = "give the application the role Application SMTP.SendAsApp 
 // AboutAccount says whether a smart host's refusal is about our account or its quota, and not
 // about the message. It goes by the reply alone, because providers have more host names than any
 // list. A reply of a recipient's own mail host must not be judged by it.
-func AboutAccount(r mail.Reply) (Refusal, bool) {
-	reading := Read(r, 0)
+func AboutAccount(r mail.Reply) (Refusal, bool) { return Read(r, 0).aboutAccount() }
+
+func (r Reading) aboutAccount() (Refusal, bool) {
 	for i := range knownReplies {
-		if k := &knownReplies[i]; k.refusal.Cause != "" && k.fits(reading) {
+		if k := &knownReplies[i]; k.refusal.Cause != "" && k.fits(r) {
 			return k.refusal, true
 		}
 	}

@@ -151,6 +151,7 @@ type Agent struct {
 	opts       Options
 	log        *zap.Logger
 	unreliable *unreliableHosts
+	strikes    strikes
 	dials      dialLog
 	dialer     Dialer
 	flowOf     func(net.Conn) (flow, bool)
@@ -315,33 +316,6 @@ func (a *Agent) giveBack(feed mail.Feed, list []*delivery, err error) {
 		}
 		feed.Done(d.t, d.outcomes)
 	}
-}
-
-// Probe tests whether the hop would take mail. It connects, greets, does TLS and AUTH as delivery would,
-// and quits. A hop that needs no connection always passes.
-func (a *Agent) Probe(ctx context.Context, hop mail.Hop) error {
-	switch hop.Kind {
-	case mail.HopNode, mail.HopSmartHost, mail.HopMX, mail.HopLMTP:
-	default:
-		return nil
-	}
-	err := a.openAndClose(ctx, hop)
-	if c, ok := err.(*ConnectError); ok {
-		c.Outcome = inTime(ctx, c.Outcome)
-	}
-	return err
-}
-
-func (a *Agent) openAndClose(ctx context.Context, hop mail.Hop) error {
-	if usesGraph(hop) {
-		_, err := a.checkGraph(ctx, hop)
-		return err
-	}
-	p, err := a.open(ctx, hop, zap.DebugLevel)
-	if err == nil {
-		p.quit(p.limits.Quit)
-	}
-	return err
 }
 
 // storeWorkers is how many transactions one Serve stores at a time. Each waits for two syncs, and a disk

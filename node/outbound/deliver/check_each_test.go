@@ -63,7 +63,7 @@ func TestDialsKeepFailuresUntilAPublicHostAnswers(t *testing.T) {
 	a := behindBlackHole(t)
 	dial := func(domain string, failed int, connected bool) {
 		t.Helper()
-		_ = a.Probe(t.Context(), mail.Hop{Kind: mail.HopMX, Domain: domain})
+		_ = a.probe(t.Context(), mail.Hop{Kind: mail.HopMX, Domain: domain})
 		if d := a.Dials(); len(d.Failed) != failed || d.Connected.IsZero() == connected {
 			t.Fatalf("after %s: %+v", domain, d)
 		}

@@ -66,7 +66,7 @@ func TestCheckOfASilentHostEndsWithItsContext(t *testing.T) {
 func TestProbeOfASilentHostSaysThatNoAnswerCame(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	d := &pipeDialer{server: func(_ int, c net.Conn) { cancel(); _, _ = c.Read(make([]byte, 1)) }}
-	err := New(Options{Hostname: "me.example", Dialer: d}).Probe(ctx, smartHost())
+	err := New(Options{Hostname: "me.example", Dialer: d}).probe(ctx, smartHost())
 	d.wg.Wait()
 	if err == nil || !strings.Contains(err.Error(), "no answer came") {
 		t.Error(err)
@@ -86,4 +86,12 @@ func TestProbesGoOnlyToNodesThatKnowThem(t *testing.T) {
 	if o := storeUnlessProbe(m, nil); o[0].Result != mail.Failed {
 		t.Errorf("a probe for a folder: %+v", o)
 	}
+}
+
+// probe makes the trial that link state asks for, and returns its failure as an error.
+func (a *Agent) probe(ctx context.Context, hop mail.Hop) error {
+	if r := a.Try(ctx, hop, mail.Trial{}); r.Failure != nil {
+		return refuse(*r.Failure)
+	}
+	return nil
 }

@@ -33,6 +33,7 @@ type endpoint struct {
 	weakSuites       bool   // offer weak cipher suites too
 	smallPackets     bool   // use small packets, because large ones were lost
 	newToken         bool   // fetch a new OAuth token, because one was refused
+	hasSuccessor     bool   // another endpoint is tried if this one is mute
 	secureMX         bool   // see mail.Host.Secure
 	demand           demand
 }
@@ -74,6 +75,7 @@ func (a *Agent) endpoints(ctx context.Context, hop mail.Hop) ([]endpoint, error)
 		return nil, refuse(mail.Defer(mail.StatusNoAnswer, "no host is known for "+hop.Name))
 	}
 	a.unreliable.order(hop.Name, list, a.opts.Clock())
+	a.strikes.order(hop, list, a.opts.Clock())
 	list, err = usableFamilies(hop, list)
 	return list[:min(len(list), maxEndpoints)], err
 }

@@ -63,7 +63,7 @@ func TestTheFailureThatExplainsMostIsReported(t *testing.T) {
 					return
 				}
 				direct := agent()
-				_ = direct.Probe(t.Context(), mail.Hop{Kind: mail.HopMX, Domain: "x.example"})
+				_ = direct.probe(t.Context(), mail.Hop{Kind: mail.HopMX, Domain: "x.example"})
 				if got := direct.Dials().Failed; len(got) != 1 || got[0].Reason != c.dialed {
 					t.Errorf("the failed connections are %+v, want %q", got, c.dialed)
 				}

@@ -65,7 +65,10 @@ func (a *Agent) openGraph(ctx context.Context, hop mail.Hop, level zapcore.Level
 		return nil, refuse(mail.Defer(mail.StatusNoAnswer, "no host is known for "+hop.Name))
 	}
 	c := a.newGraphClient(ctx, hop)
+	w := watchWait(hop, mail.OpeningOf(ctx), func() bool { return c.line.Load() != nil && !c.flow().inFlight })
+	defer w.stop()
 	err := c.reach(ctx)
+	w.restart()
 	if err == nil && (hop.Options.Account != "" || !a.checking) {
 		_, err = c.token(ctx)
 	}

@@ -85,7 +85,7 @@ func TestWithoutANextHostTheFirstDeferralStands(t *testing.T) {
 // A backlog does not cost the other hosts a connection for each message.
 func TestAHostThatHasJustFailedStandsInForNoOther(t *testing.T) {
 	trouble := saying("RCPT", "451 4.3.0 local error")
-	for want, others := range map[string]func(string, string) string{"ABCA": saying("CONNECT", "421 4.7.0 too many connections"), "ABC": trouble} {
+	for want, others := range map[string]func(string, string) string{"ABCA": saying("CONNECT", "421 4.7.0 too many connections"), "ABACA": trouble} {
 		hosts := newHostsABC("nothing", trouble, others, others)
 		feed := newFeed(t, many(10)...)
 		agent := hosts.agent()
@@ -108,7 +108,7 @@ func TestTheAddressesOfOneNameAreOneHost(t *testing.T) {
 		{address: "192.0.2.2:25", host: "mx2.example", listed: "smtp.example", smart: true}:     true,
 		{address: "192.0.2.1:26", host: "smtp.example", listed: "smtp.example:26", smart: true}: true,
 	} {
-		if got := other.standsIn(at); got != want {
+		if got := other.standsIn(at, false); got != want {
 			t.Errorf("%+v stands in: %v", other, got)
 		}
 	}

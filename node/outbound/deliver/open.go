@@ -24,14 +24,14 @@ func (a *Agent) open(ctx context.Context, hop mail.Hop, level zapcore.Level) (*p
 }
 
 // openInstead is like open. If left is not nil, it tries only the hosts that may stand in for that one.
-func (a *Agent) openInstead(ctx context.Context, hop mail.Hop, left *endpoint, level zapcore.Level) (*peer, error) {
+func (a *Agent) openInstead(ctx context.Context, hop mail.Hop, left *firstHost, level zapcore.Level) (*peer, error) {
 	list, err := a.endpoints(ctx, hop)
 	if err != nil {
 		return nil, err
 	}
 	all := list
 	if left != nil {
-		if list = a.standIns(hop, all, *left); len(list) == 0 {
+		if list = a.standIns(hop, all, left); len(list) == 0 {
 			return nil, refuse(mail.Defer(mail.StatusNoAnswer, "no other host is known for "+hop.Name))
 		}
 	}
@@ -44,7 +44,8 @@ func (a *Agent) openInstead(ctx context.Context, hop mail.Hop, left *endpoint, l
 	}
 	var failed, unproven, busy error
 	prover := a.prover(hop)
-	for _, at := range list {
+	for i, at := range list {
+		at.hasSuccessor = i+1 < len(list) && !a.strikes.down(hop, at, a.opts.Clock())
 		if at.smart && unproven != nil {
 			continue // a smart host might deliver to the host that has just failed DANE or MTA-STS
 		}
@@ -70,6 +71,7 @@ func (a *Agent) openInstead(ctx context.Context, hop mail.Hop, left *endpoint, l
 		a.log.Log(level, "connection_failed", zap.String("next_hop", hop.Name), zap.String("virtual_server", hop.VirtualServerName),
 			zap.String("remote", at.remote()), zap.Error(err))
 		a.unreliable.failed(at.address, a.opts.Clock())
+		a.strikes.failed(hop, at, err, a.opts.Clock())
 		failed = worse(failed, err)
 		if ctx.Err() != nil {
 			break
@@ -138,6 +140,9 @@ func (a *Agent) adapt(err error, hop *mail.Hop, at *endpoint) bool {
 func (a *Agent) connectOnce(ctx context.Context, hop mail.Hop, at endpoint) (*peer, error) {
 	set := a.settings(hop)
 	limits := a.limits(&set, hop)
+	if at.hasSuccessor && hop.Kind == mail.HopSmartHost && set.Timeouts.Greeting <= 0 {
+		limits.Greeting = min(limits.Greeting, mail.HostPatience)
+	}
 	tap := a.record(ctx, &set, hop, at)
 	if tap.Heard() {
 		tap.Say(dialog.Connect, "connecting to "+at.remote())
@@ -162,8 +167,7 @@ func (a *Agent) connectOnce(ctx context.Context, hop mail.Hop, at endpoint) (*pe
 	p := newPeer(hop, at, conn, limits, tap)
 	p.set = set
 	if opening != nil {
-		a.measureOpening(p, opening)
-		defer func() { p.stepped = nil }()
+		defer a.measureOpening(p, opening)()
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()

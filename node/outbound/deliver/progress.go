@@ -46,11 +46,12 @@ func (s *session) reportProgress() {
 	}
 	f := s.flights[0]
 	p := s.progressOf(f, time.Now())
+	leaves := s.leavesMuteHost(f, p, time.Now())
 	s.gaugeSoon()
 	s.gauge.looks.Add(1)
 	defer s.gauge.looks.Done()
 	s.mu.Unlock()
-	if w := f.d.t.Watcher; w != nil && w.Progressed(p) {
+	if w := f.d.t.Watcher; w != nil && w.Progressed(p) || leaves {
 		s.giveUp("the transfer makes no progress, and the mail has a better way")
 	}
 }
@@ -95,8 +96,8 @@ func (s *session) progressOf(f *flight, now time.Time) mail.TransferProgress {
 		}
 	}
 	g.flow, g.at = flow, now
-	p.Moved = acked > f.acked || pastGap || s.paced && flow.queued == 0
-	f.acked, f.looked = max(f.acked, acked), true
+	p.Moved = acked > f.acked || f.replied || pastGap || s.paced && flow.queued == 0
+	f.acked, f.looked, f.replied = max(f.acked, acked), true, false
 	p.Acked = min(f.offset+f.acked, f.size)
 	p.Ended = f.end != 0 && written-flow.unsent >= f.end // it may lack only its acknowledgement
 	switch {

@@ -134,6 +134,9 @@ func (s *session) take(r *reply) *mail.Outcome {
 
 // shift takes the oldest expectation away. mu is held.
 func (s *session) shift() {
+	if f := s.pending[0].f; f != nil {
+		f.replied = true
+	}
 	s.pending[0].f = nil
 	s.pending = s.pending[1:]
 }

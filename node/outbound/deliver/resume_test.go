@@ -22,7 +22,7 @@ func TestResumption(t *testing.T) {
 			a := New(Options{Hostname: "me.example", Dialer: d, TLS: &tls.Config{RootCAs: roots}})
 			connect := func(what, host string, policy mail.TLSPolicy, want bool) {
 				t.Helper()
-				err := a.Probe(t.Context(), mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{host}, Options: mail.HopOptions{TLS: policy}})
+				err := a.probe(t.Context(), mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{host}, Options: mail.HopOptions{TLS: policy}})
 				d.wg.Wait()
 				if err != nil || !f.secure || resumed != want {
 					t.Errorf("%s: error %v, TLS %t, resumed %t", what, err, f.secure, resumed)

@@ -144,6 +144,7 @@ func (s *session) result() error {
 	}
 	if s.finished == 0 {
 		s.agent.unreliable.failed(at, o.At)
+		s.agent.strikes.failed(s.peer.hop, s.peer.at, refuse(o), o.At)
 	}
 	if s.finished == 0 || s.hostInTrouble {
 		s.agent.unreliable.troubled(hop, at, o.At)
@@ -226,6 +227,7 @@ func (s *session) part(f *flight) {
 	if f.d.flights--; f.d.flights > 0 {
 		return
 	}
+	s.countStrike(f.d)
 	s.offerNextHost(f.d)
 	if f.d.carried {
 		s.carry = append(s.carry, f.d)

@@ -96,7 +96,7 @@ func TestListenerOfOneCall(t *testing.T) {
 	d := &pipeDialer{server: new(fake).serve}
 	o := Options{Hostname: "me.example", Dialer: d}
 	others.tap(&o)
-	if err := New(o).Probe(WithListener(t.Context(), own.hear), smartHost()); err != nil {
+	if err := New(o).probe(WithListener(t.Context(), own.hear), smartHost()); err != nil {
 		t.Fatal(err)
 	}
 	d.wg.Wait()

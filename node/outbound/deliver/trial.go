@@ -1,6 +1,7 @@
 package deliver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -23,10 +24,15 @@ const (
 
 // Try tests a link with a session that sends no message. Like a delivery, it moves a host that fails behind the others.
 func (a *Agent) Try(ctx context.Context, hop mail.Hop, t mail.Trial) (r mail.TrialResult) {
-	opening, cancel := WithPatience(ctx, t.Within, t.Delay)
-	defer cancel()
+	opening := ctx
+	if t.Within > 0 {
+		var cancel context.CancelFunc
+		opening, cancel = withPatience(ctx, t.Within, t.Delay)
+		defer cancel()
+	}
 	if usesGraph(hop) {
-		return openingResult(opening, a.openAndClose(opening, hop))
+		_, err := a.checkGraph(opening, hop)
+		return openingResult(opening, err)
 	}
 	p, err := a.open(opening, hop, zap.DebugLevel)
 	if err != nil {
@@ -34,9 +40,11 @@ func (a *Agent) Try(ctx context.Context, hop mail.Hop, t mail.Trial) (r mail.Tri
 	}
 	stop := context.AfterFunc(ctx, func() { abort(p.socket) })
 	defer stop()
-	line, _ := a.flowOf(p.socket)
-	step := t.Within + 2*line.leastDelay
-	p.limits.Mail, p.limits.Rcpt, p.limits.Quit, p.wire.block = step, step, min(p.limits.Quit, step), step
+	if p.node && t.Within > 0 {
+		line, _ := a.flowOf(p.socket)
+		step := t.Within + 2*line.leastDelay
+		p.limits.Mail, p.limits.Rcpt, p.limits.Quit, p.wire.block = step, step, min(p.limits.Quit, step), step
+	}
 	if t.Padded {
 		err = p.pad()
 	}
@@ -54,6 +62,7 @@ func (a *Agent) Try(ctx context.Context, hop mail.Hop, t mail.Trial) (r mail.Tri
 	}
 	if r.Failure != nil {
 		a.unreliable.troubled(hop.Name, p.at.address, a.opts.Clock())
+		a.strikes.add(hop, p.at, 1, unreliableFor, a.opts.Clock())
 	}
 	return r
 }
@@ -67,7 +76,7 @@ func openingResult(opening context.Context, err error) mail.TrialResult {
 	if c, ok := errors.AsType[*ConnectError](err); ok {
 		o = c.Outcome
 	}
-	return mail.TrialResult{Failure: &o, Late: opening.Err() != nil && o.Reply == nil}
+	return mail.TrialResult{Failure: new(inTime(opening, o)), Late: o.Reply == nil && (opening.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded))}
 }
 
 // pad sends packets that mean nothing, a few in each round trip, so that they fill no line.
@@ -92,7 +101,8 @@ func (p *peer) pad() error {
 	return nil
 }
 
-// offerAddresses sends MAIL, and RCPT until a recipient meets no trouble of the host's own. It returns the last such deferral, or nil.
+// offerAddresses sends MAIL, and RCPT until the host accepts or judges a recipient. Otherwise it returns the deferral that
+// proves least.
 func (a *Agent) offerAddresses(p *peer, t mail.Trial) (*mail.Outcome, error) {
 	tr := &mail.Transaction{Envelope: &mail.Envelope{From: t.From, Received: a.opts.Clock()}, Content: noContent{}}
 	for i, to := range t.To {
@@ -105,7 +115,10 @@ func (a *Agent) offerAddresses(p *peer, t mail.Trial) (*mail.Outcome, error) {
 	if d.plan, err = a.forChecks().makePlan(tr, &p.receiver, a.opts.Clock(), func(int64) error { return nil }); err != nil || d.plan.refusal != nil {
 		return nil, nil // these addresses cannot be offered to this host, which is no fault of the link
 	}
-	troubled := func(o mail.Outcome) bool { return codes.Read(*o.Reply, o.Command).HostTrouble(true) }
+	troubled := func(o mail.Outcome) bool {
+		return s.ownTrouble(o.Reply, o.Command) || s.culprit(o.Reply, o.Command) == codes.AnAddress
+	}
+	var ofAddress *mail.Outcome
 	f := &flight{d: d, plan: &d.plan}
 	o, err := p.try(p.limits.Mail, s.appendMail(nil, f))
 	o.Command = mail.CommandMail
@@ -120,8 +133,11 @@ func (a *Agent) offerAddresses(p *peer, t mail.Trial) (*mail.Outcome, error) {
 		if o, err = p.try(p.limits.Rcpt, s.appendRcpt(nil, f, i)); err != nil || !troubled(o) {
 			return nil, err
 		}
+		if !s.ownTrouble(o.Reply, o.Command) && ofAddress == nil {
+			ofAddress = new(o)
+		}
 	}
-	return &o, nil
+	return cmp.Or(ofAddress, &o), nil
 }
 
 // noContent is the content of a transaction that ends before it.

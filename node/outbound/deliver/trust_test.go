@@ -448,18 +448,15 @@ func TestProbe(t *testing.T) {
 	f := &fake{}
 	d := &pipeDialer{server: f.serve}
 	a := New(Options{Hostname: "me.example", Dialer: d})
-	if err := a.Probe(t.Context(), smartHost()); err != nil {
+	if err := a.probe(t.Context(), smartHost()); err != nil {
 		t.Fatal(err)
 	}
 	d.wg.Wait()
 	if !slices.Equal(f.lines, []string{"EHLO me.example", "QUIT"}) {
 		t.Errorf("dialog %q", f.lines)
 	}
-	if err := a.Probe(t.Context(), mail.Hop{Kind: mail.HopDrop}); err != nil {
-		t.Error(err)
-	}
 	d.server = func(int, net.Conn) {}
-	if e := connectError(t, a.Probe(t.Context(), smartHost())); !e.Temporary {
+	if e := connectError(t, a.probe(t.Context(), smartHost())); !e.Temporary {
 		t.Errorf("%+v", e)
 	}
 	d.wg.Wait()

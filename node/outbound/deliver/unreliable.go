@@ -52,6 +52,8 @@ type unreliableHosts struct {
 	brokenTLS  *quirk // STARTTLS failed and mail went in the clear
 	weakSuites *quirk // the host has only weak cipher suites
 	stalling   *quirk // data stalled, so the host gets small packets
+	// nextAddress has the hops whose deferred mail was offered to a second address of one name, and that have accepted none since.
+	nextAddress *quirk
 }
 
 // quirk remembers for a limited time which addresses have shown one kind of fault.
@@ -70,6 +72,12 @@ func (q *quirk) note(address string, now time.Time) {
 		clear(q.until)
 	}
 	q.until[address] = now.Add(q.lasts)
+}
+
+func (q *quirk) forget(address string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	delete(q.until, address)
 }
 
 func (q *quirk) holds(address string, now time.Time) bool {
@@ -91,6 +99,7 @@ func newUnreliableHosts() *unreliableHosts {
 	return &unreliableHosts{
 		until:     map[unreliableHost]time.Time{},
 		ambiguous: newQuirk(ambiguousFor), brokenTLS: newQuirk(plainFor), weakSuites: newQuirk(weakFor), stalling: newQuirk(smallPacketsFor),
+		nextAddress: newQuirk(troubledFor),
 	}
 }
 

@@ -63,6 +63,9 @@ func (s *session) spent() bool {
 	if until := s.peer.until; !until.IsZero() && s.taken > 0 && s.agent.opts.Clock().After(until) {
 		return true
 	}
+	if s.taken > 0 && len(s.first) == 0 && s.outranked() {
+		return true
+	}
 	limit := s.peer.set.MaxTransactions
 	return !s.peer.node && limit > 0 && s.taken >= limit || s.exhausted()
 }
@@ -101,6 +104,7 @@ func (s *session) leave() {
 // longer takes are carried over to another one.
 func (s *session) submit(d *delivery) {
 	defer s.release(d)
+	d.backup = s.backup()
 	groups := s.prepare(d)
 	if len(groups) == 0 {
 		s.feed.Done(d.t, d.outcomes)
@@ -307,7 +311,7 @@ func (s *session) mayBeGone(f *flight) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.flights) == 1 && min(f.began.Sub(s.lastAnswer), f.began.Sub(s.began)) > max(stillThere, s.peer.roundTrip)
+	return len(s.flights) == 1 && f.began.Sub(s.lastAnswer) > max(stillThere, s.peer.roundTrip)
 }
 
 // sendPipelined sends MAIL, RCPT and DATA as one group (RFC 2920 section 3.1),

@@ -6,7 +6,8 @@
 //	                                               │  └──only a message can tell──> on trial ─────┘
 //	                                               └────────────a fault─────────────────┘
 //
-// Sending new mail another way is cheap and can be undone, so the verdict comes within seconds. A link rests twice as long after
+// Mail between nodes is cheap to reroute. Mail that takes a backup exit skips the gateway's scanner and may fail SPF, so a verdict on a
+// host outside the cluster needs more evidence, and a message that the host accepts overrules it. A link rests twice as long after
 // each relapse, so that routes do not swing. The costs of connectors never change.
 package health
 
@@ -26,8 +27,6 @@ const (
 	failingFor = 9 * second / 10
 	// lookAfterFailure and lookAfterDeferral leave other mail a moment to show that the link works, before a trial looks closer.
 	lookAfterFailure, lookAfterDeferral = 5 * second / 2, second / 2
-	// A link whose closer look has found nothing is left alone for a time between these two, which doubles.
-	firstTrust, longestTrust = 10 * second, 5 * minute
 
 	// A degraded link rests for a time between these two. It counts its relapses until it has been sound for longestRest.
 	firstRest, longestRest = 10 * second, 30 * minute
@@ -35,6 +34,8 @@ const (
 	hangingRest = minute
 	// The pause between trials doubles between these two while they fail.
 	firstPause, longestPause = 2 * second, minute
+	// A host that may count our attempts against us is probed at pauses between these two, and rests no longer than the second.
+	firstRarePause, longestRarePause = 15 * second, 10 * minute
 	// longestTrial ends a trial for which no mail has come.
 	longestTrial = 10 * minute
 )
@@ -48,10 +49,29 @@ type Verdict struct {
 	Reason string
 }
 
+// Fault is a failed connection, probe or message.
+type Fault struct {
+	Verdict
+	Kind Kind
+}
+
+// Kind says how much a fault proves, and how often the host may be probed for it.
+type Kind uint8
+
+// Kinds of fault.
+const (
+	OfHost        Kind = iota // the host or the network has clearly failed
+	Unexplained               // the reply may be throttling in unknown words
+	OfAddress                 // the reply names an address, so it counts only for an address that is known to be good
+	OfCredentials             // authentication has failed, and repeated attempts may lock the account
+)
+
 // Judge has the state of one connector at one bridgehead. The zero value is a sound link without a history.
 type Judge struct {
 	// LeastPause is the shortest time (ms) between two trials. It is not 0 if an administrator has chosen how often the host is asked.
 	LeastPause int64
+	// Outside says that the host is no node of the cluster.
+	Outside bool
 
 	verdict Verdict
 	last    Connection
@@ -67,23 +87,25 @@ type Judge struct {
 	trialAt int64 // when the next trial or closer look is due, or 0
 	trying  bool
 	triedAt int64 // when the last one began
-	// These are addresses of real mail, for trials. witness is a recipient that the host has taken, and from is then its sender.
-	from, recipient, witness mail.Address
+	// These are addresses of real mail, for trials. The host has accepted the witnesses, whose domains differ, and then also from.
+	from, recipient mail.Address
+	witnesses       [2]mail.Address
+	muteElsewhere   int64 // when another bridgehead found the host mute, unless it has accepted a message since
 }
 
 // suspicion is what speaks against a sound link since mail last passed.
 type suspicion struct {
 	failingSince int64
 	failure      string
-	deferral     Deferral
-	trust        int64 // the pause after the last closer look that found nothing
-	trustUntil   int64
-	found        Verdict // by a closer look that only a slow reply has asked for
-	warned       bool    // another bridgehead has found the connector degraded
+	deferrals
+	found  Verdict // by the last closer look, if that has not decided
+	warned bool    // another bridgehead has found the connector degraded
 }
 
 // recovery is what speaks for a degraded link.
 type recovery struct {
+	kind       Kind
+	since      int64
 	restsUntil int64
 	pause      int64
 	passes     int
@@ -102,23 +124,38 @@ func (j *Judge) Avoided() bool {
 }
 
 // degrade records a fault. The first reason stays, because each new one would be flooded through the organisation.
-func (j *Judge) degrade(cause mail.Degradation, reason string, needsMail bool, now int64) {
+func (j *Judge) degrade(f Fault, needsMail bool, now int64) {
 	if j.Avoided() {
 		j.passes, j.tookMail, j.clean = 0, false, count{}
 		j.needsMail = j.needsMail || needsMail
-		if cause == mail.Hanging { // which concerns all bridgeheads
-			j.verdict = Verdict{cause, reason}
+		if f.Cause != j.verdict.Cause && (f.Cause == mail.Hanging || f.Cause == mail.Forbidden) { // which concern all bridgeheads
+			j.verdict, j.kind = f.Verdict, f.Kind
 		}
 		return
 	}
 	if j.verdict.Cause == mail.Sound && now-j.soundSince >= longestRest {
 		j.relapses = 0
 	}
-	j.verdict = Verdict{cause, reason}
-	j.recovery = recovery{restsUntil: now + j.rest(firstRest), pause: firstPause, needsMail: needsMail}
+	j.verdict = f.Verdict
+	j.recovery = recovery{kind: f.Kind, since: now, restsUntil: now + j.rest(firstRest), needsMail: needsMail}
+	if f.Cause == mail.Forbidden {
+		j.restsUntil = now + min(j.rest(minute), longestRarePause)
+	}
+	j.pause, _ = f.Kind.pauses()
 	j.relapses++
 	j.suspicion = suspicion{}
 	j.trialAt = now + max(j.pause, j.LeastPause)
+}
+
+// pauses returns the bounds (ms) of the pause between probes that fail.
+func (k Kind) pauses() (first, longest int64) {
+	switch k {
+	case Unexplained:
+		return firstRarePause, longestRarePause
+	case OfCredentials: // link state probes such a link already; see [Judge.Authenticated]
+		return longestRarePause, longestRarePause
+	}
+	return firstPause, longestPause
 }
 
 func (j *Judge) rest(first int64) int64 { return min(first<<min(j.relapses, 10), longestRest) }
@@ -155,6 +192,14 @@ func (j *Judge) Connected(ok bool, now int64) {
 	j.last.Failed = !ok
 	if ok {
 		j.last.OpenedAt = now
+		j.Authenticated(now)
+	}
+}
+
+// Authenticated records that a session has come as far as MAIL, which ends a verdict of failed authentication.
+func (j *Judge) Authenticated(now int64) {
+	if j.kind == OfCredentials && !j.needsMail {
+		j.clear(now)
 	}
 }
 
@@ -166,86 +211,73 @@ func (j *Judge) Moved(now int64) { j.movedAt = now }
 
 // Answered records that the host has judged a message on its merits, for example by greylisting or refusing it.
 func (j *Judge) Answered(now int64) {
-	j.movedAt, j.deferral = now, Deferral{}
+	j.movedAt, j.deferrals, j.found = now, deferrals{}, Verdict{}
 	if j.verdict.Cause == mail.Sound {
 		j.failingSince, j.warned, j.trialAt = 0, false, 0
 	}
 }
 
-// Took records that the host has taken a message for a recipient.
-func (j *Judge) Took(from, to mail.Address, now int64) {
-	j.from, j.witness, j.tookAt = from, to, now
+// Took records that the host has accepted a message for a recipient, in a transaction that started at the time began.
+func (j *Judge) Took(from, to mail.Address, began, now int64) {
+	if !sameDomain(to, j.witnesses[0]) {
+		j.witnesses[1] = j.witnesses[0]
+	}
+	j.from, j.witnesses[0], j.tookAt, j.muteElsewhere = from, to, now, 0
 	j.Answered(now)
+	cause := j.verdict.Cause
+	silence := cause == mail.Silent || cause == mail.Mute || cause == mail.Hanging
 	switch {
-	case j.verdict.Cause == mail.OnTrial:
+	case cause == mail.Sound:
+	case j.Outside && silence: // The host was only slow, so this is no relapse. Losses go on counting.
+		j.verdict, j.recovery, j.suspicion, j.trialAt = Verdict{}, recovery{}, suspicion{}, 0
+		j.relapses--
+	case cause == mail.OnTrial, j.Outside && cause != mail.Lossy && began >= j.since:
 		j.clear(now)
-	case j.Avoided():
+	default:
 		j.passes++
 		j.tookMail = true
 	}
 }
 
-// Failed records a connection that has failed for a trouble of the host's own or of the line.
-func (j *Judge) Failed(reason string, now int64) {
+// Failed records a failed connection.
+func (j *Judge) Failed(kind Kind, reason string, now int64) {
 	j.failingSince = cmp.Or(j.failingSince, now)
 	j.failure = reason
-	if j.verdict.Cause != mail.Sound || now-j.failingSince >= failingFor {
-		j.degrade(mail.Refusing, reason, false, now)
-		return
-	}
-	j.look(j.failingSince + lookAfterFailure)
-}
-
-// Deferral is a message that the host has not taken, for a trouble of its own.
-type Deferral struct {
-	Message  mail.ID
-	From, To mail.Address
-	Reason   string
-	// Late says that a trial cannot repeat it, because it came after the content or from a node.
-	Late bool
-}
-
-// Deferred records such a message. One recipient or one domain may be the cause, so it takes an unrelated second one, or a closer look.
-func (j *Judge) Deferred(d Deferral, now int64) {
-	last := j.deferral
-	j.deferral, j.recipient, j.movedAt = d, d.To, now
-	if j.witness.Domain == "" { // otherwise one bad sender would fail all trials
-		j.from = d.From
-	}
-	unrelated := mail.DomainKey(last.To.Domain) != mail.DomainKey(d.To.Domain) || d.Late && last.Late && last.To.Key() != d.To.Key()
-	if d.Late && d.Message == last.Message { // one message can upset every scanner that it meets
-		unrelated = false
-	}
 	switch {
-	case j.verdict.Cause == mail.OnTrial, last.Reason != "" && unrelated:
-		j.degrade(mail.Deferring, d.Reason, d.Late, now)
-	case !d.Late && now >= j.trustUntil:
-		j.look(now + max(lookAfterDeferral, j.LeastPause))
+	case j.verdict.Cause != mail.Sound || now-j.failingSince >= failingFor || kind == OfCredentials:
+		j.degrade(Fault{Verdict{mail.Refusing, reason}, kind}, false, now)
+	case kind == OfHost:
+		j.look(j.failingSince + lookAfterFailure)
 	}
+}
+
+// Forbidden records that the host has refused a message because our account may not send.
+func (j *Judge) Forbidden(reason string, now int64) {
+	j.degrade(Fault{Verdict{mail.Forbidden, reason}, OfCredentials}, true, now)
 }
 
 // Stalled records a connection or a transfer that has made no progress for so long (ms). It says nothing while other mail moves.
-func (j *Judge) Stalled(reason string, still, now int64) {
+func (j *Judge) Stalled(v Verdict, still, now int64) {
 	if now-j.movedAt >= still {
-		j.degrade(mail.Silent, reason, false, now)
+		j.degrade(Fault{Verdict: v}, false, now)
 	}
 }
 
-// Slow records that the reply to a command for a recipient will soon be overdue. The host may only be asking that recipient's domain,
-// so a trial looks closer. What it finds counts only with [Judge.Overdue].
-func (j *Judge) Slow(now int64) {
-	if j.LeastPause == 0 {
-		j.look(max(now, j.trustUntil))
+// Slow records that the reply to a command, which has been missing since a time, will soon be overdue. The host may only be asking
+// that recipient's domain, so a probe gets the chance to clear it.
+func (j *Judge) Slow(since, now int64) {
+	if j.tookAt <= since && j.triedAt < since {
+		j.look(max(now, j.triedAt+j.LeastPause))
 	}
 }
 
-// Overdue records that such a reply has been missing since a time, for longer than it may.
-func (j *Judge) Overdue(since, now int64) {
-	switch {
-	case j.triedAt < since && j.LeastPause == 0: // earlier looks have found nothing, but no reply was this late
-		j.look(now)
-	case j.found.Cause != mail.Sound && j.triedAt >= since && j.tookAt < j.triedAt:
-		j.degrade(j.found.Cause, j.found.Reason, false, now)
+// Overdue records that such a reply is overdue. The host is at fault unless it has accepted a message or passed a probe meanwhile.
+// If a probe has no recipient to offer, only the reply to new mail counts.
+func (j *Judge) Overdue(since int64, newMail bool, now int64) {
+	untestable := j.witnesses[0].Domain == ""
+	passed := j.triedAt >= since && !j.trying && j.found.Cause == mail.Sound
+	if j.tookAt <= since && (untestable && newMail || !passed) {
+		j.degrade(Fault{Verdict: Verdict{mail.Mute, "does not answer in time"}}, untestable, now)
 	}
 }
 
@@ -253,16 +285,25 @@ func (j *Judge) Overdue(since, now int64) {
 // blame if the host has taken another meanwhile.
 func (j *Judge) Hangs(since, now int64) {
 	if j.tookAt <= since {
-		j.degrade(mail.Hanging, "no reply to the end of a message", true, now)
+		j.degrade(Fault{Verdict: Verdict{mail.Hanging, "no reply to the end of a message"}}, true, now)
 	}
 }
 
 // Warned records that another bridgehead has found the connector degraded. Its mail comes here now, so a quick trial is due.
-func (j *Judge) Warned(now int64) {
+func (j *Judge) Warned(cause mail.Degradation, now int64) {
+	if cause == mail.Mute && now-j.tookAt > mail.HostPatience.Milliseconds() {
+		j.muteElsewhere = now
+	}
 	if j.verdict.Cause == mail.Sound && j.LeastPause == 0 && now-j.tookAt > second {
 		j.warned = true
 		j.look(now)
 	}
+}
+
+// HadItsTime reports whether another bridgehead had just waited for the host in vain when a wait began. Otherwise each bridgehead
+// would add [mail.HostPatience] to the delay of the mail.
+func (j *Judge) HadItsTime(since int64) bool {
+	return j.muteElsewhere != 0 && since < j.muteElsewhere+minute
 }
 
 // Measured records what TCP has seen on a connection with mail.
@@ -275,7 +316,7 @@ func (j *Judge) Measured(l mail.Line, now int64) {
 	case j.Avoided():
 		j.weigh(l)
 	case j.losses.add(l, now):
-		j.degrade(mail.Lossy, j.losses.total().text(), false, now)
+		j.degrade(Fault{Verdict: Verdict{mail.Lossy, j.losses.total().text()}}, false, now)
 	}
 }
 
@@ -288,7 +329,8 @@ func (j *Judge) Hurry(now int64) {
 
 // Shift moves all times when the clock steps.
 func (j *Judge) Shift(by int64) {
-	times := []*int64{&j.movedAt, &j.tookAt, &j.failingSince, &j.trustUntil, &j.restsUntil, &j.soundSince, &j.trialAt, &j.triedAt, &j.emptyLine.at, &j.last.OpenedAt}
+	times := []*int64{&j.movedAt, &j.tookAt, &j.failingSince, &j.firstAt, &j.verdictAt, &j.waitsUntil, &j.since, &j.muteElsewhere,
+		&j.restsUntil, &j.soundSince, &j.trialAt, &j.triedAt, &j.emptyLine.at, &j.last.OpenedAt}
 	for _, at := range times {
 		if *at != 0 {
 			*at += by

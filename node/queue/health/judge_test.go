@@ -21,9 +21,10 @@ func address(s string) mail.Address {
 type court struct {
 	Judge
 	now        int64
-	fault      *Verdict  // what trials find
+	fault      *Fault    // what trials find
 	line       mail.Line // what padded trials measure
 	unanswered bool
+	busySince  int64
 	trials     []Wanted
 	changes    []string // "seconds cause"
 	last       mail.Degradation
@@ -34,7 +35,7 @@ func newCourt() *court { return &court{now: epoch, line: mail.Line{Sent: 40}} }
 func (c *court) note() {
 	if cause := c.Verdict().Cause; cause != c.last {
 		c.last = cause
-		names := []string{"sound", "refusing", "silent", "lossy", "deferring", "hanging", "trial"}
+		names := []string{"sound", "refusing", "silent", "lossy", "deferring", "hanging", "trial", "mute", "forbidden"}
 		c.changes = append(c.changes, fmt.Sprint(float64(c.now-epoch)/1000, " ", names[cause]))
 	}
 }
@@ -44,7 +45,7 @@ func (c *court) pass(d time.Duration) {
 	end := c.now + d.Milliseconds()
 	for at := c.Next(); at != 0 && at <= end; at = c.Next() {
 		c.now = max(c.now, at)
-		if w, ok := c.Tick(c.unanswered, c.now); ok {
+		if w, ok := c.Tick(Traffic{Unanswered: c.unanswered, BusySince: c.busySince}, c.now); ok {
 			c.trials = append(c.trials, w)
 			c.Tried(c.fault, c.line, c.now)
 		}
@@ -57,27 +58,27 @@ func (c *court) defers(to string, late bool) {
 	c.Deferred(Deferral{Message: mail.ID{to[0]}, From: address("scan@own.example"), To: address(to), Reason: "451 4.3.0 error", Late: late}, c.now)
 }
 
-func (c *court) takes() { c.Took(address("scan@own.example"), address("b@good.example"), c.now) }
+func (c *court) takes() { c.Took(address("scan@own.example"), address("b@good.example"), c.now, c.now) }
 
 func TestVerdicts(t *testing.T) {
-	trouble := &Verdict{mail.Deferring, "451 4.3.0 error"}
+	trouble := &Fault{Verdict: Verdict{mail.Deferring, "451 4.3.0 error"}}
 	for name, c := range map[string]struct {
 		story func(*court)
 		want  string
 	}{
-		"a restart of the host": {func(c *court) { c.Failed("refused", c.now); c.pass(time.Second); c.takes() }, ""},
+		"a restart of the host": {func(c *court) { c.Failed(OfHost, "refused", c.now); c.pass(time.Second); c.takes() }, ""},
 		"connections fail for a second": {func(c *court) {
-			c.Failed("refused", c.now)
+			c.Failed(OfHost, "refused", c.now)
 			c.pass(time.Second)
-			c.Failed("refused", c.now)
+			c.Failed(OfHost, "refused", c.now)
 		}, "1 refusing, 11 sound"},
 		"one failure, and no retry": {func(c *court) {
-			c.fault = &Verdict{mail.Refusing, "421"}
-			c.Failed("421", c.now)
+			c.fault = &Fault{Verdict: Verdict{mail.Refusing, "421"}}
+			c.Failed(OfHost, "421", c.now)
 			c.pass(time.Minute)
 			c.fault = nil
 		}, "2.5 refusing, 66.5 sound"},
-		"two unrelated recipients": {func(c *court) { c.defers("a@x", false); c.defers("b@y", false) }, "0 deferring, 10 sound"},
+		"two bad domains":          {func(c *court) { c.defers("a@x", false); c.defers("b@y", false) }, ""},
 		"other mail between them":  {func(c *court) { c.defers("a@x", false); c.takes(); c.defers("b@y", false) }, ""},
 		"greylisting between them": {func(c *court) { c.defers("a@x", false); c.Answered(c.now); c.defers("b@y", false) }, ""},
 		"one bad domain": {func(c *court) {
@@ -86,7 +87,7 @@ func TestVerdicts(t *testing.T) {
 			c.pass(time.Minute)
 			c.defers("c@x", false)
 		}, ""},
-		"one message, a closer look": {func(c *court) { c.fault = trouble; c.defers("a@x", false); c.pass(time.Second); c.fault = nil }, "0.5 deferring, 10.5 sound"},
+		"one message, a closer look": {func(c *court) { c.fault = trouble; c.defers("a@x", false); c.pass(2 * time.Second); c.fault = nil }, "1.5 deferring, 11.5 sound"},
 		"a closer look keeps to chosen intervals": {func(c *court) {
 			c.LeastPause, c.fault = 30*second, trouble
 			c.defers("a@x", false)
@@ -96,49 +97,59 @@ func TestVerdicts(t *testing.T) {
 		"one message after its end":     {func(c *court) { c.defers("a@x", true); c.pass(time.Second); c.defers("a@x", true) }, ""},
 		"two recipients of one message": {func(c *court) { c.defers("a@x", true); c.defers("a@y", true) }, ""},
 		"mail passes during a closer look": {func(c *court) {
-			c.Slow(c.now)
-			c.Tick(false, c.now)
+			c.Slow(c.now, c.now)
+			c.Tick(Traffic{}, c.now)
 			c.takes()
-			c.Tried(&Verdict{mail.Silent, "late"}, mail.Line{}, c.now+4000)
+			c.Tried(&Fault{Verdict: Verdict{mail.Silent, "late"}}, mail.Line{}, c.now+4000)
 		}, ""},
 		"a slow host takes no second connection": {func(c *court) {
-			c.fault = &Verdict{mail.Refusing, "421"}
-			c.Slow(c.now)
+			c.fault = &Fault{Verdict: Verdict{mail.Refusing, "421"}}
+			c.Slow(c.now, c.now)
 			c.pass(time.Second)
 			c.Answered(c.now)
 		}, ""},
 		"a reply is overdue, and so is that of a trial": {func(c *court) {
-			c.fault = &Verdict{mail.Silent, "late"}
-			c.Slow(c.now)
+			c.takes()
+			c.fault = &Fault{Verdict: Verdict{mail.Silent, "late"}}
+			c.Slow(c.now, c.now)
 			c.pass(3 * time.Second)
-			c.Overdue(epoch-1500, c.now)
+			c.Overdue(epoch, true, c.now)
 			c.fault = nil
-		}, "3 silent, 13 sound"},
-		"a slow host that was trusted hangs": {func(c *court) {
-			c.Slow(c.now)
+		}, "3 mute, 13 sound"},
+		"a slow host that has passed a probe hangs": {func(c *court) {
+			c.takes()
+			c.Slow(c.now, c.now)
 			c.pass(time.Second)
-			c.fault = &Verdict{mail.Silent, "late"}
+			c.fault = &Fault{Verdict: Verdict{mail.Silent, "late"}}
 			since := c.now
-			c.Slow(c.now)
+			c.Slow(c.now, c.now)
 			for range 2 {
 				c.pass(2 * time.Second)
-				c.Overdue(since, c.now)
+				c.Overdue(since, true, c.now)
 			}
 			c.fault = nil
-		}, "5 silent, 15 sound"},
+		}, "3 mute, 13 sound"},
 		"the only known addresses are bad": {func(c *court) {
 			c.fault = trouble
 			c.defers("a@x", false)
 			c.pass(35 * time.Minute)
 			c.takes()
-		}, "0.5 deferring, 1862.5 trial, 2100 sound"},
-		"two messages after the end":  {func(c *court) { c.defers("a@x", true); c.defers("b@x", true); c.pass(20 * time.Second); c.takes() }, "0 deferring, 10 trial, 20 sound"},
-		"a stall":                     {func(c *court) { c.Stalled("no progress", 3500, c.now) }, "0 silent, 10 sound"},
-		"a stall beside a scan":       {func(c *court) { c.Moved(c.now); c.pass(time.Second); c.Stalled("no progress", 3500, c.now) }, ""},
+		}, "1.5 deferring, 1863.5 trial, 2100 sound"},
+		"two messages after the end": {func(c *court) { c.defers("a@x", true); c.defers("b@x", true); c.pass(20 * time.Second); c.takes() }, "0 deferring, 10 trial, 20 sound"},
+		"a stall":                    {func(c *court) { c.Stalled(Verdict{mail.Silent, "no progress"}, 3500, c.now) }, "0 silent, 10 sound"},
+		"a stall beside a scan": {func(c *court) {
+			c.Moved(c.now)
+			c.pass(time.Second)
+			c.Stalled(Verdict{mail.Silent, "no progress"}, 3500, c.now)
+		}, ""},
 		"a message that hangs alone":  {func(c *court) { c.pass(time.Second); c.takes(); c.Hangs(epoch, c.now) }, ""},
-		"another bridgehead is wrong": {func(c *court) { c.Warned(c.now) }, ""},
-		"another bridgehead is right": {func(c *court) { c.fault = trouble; c.Warned(c.now); c.pass(time.Second); c.fault = nil }, "0 deferring, 10 sound"},
-		"down overrides":              {func(c *court) { c.Stalled("no progress", 3500, c.now); c.pass(time.Second); c.Drop(c.now) }, "0 silent, 1 sound"},
+		"another bridgehead is wrong": {func(c *court) { c.Warned(mail.Refusing, c.now) }, ""},
+		"another bridgehead is right": {func(c *court) { c.fault = trouble; c.Warned(mail.Refusing, c.now); c.pass(time.Second); c.fault = nil }, "0 deferring, 10 sound"},
+		"down overrides": {func(c *court) {
+			c.Stalled(Verdict{mail.Silent, "no progress"}, 3500, c.now)
+			c.pass(time.Second)
+			c.Drop(c.now)
+		}, "0 silent, 1 sound"},
 		"a slow reply that comes": {func(c *court) {
 			c.unanswered = true
 			c.Hangs(c.now, c.now)
@@ -172,7 +183,7 @@ func TestALinkRestsLongerAfterEachRelapse(t *testing.T) {
 	var rests []int64
 	for c.now < epoch+3*60*minute {
 		began := c.now
-		c.Stalled("no progress", 0, c.now)
+		c.Stalled(Verdict{mail.Silent, "no progress"}, 0, c.now)
 		for c.Verdict().Cause != mail.Sound {
 			c.pass(time.Second)
 		}
@@ -182,7 +193,7 @@ func TestALinkRestsLongerAfterEachRelapse(t *testing.T) {
 		t.Errorf("it has rested for %s seconds, want %s", got, want)
 	}
 	c.pass(time.Hour)
-	c.Stalled("no progress", 0, c.now)
+	c.Stalled(Verdict{mail.Silent, "no progress"}, 0, c.now)
 	c.pass(10 * time.Second)
 	if c.Verdict().Cause != mail.Sound {
 		t.Error("relapses still count after an hour of health")
@@ -192,7 +203,7 @@ func TestALinkRestsLongerAfterEachRelapse(t *testing.T) {
 func TestTrialsAreRareAndOfferRealAddresses(t *testing.T) {
 	for pause, most := range map[int64]int{0: 66, 10 * minute: 6} {
 		c := newCourt()
-		c.LeastPause, c.fault = pause, &Verdict{mail.Deferring, "451"}
+		c.LeastPause, c.fault = pause, &Fault{Verdict: Verdict{mail.Deferring, "451"}}
 		c.takes()
 		c.defers("a@x", false)
 		c.defers("b@y", false)
@@ -288,7 +299,7 @@ func TestAQueueIsToldFromLosses(t *testing.T) {
 func TestALossyLineReturnsOnlyWhenItsTrialsAreClean(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 73))
 	c := newCourt()
-	c.Stalled("mail makes no progress", 0, c.now)
+	c.Stalled(Verdict{mail.Silent, "mail makes no progress"}, 0, c.now)
 	for range 3600 {
 		c.line = lose(r, 45, 0.3)
 		c.pass(time.Second)

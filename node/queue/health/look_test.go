@@ -12,10 +12,10 @@ var (
 )
 
 // lookAt makes the closer look that is due next, and returns when it has ended.
-func lookAt(t *testing.T, j *Judge, fault *Verdict) (now int64) {
+func lookAt(t *testing.T, j *Judge, fault *Fault) (now int64) {
 	t.Helper()
 	now = j.Next()
-	if _, wanted := j.Tick(false, now); !wanted {
+	if _, wanted := j.Tick(Traffic{}, now); !wanted {
 		t.Fatal("no closer look is due")
 	}
 	j.Tried(fault, mail.Line{}, now+100)
@@ -25,40 +25,26 @@ func lookAt(t *testing.T, j *Judge, fault *Verdict) (now int64) {
 // On a busy link a fault always begins just after a message has passed.
 func TestAFailedLookEarnsNoTrust(t *testing.T) {
 	const began = 100 * minute
-	fault := &Verdict{mail.Deferring, "451 4.3.0 Trouble"}
+	fault := &Fault{Verdict: Verdict{mail.Deferring, "451 4.3.0 Trouble"}}
 	var j Judge
-	j.Took(scanner, customer, began)
+	j.Took(scanner, customer, began, began)
 	j.Deferred(Deferral{From: scanner, To: customer, Reason: fault.Reason}, began+100)
 	lookAt(t, &j, fault)
-	if now := lookAt(t, &j, fault); j.Verdict() != *fault || now-began > 2*second {
+	if now := lookAt(t, &j, fault); j.Verdict() != fault.Verdict || now-began > 2*second {
 		t.Errorf("after %d ms the verdict is %+v", now-began, j.Verdict())
-	}
-}
-
-// The scheduler tells of each stall only once.
-func TestASlowReplyIsLookedAtWhenTheTrustEnds(t *testing.T) {
-	var j Judge
-	j.Slow(100 * minute)
-	trusted := lookAt(t, &j, nil)
-	j.Slow(trusted + second)
-	if at := j.Next(); at != trusted+firstTrust {
-		t.Errorf("the next look is due at %d, want %d", at, trusted+firstTrust)
-	}
-	j.Took(scanner, customer, trusted+2*second)
-	if j.Next() != 0 {
-		t.Error("a look is due although mail has passed")
 	}
 }
 
 // A bridgehead that has sent no mail yet has no addresses to offer, so its look after a warning cannot find a host that defers.
 func TestALookAfterAWarningEarnsNoTrust(t *testing.T) {
-	fault := &Verdict{mail.Deferring, "451 4.3.0 Trouble"}
+	fault := &Fault{Verdict: Verdict{mail.Deferring, "451 4.3.0 Trouble"}}
 	var j Judge
-	j.Warned(100 * minute)
+	j.Warned(mail.Refusing, 100*minute)
 	now := lookAt(t, &j, nil)
 	j.Deferred(Deferral{From: scanner, To: customer, Reason: fault.Reason}, now)
 	lookAt(t, &j, fault)
-	if j.Verdict() != *fault {
+	lookAt(t, &j, fault)
+	if j.Verdict() != fault.Verdict {
 		t.Errorf("the verdict is %+v", j.Verdict())
 	}
 }

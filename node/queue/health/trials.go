@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/postroad/postroad/node/mail"
@@ -13,6 +12,8 @@ import (
 // Next is when Tick must be called, or 0.
 func (j *Judge) Next() int64 {
 	switch {
+	case j.verdictAt != 0:
+		return j.verdictAt
 	case j.trying:
 		return 0
 	case j.Avoided() && j.proven():
@@ -30,25 +31,32 @@ type Wanted struct {
 	Late int
 }
 
-// Tick does what is due. unanswered says that the host still owes the reply to the end of a message. ok says that a trial is wanted.
-func (j *Judge) Tick(unanswered bool, now int64) (w Wanted, ok bool) {
+// Traffic describes the connections for mail.
+type Traffic struct {
+	// Unanswered says that the host still owes the reply to the end of a message.
+	Unanswered bool
+	// BusySince is when the oldest dial or transaction that is under way began, or 0.
+	BusySince int64
+}
+
+// Tick does what is due. ok says that a trial is wanted.
+func (j *Judge) Tick(t Traffic, now int64) (w Wanted, ok bool) {
 	if at := j.Next(); at == 0 || now < at {
 		return w, false
 	}
 	switch {
+	case j.verdictAt != 0:
+		j.endGrace(t.BusySince, now)
 	case j.verdict.Cause == mail.OnTrial:
 		j.clear(now)
-	case j.verdict.Cause == mail.Sound && j.LeastPause > 0 && !j.waitedAfterDeferral():
-		j.trialAt = 0 // the host must not be asked more often, so what is known has to do
-		if j.failingSince != 0 {
-			j.degrade(mail.Refusing, j.failure, false, now)
-		}
-	case j.Avoided() && j.needsMail && !j.tookMail && unanswered:
+	case j.verdict.Cause == mail.Sound && j.LeastPause > 0 && j.failingSince != 0: // the host must not be asked more often
+		j.degrade(Fault{Verdict: Verdict{mail.Refusing, j.failure}}, false, now)
+	case j.Avoided() && j.needsMail && !j.tookMail && t.Unanswered:
 		j.passes = 0
 		j.trialAt = now + firstPause
 		j.restsUntil = now + min(hangingRest<<min(j.relapses-1, 10), longestRest)
 	case !j.Avoided() || !j.proven():
-		j.trying, j.trialAt, j.triedAt, j.found = true, 0, now, Verdict{}
+		j.trying, j.trialAt, j.triedAt = true, 0, now
 		return j.trial(), true
 	case j.needsMail && !j.tookMail:
 		j.verdict = Verdict{mail.OnTrial, "on trial"}
@@ -59,15 +67,11 @@ func (j *Judge) Tick(unanswered bool, now int64) (w Wanted, ok bool) {
 	return w, false
 }
 
-// waitedAfterDeferral reports whether the closer look that is due is about a deferral. Such a look has waited for LeastPause.
-func (j *Judge) waitedAfterDeferral() bool { return j.failingSince == 0 && j.deferral.Reason != "" }
-
 // trial offers a recipient of another domain first, so that one bad domain does not fail it.
 func (j *Judge) trial() Wanted {
 	w := Wanted{Trial: mail.Trial{From: j.from, Padded: j.packetsNeeded() > 0}, Warned: j.warned, Late: min(j.late/lateTrials, 3)}
-	for _, to := range []mail.Address{j.witness, j.from, j.recipient} {
-		sameDomain := func(o mail.Address) bool { return mail.DomainKey(o.Domain) == mail.DomainKey(to.Domain) }
-		if to.Domain != "" && !slices.ContainsFunc(w.To, sameDomain) {
+	for _, to := range []mail.Address{j.witnesses[0], j.witnesses[1], j.from, j.recipient} {
+		if to.Domain != "" && !slices.ContainsFunc(w.To, func(o mail.Address) bool { return sameDomain(o, to) }) {
 			w.To = append(w.To, to)
 		}
 	}
@@ -75,8 +79,11 @@ func (j *Judge) trial() Wanted {
 }
 
 // Tried takes the result of a trial. fault is nil if the trial has met no trouble of the host's own or of the line.
-func (j *Judge) Tried(fault *Verdict, l mail.Line, now int64) {
+func (j *Judge) Tried(fault *Fault, l mail.Line, now int64) {
 	j.trying = false
+	if fault != nil && fault.Kind == OfAddress && j.kind != OfAddress && !j.knowsGoodAddress() {
+		fault = nil
+	}
 	switch {
 	case j.verdict.Cause == mail.Sound:
 		j.looked(fault, now)
@@ -86,37 +93,31 @@ func (j *Judge) Tried(fault *Verdict, l mail.Line, now int64) {
 }
 
 // looked takes the result of a closer look. It counts only if mail has not cleared the suspicion meanwhile.
-func (j *Judge) looked(fault *Verdict, now int64) {
-	var found Verdict
-	failed := j.failingSince != 0 || j.deferral.Reason != ""
-	if fault != nil && j.tookAt < j.triedAt && now-j.tookAt > second {
-		found = *fault
-		if failed || j.warned {
-			j.degrade(fault.Cause, fault.Reason, false, now)
-			return
-		}
-	}
-	if fault != nil && failed {
-		j.look(j.tookAt + second + 1) // the fault may have begun just after that message
+func (j *Judge) looked(fault *Fault, now int64) {
+	if fault == nil || j.tookAt > j.triedAt {
+		j.failingSince, j.warned, j.found = 0, false, Verdict{}
 		return
 	}
-	if j.warned { // this look may have had no addresses to offer, so it must not delay the next one
-		j.warned, j.failingSince = false, 0
-		return
+	// One temporary error may be that of one server in a pool, so a second probe must confirm it.
+	confirmed := j.found.Cause != mail.Sound || j.LeastPause > 0
+	j.found = fault.Verdict
+	switch {
+	case j.failingSince == 0 && !j.warned && !j.wantsProbe: // the look was for a slow reply; see [Judge.Overdue]
+	case now-j.tookAt > second && (j.failingSince != 0 || j.warned || confirmed):
+		j.degrade(*fault, false, now)
+	default:
+		j.look(now + second)
 	}
-	trust := min(cmp.Or(2*j.trust, firstTrust), longestTrust)
-	j.suspicion = suspicion{trust: trust, trustUntil: now + trust, deferral: j.deferral, found: found}
-	j.trialAt = 0
 }
 
-func (j *Judge) weighTrial(fault *Verdict, l mail.Line, now int64) {
+func (j *Judge) weighTrial(fault *Fault, l mail.Line, now int64) {
 	good := fault == nil
 	switch {
 	case good:
 	case fault.Cause == mail.Silent:
 		j.late++
-	case fault.Cause == mail.Deferring && j.witness.Domain == "" && now-j.restsUntil >= longestRest:
-		// The host has never taken any of these addresses, so they may be the trouble. Only other mail can tell.
+	case fault.Cause == mail.Deferring && !j.hasWitnessBesides(j.recipient) && now-j.restsUntil >= longestRest:
+		// The host has accepted no mail for another domain, so these addresses may be the trouble. Only other mail can tell.
 		j.verdict, j.trialAt = Verdict{mail.OnTrial, "on trial"}, now+longestTrial
 		return
 	}
@@ -130,11 +131,18 @@ func (j *Judge) weighTrial(fault *Verdict, l mail.Line, now int64) {
 		j.pause = firstPause
 	} else {
 		j.passes, j.tookMail, j.clean = 0, false, count{}
-		j.pause = min(2*j.pause, longestPause)
+		if fault != nil {
+			j.kind = fault.Kind
+		}
+		first, longest := j.kind.pauses()
+		j.pause = min(max(2*j.pause, first), longest)
 	}
 	// The last trials come at the end of the rest, so that they say something about the link as it is then.
 	j.trialAt = max(now+max(j.pause, j.LeastPause), j.restsUntil-2*passesNeeded*firstPause)
 }
 
-// proven reports whether trials or mail have shown that the fault is over.
-func (j *Judge) proven() bool { return j.passes >= passesNeeded && j.clean.sent >= j.packetsNeeded() }
+// proven reports whether trials or mail have shown that the fault is over, as far as they can. A host that may count our attempts
+// gets no probes that could show nothing.
+func (j *Judge) proven() bool {
+	return j.needsMail && j.kind != OfHost || j.passes >= passesNeeded && j.clean.sent >= j.packetsNeeded()
+}

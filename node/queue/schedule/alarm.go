@@ -38,6 +38,8 @@ type Alarm struct {
 	Reply     string // the latest refusal, with the host's name
 	Messages  int    // refused messages that are still queued
 	HandedTo  string // the bridgehead that last took over held mail, if any
+	// FailedOverTo is the connector, or the next hop without one, that carries all the mail meanwhile. It is empty while mail is held.
+	FailedOverTo string `json:",omitempty"`
 	// Bounced counts the messages that the smart host's refusals have bounced between its last accepted message and the hold.
 	// It is nil if that is not known, as for a hold that an older version or another bridgehead has begun.
 	Bounced *int
@@ -49,6 +51,9 @@ type alarm struct {
 	// lapses is when the alarm ends unless another refusal comes (Unix ms). It is 0 for a refused connection or login: the
 	// connector is down then, and link state makes the further attempts.
 	lapses int64
+	// exit is the connector, and refusedUntil is how long (Unix ms) a refused connection counts without mail; see alarm_failover.go.
+	exit         mail.GUID
+	refusedUntil int64
 	// resting is set while the held mail waits longer than the retry interval; see sparing.go. One message will be tried at
 	// probeAt, and all were last retried at retriedAt (Unix ms).
 	resting            bool
@@ -85,6 +90,9 @@ func (s *Scheduler) refused(id ConnID, queue string, message mail.ID, r Refusal,
 	}
 	l := c.link
 	a := s.raise(l.hop, queue, message, r, replyText(o), now)
+	if l.leftFor != nil && len(l.queues) == 0 { // a probe has met the refusal first
+		s.noteFailover(*l.leftFor)
+	}
 	if e := s.queues.inFlight(queue, message); e != nil && r.Sparing {
 		held.Due = a.rest(l.by.Retry.Interval(e.Attempts+1), now)
 	}
@@ -112,7 +120,8 @@ func (s *Scheduler) raise(h mail.Hop, queue string, message mail.ID, r Refusal, 
 		}
 		s.alarms = append(s.alarms, a)
 	}
-	a.Alarm = Alarm{Refusal: r, Connector: connector, Reply: reply, HandedTo: a.HandedTo, Bounced: a.Bounced}
+	a.Alarm = Alarm{Refusal: r, Connector: connector, Reply: reply, HandedTo: a.HandedTo, FailedOverTo: a.FailedOverTo, Bounced: a.Bounced}
+	a.exit, a.refusedUntil = h.Connector, s.sender(h).Retry.quietAt(now)
 	if queue != "" {
 		a.held[heldEntry{queue, message}] = struct{}{}
 		a.lapses = s.sender(h).Retry.quietAt(now)
@@ -154,8 +163,8 @@ func (p *policies) unhold(queue string, id mail.ID) {
 	})
 }
 
-// emptied reports whether the mail of an alarm has left, and none of it went to another bridgehead.
-func (a *alarm) emptied() bool { return a.lapses != 0 && len(a.held) == 0 && a.HandedTo == "" }
+// emptied reports whether the mail of an alarm has left, and none of it went to another bridgehead or connector.
+func (a *alarm) emptied() bool { return a.lapses != 0 && len(a.held) == 0 && !a.bypassed() }
 
 func (p *policies) endAlarms(over func(*alarm) bool) {
 	p.alarms = slices.DeleteFunc(p.alarms, func(a *alarm) bool {
@@ -181,7 +190,7 @@ func (s *Scheduler) sweepAlarms(now int64) {
 		if a.lapses != 0 && (!a.resting || now < a.lapses) {
 			return now >= a.lapses
 		}
-		return !slices.ContainsFunc(s.queues.sorted(), a.stops)
+		return !(a.bypassed() && now < a.refusedUntil) && !slices.ContainsFunc(s.queues.sorted(), a.stops)
 	})
 	for _, a := range s.alarms {
 		s.probe(a, now)
@@ -206,6 +215,7 @@ func (p *policies) stepAlarms(by int64) {
 		if a.lapses != 0 {
 			a.lapses += by
 		}
+		a.refusedUntil += by
 		a.probeAt, a.retriedAt = a.probeAt+by, a.retriedAt+by
 	}
 	for _, k := range p.streaks {
@@ -245,11 +255,15 @@ func (p *policies) alarmOf(q *queue) *Alarm {
 func (a *Alarm) waitText() string { return "the smart host, which refuses mail because " + a.Text }
 
 // Alarms lists the active alarms.
-func (p *policies) Alarms(now int64) (all []Alarm) {
-	for _, a := range p.alarms {
-		all = append(all, a.info())
+func (s *Scheduler) Alarms(now int64) (all []Alarm) {
+	for _, a := range s.alarms {
+		info := a.info()
+		if a.FailedOverTo != "" && slices.ContainsFunc(s.queues.sorted(), a.stops) {
+			info.FailedOverTo = ""
+		}
+		all = append(all, info)
 	}
-	for _, st := range p.accounts {
+	for _, st := range s.accounts {
 		if st.account.exhausted != "" {
 			all = append(all, st.alarm(now))
 		}

@@ -5,13 +5,14 @@ import (
 	"slices"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
 // A smart host may defer all mail in words that no table knows. Nothing bounces at first, so the hold can wait until the trouble
 // has lasted. It then raises the alarm and extends the lifetime, and the next accepted message ends it.
 //
 // Mail that an accepted message has passed is deferred for a reason of its own. Otherwise one such recipient would begin a hold in
-// each quiet half hour.
+// each quiet half hour. For the same reason, the retries of a few messages raise no alarm unless the judge blames the host too.
 
 // defersFor is how long (ms) a smart host defers all mail before the mail is held.
 const defersFor = 30 * minute
@@ -33,6 +34,8 @@ type Deferrals struct {
 	// Passed has some messages of that kind whose refusal names no recipient. They count once there are sameInARow of them,
 	// because a quota that has room for a moment lets some mail pass too.
 	Passed []mail.ID
+	// Few has the deferred messages while they may be the only ones that the host defers. It is empty once the host is to blame.
+	Few []mail.ID
 	// ShutOut is the reply to the latest connection, if that was deferred before its first message.
 	ShutOut string
 	// Witness is the latest entry whose refusal counts, and Reply is that refusal. Both are empty once the hold has begun.
@@ -52,21 +55,22 @@ func (p *policies) streakOf(h mail.Hop, now int64) *Streak {
 }
 
 // deferred notes a smart host's temporary refusal of an entry, and says whether the entry is held.
-func (s *Scheduler) deferred(id ConnID, queue string, ref Ref, o *mail.Outcome, now int64) (Held, bool) {
-	c := s.conns[id]
-	if c == nil {
-		return Held{}, false
-	}
+func (s *Scheduler) deferred(c *conn, queue string, ref Ref, o *mail.Outcome, f fault, now int64) (Held, bool) {
 	d := &s.streakOf(c.link.hop, now).Deferred
 	if !d.counts(ref, o) {
 		return Held{}, false
 	}
-	if !s.lasts(d, c.link, ref.Attempts == 0, now) {
+	d.weigh(c.link, ref, o, f)
+	lasts, blamed := s.lasts(d, c.link, ref.Attempts == 0, now), d.blamesHost(c.link)
+	if lasts && f.culprit != codes.AnAddress { // in doubt the mail is kept, even without an alarm
+		s.spareUntil[c.link.hop.ConnectorName] = now + heldFor.Milliseconds()
+	}
+	if !lasts || !blamed {
 		d.Witness, d.Reply = SavedEntry{queue, ref.ID}, replyText(o)
 		return Held{}, false
 	}
 	d.Witness, d.Reply = SavedEntry{}, ""
-	return s.refused(id, queue, ref.ID, defersAll(), o, now), true
+	return s.refused(c.id, queue, ref.ID, defersAll(), o, now), true
 }
 
 // shutOut notes how a connection to a smart host has ended. o is the host's temporary refusal, or nil for any other end.
@@ -83,7 +87,7 @@ func (s *Scheduler) shutOut(id ConnID, o *mail.Outcome, now int64) {
 	}
 	d := &s.streakOf(c.link.hop, now).Deferred
 	first := d.ShutOut == ""
-	d.ShutOut = replyText(o)
+	d.ShutOut, d.Few = replyText(o), nil
 	if s.lasts(d, c.link, first, now) {
 		s.holdShutOut(c.link.hop, d, now)
 	}
@@ -104,6 +108,28 @@ func (d *Deferrals) counts(ref Ref, o *mail.Outcome) bool {
 		d.Passed = append(d.Passed, ref.ID)
 	}
 	return len(d.Passed) == sameInARow
+}
+
+// weigh keeps Few up to date. It must come before the deferral is counted.
+func (d *Deferrals) weigh(l *link, ref Ref, o *mail.Outcome, f fault) {
+	if d.Since == 0 || len(d.Few) > 0 && ref.Attempts == 0 && !slices.Contains(d.Few, ref.ID) {
+		d.Few = append(d.Few, ref.ID)
+	}
+	many := anyInARow
+	if l.judged == nil && o.Command != mail.CommandRcpt {
+		many = sameInARow
+	}
+	if len(d.Few) >= many || f.culprit == codes.OurRate || !isTemporary(o) {
+		d.Few = nil
+	}
+}
+
+// blamesHost reports whether the deferrals are known to be no problem of a few messages.
+func (d *Deferrals) blamesHost(l *link) bool {
+	if l.judged != nil && l.judged.blamed {
+		d.Few = nil
+	}
+	return len(d.Few) == 0
 }
 
 // lasts counts a deferral, and reports whether the smart host has deferred for long enough. A first attempt after a long silence
@@ -135,7 +161,7 @@ func (s *Scheduler) sweepDeferrals(now int64) {
 		}
 		witness := heldEntry{d.Witness.Queue, d.Witness.Message}
 		repeated := d.Last-d.Since >= minute // A single deferral may be greylisting.
-		if repeated && !s.hasLeft(witness, struct{}{}) && streakKey(s.queues[witness.queue].hop) == key {
+		if repeated && !s.hasLeft(witness, struct{}{}) && streakKey(s.queues[witness.queue].hop) == key && d.blamesHost(s.queues[witness.queue].link) {
 			s.raise(s.queues[witness.queue].hop, witness.queue, witness.id, defersAll(), d.Reply, now)
 		}
 		d.Witness, d.Reply = SavedEntry{}, ""

@@ -45,6 +45,7 @@ func (p *policies) saveHolds(m *Memory) {
 		saved := *k
 		saved.Refused = slices.Clone(k.Refused)
 		saved.Deferred.Passed = slices.Clone(k.Deferred.Passed)
+		saved.Deferred.Few = slices.Clone(k.Deferred.Few)
 		m.Streaks[key] = saved
 	}
 }

@@ -1,11 +1,13 @@
 package schedule
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
 // A long transfer fills a thin line, so that other connections wait in the router's buffer. While a node acknowledges such a transfer,
@@ -65,9 +67,8 @@ func (cs *connections) Delay(h mail.Hop, now int64) time.Duration {
 }
 
 // crowdedOut reports whether a connection has got no answer while a transfer fills the line.
-func (cs *connections) crowdedOut(l *link, end Ending, now int64) bool {
-	o := end.Refusal
-	return o != nil && o.Reply == nil && l.setbackOf(o) == ownTrouble && cs.Moves(l.hop, now)
+func (cs *connections) crowdedOut(l *link, end Ending, f fault, now int64) bool {
+	return f.culprit == codes.TheHost && end.Refusal.Reply == nil && cs.Moves(l.hop, now)
 }
 
 // Reached records that a probe has opened a connection to a node. A transfer to that node which has stalled then has a better way,
@@ -126,5 +127,13 @@ func (cs *connections) Measured(id ConnID, roundTrip time.Duration, now int64) {
 	c.roundTrip = min(roundTrip, slowestStandard)
 	if cs.crowding(c.link.hop, now) > 0 { // so a queue explains it, and not a lost packet
 		c.link.estimate.noteDelay(mail.Line{Sent: 1, Delay: roundTrip})
+	}
+}
+
+// Waiting records that the host of a connection that is being opened has acknowledged all packets, and has owed a reply for so long.
+func (cs *connections) Waiting(id ConnID, owed time.Duration, now int64) {
+	if c := cs.conns[id]; c != nil {
+		c.ackedAt, c.askedAt = now, now-owed.Milliseconds()
+		c.connectedAt = cmp.Or(c.connectedAt, c.askedAt)
 	}
 }

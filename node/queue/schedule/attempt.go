@@ -45,6 +45,8 @@ func (s *Scheduler) Finished(id ConnID, a *Attempt, now int64) []Fate {
 	lost := !slices.ContainsFunc(a.Outcomes, func(o mail.Outcome) bool { return !Broken(o) })
 	if c := s.conns[id]; c != nil {
 		s.learnFrom(c, a, fates, lost, now)
+	} else {
+		keepFailed(a.Outcomes)
 	}
 	for n, p := range a.Parts {
 		broke := a.Outcomes[p.From].Status != mail.StatusNoAnswer // if the host never answered, the message is not to blame
@@ -56,29 +58,39 @@ func (s *Scheduler) Finished(id ConnID, a *Attempt, now int64) []Fate {
 // learnFrom passes an attempt to each part of the scheduler. The end of the transaction comes last, because the connection then
 // takes its next message under the new limits.
 func (s *Scheduler) learnFrom(c *conn, a *Attempt, fates []Fate, lost bool, now int64) {
+	faults := c.link.faultsOf(a.Outcomes)
 	if !lost {
-		s.turnBack(c.link, a, fates)
+		s.turnBack(c.link, a, faults, fates)
 	}
-	s.judge(c.id, a.Envelope, a.Targets, a.Outcomes, a.Transfer, now)
-	s.holdRefused(c, a, fates, now)
+	s.judge(c, a, faults, fates, now)
+	s.holdRefused(c, a, faults, fates, now)
 	for n, p := range a.Parts {
-		fates[n].Troubled = fates[n].Held.Why == "" && s.troubled(c.id, a.Outcomes[p.From:p.To])
+		fates[n].Troubled = fates[n].Held.Why == "" && c.link.troubled(p.Ref, a.Outcomes[p.From:p.To], faults[p.From:p.To])
 	}
 	if lost {
 		return
 	}
 	if allDeferred(a.Outcomes) {
-		s.slowed(c.id, &a.Outcomes[0], now)
+		c.slowed(faults[0], now)
 	} else {
 		s.worked(c.id, now)
 	}
 	c.link.lastHost = cmp.Or(a.Outcomes[0].Remote, c.link.lastHost)
-	s.replied(c.id, a.Targets, a.Outcomes, now)
+	s.replied(c, a, faults, now)
 	var measured *mail.Transfer
 	if firstDelivered(a.Outcomes) >= 0 { // a refusal is quicker than the work on a message
 		measured = a.Transfer
 	}
 	s.ended(a.Parts[0].Queue, a.Parts[0].Ref.ID, measured, now)
+}
+
+// keepFailed defers the failures of a connection that was abandoned meanwhile. Its host may have been a backup, or have refused our account.
+func keepFailed(outcomes []mail.Outcome) {
+	for i := range outcomes {
+		if o := &outcomes[i]; o.Result == mail.Failed && o.Reply != nil {
+			o.Result, o.Status = mail.Deferred, StatusHeld
+		}
+	}
 }
 
 // firstDelivered returns the index of the first delivered recipient, or -1.

@@ -4,11 +4,13 @@ import (
 	"slices"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
 // A backup exit is seldom used, and may refuse our address, the sender or the size. A failover must not turn a delay into a bounce, so
 // mail that the backup refuses goes back to its own exit, which alone may bounce it. Mail that the backup defers, or for which it
-// accepts no connection, goes back when that exit has recovered.
+// accepts no connection, goes back when that exit has recovered. While its own exit is down, refused mail waits at the
+// backup, and only a refused recipient bounces. The later entries of a connector's smart hosts are backups of the first.
 
 // FailsOver reports whether a hop leads towards a backup exit in place of the mail's own.
 func FailsOver(h *mail.Hop) bool { return !h.Around.IsZero() && h.Around != mail.NoDetour() }
@@ -16,33 +18,80 @@ func FailsOver(h *mail.Hop) bool { return !h.Around.IsZero() && h.Around != mail
 // ToBackup reports whether a hop hands mail to such an exit.
 func ToBackup(h *mail.Hop) bool { return FailsOver(h) && h.Kind != mail.HopNode }
 
-// BackTo returns the queue that leads to an exit even while that is degraded.
-func (k Key) BackTo(exit mail.GUID) Key {
+// PinnedTo returns the queue that leads to an exit even while that is degraded, because an administrator has chosen it.
+func (k Key) PinnedTo(exit mail.GUID) Key {
 	k.Destination.Connector = exit
-	if !slices.Contains(k.Visited, mail.NoDetour()) {
-		k.Visited = KeyOf(k.Destination, k.Class, append(slices.Clip(k.Visited), mail.NoDetour())).Visited
-	}
+	return k.without(exit).with(mail.NoDetour())
+}
+
+// BackTo is like PinnedTo for mail that a backup has sent back. The exit among the visited tells the two apart.
+func (k Key) BackTo(exit mail.GUID) Key { return k.PinnedTo(exit).with(exit) }
+
+func (k Key) with(mark mail.GUID) Key {
+	k.Visited = KeyOf(k.Destination, k.Class, append(k.without(mark).Visited, mark)).Visited
 	return k
 }
 
-// turnBack marks the parts that go back to their own exit, and defers their failed recipients.
-func (s *Scheduler) turnBack(l *link, a *Attempt, fates []Fate) {
-	if !ToBackup(&l.hop) {
-		return
+func (k Key) without(mark mail.GUID) Key {
+	k.Visited = slices.DeleteFunc(slices.Clone(k.Visited), func(g mail.GUID) bool { return g == mark })
+	return k
+}
+
+// nextHop asks routing for the hop of a queue.
+func (q *queue) nextHop(route func(Key) mail.Hop) mail.Hop {
+	k := q.key
+	if q.retriesBackup {
+		k = k.without(mail.NoDetour())
 	}
+	h := route(k)
+	if h.AroundIsWell && q.hasDeferred() {
+		return route(k.BackTo(h.Around))
+	}
+	return h
+}
+
+func (q *queue) hasDeferred() bool {
+	for _, e := range q.refs {
+		if e.Attempts > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// turnBack defers the recipients that a backup has refused, and marks the parts that go back to their own exit.
+func (s *Scheduler) turnBack(l *link, a *Attempt, faults []fault, fates []Fate) {
 	for n, p := range a.Parts {
+		q := s.queues[p.Queue]
+		if q == nil {
+			continue
+		}
+		mayGoBack := ToBackup(&l.hop) && !q.hop.AroundIsDown
 		for i := p.From; i < p.To; i++ {
-			switch o := &a.Outcomes[i]; {
-			case o.Quarantine || o.Discarded || o.Result == mail.Delivered:
-			case o.Result == mail.Failed:
-				if !blamesTheRecipient(o) {
-					fates[n].BackupRefused = append(fates[n].BackupRefused, i)
+			o, f := &a.Outcomes[i], &faults[i]
+			isBackup := ToBackup(&l.hop) || o.Backup != mail.NoBackup
+			switch {
+			case !isBackup || o.Quarantine || o.Discarded || o.Result == mail.Delivered:
+			case o.Result == mail.Deferred && !f.refusal.locksOut():
+				fates[n].GoesBack = fates[n].GoesBack || mayGoBack && o.Reply != nil && q.hop.AroundIsWell
+			case mayGoBack:
+				fates[n].GoesBack, q.retriesBackup = true, false
+				fates[n].keep(i, o, f)
+			case f.culprit == codes.TheAccount: // its hold keeps the mail
+			case f.culprit != codes.TheRecipient || o.Backup == mail.BackupOfFailing:
+				fates[n].keep(i, o, f)
+				if o.Backup != mail.NoBackup { // the first host may be back in a moment
+					f.early = earlyAttempts
 				}
-				o.Result, o.Status = mail.Deferred, StatusHeld
-				fates[n].GoesBack = true
-			case o.Reply != nil && s.queues[p.Queue] != nil && s.queues[p.Queue].hop.AroundIsWell:
-				fates[n].GoesBack = true
 			}
 		}
 	}
+}
+
+// keep turns a backup's refusal, which is outcome i of the attempt, into a deferral.
+func (fate *Fate) keep(i int, o *mail.Outcome, f *fault) {
+	if f.culprit != codes.TheRecipient {
+		fate.BackupRefused = append(fate.BackupRefused, i)
+	}
+	o.Result, o.Status = mail.Deferred, StatusHeld
 }

@@ -32,16 +32,19 @@ type conn struct {
 	countedIn         []*connLimit // the limits in which it counts, the narrowest first
 	began             int64        // when it asked for its first message (Unix ms)
 
-	underway    []transaction // the oldest first
-	bulk        int64         // the sum of their octets that are left
-	dialledAt   int64         // Unix ms
-	movedAt     int64         // when it last opened, was woken or got a reply (Unix ms)
-	lookAt      int64         // when checkStall is due (Unix ms)
-	replaced    bool          // it was broken in favour of a new connection
-	roundTrip   time.Duration // is measured while it opens, if the line is slow
-	carriedLong bool          // its node has acknowledged a part of a long transfer
-	lostEnd     bool          // it has broken after the end of its first message
-	measured    bool          // a transaction has told its round trip
+	underway  []transaction // the oldest first
+	bulk      int64         // the sum of their octets that are left
+	dialledAt int64         // Unix ms
+	movedAt   int64         // when it last opened, was woken or got a reply (Unix ms)
+	// While it opens, connectedAt is when a slow host accepted it, ackedAt when that host last had all packets, and askedAt since when
+	// it owes a reply. All are Unix ms, or 0.
+	connectedAt, ackedAt, askedAt int64
+	lookAt                        int64         // when checkStall is due (Unix ms)
+	replaced                      bool          // it was broken in favour of a new connection
+	roundTrip                     time.Duration // is measured while it opens, if the line is slow
+	carriedLong                   bool          // its node has acknowledged a part of a long transfer
+	lostEnd                       bool          // it has broken after the end of its first message
+	measured                      bool          // a transaction has told its round trip
 
 	lookup     bool  // it is only a DNS lookup; see EffectLookUp
 	paid       bool  // its next message is already counted in its site's rate
@@ -60,13 +63,11 @@ func (cs *connections) worked(id ConnID, now int64) {
 	}
 }
 
-// slowed is called in place of Worked when the peer deferred (4yz) all recipients. o is the outcome of the first.
-func (cs *connections) slowed(id ConnID, o *mail.Outcome, now int64) {
-	if c := cs.conns[id]; c != nil {
-		c.answered(now)
-		if why := c.link.setbackOf(o); why != unexplained || !aboutRecipient(o) {
-			c.link.concurrency.failed(why)
-		}
+// slowed is called in place of worked when the peer deferred all recipients. f is the fault of the first.
+func (c *conn) slowed(f fault, now int64) {
+	c.answered(now)
+	if !f.ofMessage() {
+		c.link.concurrency.failed(f.setback)
 	}
 }
 
@@ -93,6 +94,7 @@ func (cs *connections) markOpen(c *conn, now int64) {
 	l := c.link
 	if l.timed() && !c.handedOver {
 		l.estimate.opening.add(span(now - c.dialledAt))
+		l.estimate.dialling.add(span(cmp.Or(c.connectedAt, now) - c.dialledAt))
 	}
 	if l.verdict == nil && l.hop.Kind != mail.HopFail {
 		l.up = true
@@ -121,7 +123,7 @@ func (s *Scheduler) Closed(id ConnID, end Ending, now int64) {
 		return
 	}
 	l := c.link
-	s.noteRefusal(c, &end, now)
+	f := s.noteRefusal(c, &end, now)
 	if c.asleep {
 		c.rouse()
 	}
@@ -135,7 +137,7 @@ func (s *Scheduler) Closed(id ConnID, end Ending, now int64) {
 		s.endsProof(c)
 	}
 	s.noteHosts(c, end, now)
-	s.pushedBack(l, end.Refusal, "", now)
+	s.pushedBack(l, end.Refusal, f.pushback, "", now)
 	stillForced := l.keepForced(c, end, now)
 	if len(l.conns) == 0 && !stillForced {
 		l.forcedUntil = 0
@@ -146,19 +148,19 @@ func (s *Scheduler) Closed(id ConnID, end Ending, now int64) {
 			l.lastErr = end.Err
 		}
 	} else {
-		s.checkLateFailure(c, end, now)
-		s.conclude(c, end, now)
+		s.checkLateFailure(c, end, f, now)
+		s.conclude(c, end, f, now)
 	}
 	s.serveWaitLists(c.countedIn, now) // waiting links come before the connection's own link
 	s.connect(l, now)
-	s.resumeAfterTrial(l, now)
+	s.resumeHalfOpen(l, now)
 	if len(l.conns) == 0 && !stillForced {
 		s.endTrigger(l, now)
 	}
 	s.forget(l, now)
 }
 
-func (cs *connections) conclude(c *conn, end Ending, now int64) {
+func (cs *connections) conclude(c *conn, end Ending, f fault, now int64) {
 	l := c.link
 	switch {
 	case l.verdict != nil:
@@ -177,18 +179,19 @@ func (cs *connections) conclude(c *conn, end Ending, now int64) {
 		l.up = l.up && len(l.conns) > 0
 	case len(l.conns) > 0:
 		// Other connections are open, so the host is up but accepts no further connection.
-		l.concurrency.refused(l.setbackOf(end.Refusal), len(l.conns), now)
-	case cs.crowdedOut(l, end, now):
+		l.concurrency.refused(f.setback, len(l.conns), now)
+	case cs.crowdedOut(l, end, f, now):
 		l.lastErr = end.Err
 		l.backoff.waitUntil(now + crowdedRetry)
 		cs.timers.set(&l.timer, l.nextTry)
 	default:
 		end.Err = cmp.Or(end.Err, "the connection ended without taking mail")
-		if j := l.judged; j != nil && !c.lostEnd && l.setbackOf(end.Refusal) == ownTrouble {
-			j.Failed(reasonOf(end.Refusal), now)
+		kind, counts := l.evidence(f)
+		if j := l.judged; j != nil && !c.lostEnd && counts {
+			j.Failed(kind, reasonOf(end.Refusal), now)
 			cs.publish(j)
 		}
-		cs.fail(l, end, now)
+		cs.fail(l, end, f, now)
 	}
 }
 

@@ -52,6 +52,7 @@ func (f *floor) add(sample time.Duration, mayRise bool) {
 // estimate is what a next hop and the line to it have needed lately.
 type estimate struct {
 	opening   average // from the dial until mail can be sent
+	dialling  average // the same, without the time for which a host outside the cluster keeps us waiting
 	roundTrip floor
 	// work is how long a small message keeps the host busy. alone is how long it takes on an idle connection, round trips included.
 	work, alone average

@@ -9,7 +9,7 @@ import "slices"
 // is known to lie with the account, which all bridgeheads share. Deferred mail is left to the verdict on the link, which finds
 // it another way much sooner.
 func (r Refusal) OfServer() bool {
-	stays := []string{"quota", "throttled", "mailbox-full", "sender", "billing", "permission", CauseDailyLimit, CauseDefersAll}
+	stays := []string{"quota", "throttled", "mailbox-full", "sender", "billing", CauseDailyLimit, CauseDefersAll}
 	return !slices.Contains(stays, r.Cause) && !(r.Cause == "blocked" && r.Sparing)
 }
 
@@ -26,6 +26,7 @@ func (p *policies) followHeld(from string, to *queue, ref Ref) {
 
 // noteHandOver is called when an entry has left q. If q leads to another bridgehead, the alarms record that server.
 func (p *policies) noteHandOver(q *queue) {
+	p.noteFailover(q.hop)
 	if q.hop.RefusedFrom.IsZero() {
 		return
 	}
@@ -39,10 +40,10 @@ func (p *policies) noteHandOver(q *queue) {
 // endHandOver records that the smart host of a connector accepts mail from this server again.
 func (p *policies) endHandOver(connector string) {
 	p.endAlarms(func(a *alarm) bool {
-		if a.Connector != connector || a.HandedTo == "" {
+		if a.Connector != connector || a.HandedTo == "" && a.FailedOverTo == "" {
 			return false
 		}
-		a.HandedTo = ""
+		a.HandedTo, a.FailedOverTo = "", ""
 		return len(a.held) == 0
 	})
 }

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -15,13 +16,16 @@ import (
 // judged is a connector with its judge.
 type judged struct {
 	health.Judge
-	hop   mail.Hop // of its latest link
-	links map[*link]struct{}
-	timer timer
-	told  health.Verdict // what the last EffectVerdict said
-	gated bool           // a link has held its mail back for a trial
+	hop    mail.Hop // of its latest link
+	links  map[*link]struct{}
+	timer  timer
+	told   health.Verdict // what the last EffectVerdict said
+	blamed bool           // it has had a verdict of deferrals since the host last accepted a message
+	gated  bool           // a link has held its mail back for a trial
 	// estimate is that of its latest link, by which trials get their time.
 	estimate *estimate
+	// confirmedAt is the second (Unix time) in which link state was last told of an accepted message.
+	confirmedAt int64
 }
 
 // judgeOf returns the judge for a hop, or nil if its link is not judged.
@@ -32,6 +36,7 @@ func (cs *connections) judgeOf(h mail.Hop) *judged {
 	}
 	j := cs.judgeAt(h.Connector)
 	j.hop, j.estimate = h, cs.estimates.of(h)
+	j.Outside = j.estimate.outside(h)
 	return j
 }
 
@@ -59,7 +64,7 @@ func (j *judged) setPause(l *link) {
 func (cs *connections) publish(j *judged) {
 	cs.timers.set(&j.timer, j.Next())
 	if v := j.Verdict(); v != j.told {
-		j.told = v
+		j.told, j.blamed = v, j.blamed || v.Cause == mail.Deferring
 		cs.effect(Effect{Kind: EffectVerdict, Hop: j.hop, Cause: v.Cause, Reason: v.Reason})
 	}
 }
@@ -84,16 +89,38 @@ func (j *judged) conns(yield func(*conn) bool) {
 	}
 }
 
+func (j *judged) traffic() (t health.Traffic) {
+	for c := range j.conns {
+		since := c.dialledAt
+		if len(c.underway) > 0 {
+			t.Unanswered = t.Unanswered || c.underway[0].progress.Ended
+			if c.worked {
+				since = c.underway[0].takenAt
+			}
+		} else if c.opened {
+			continue
+		}
+		t.BusySince = min(cmp.Or(t.BusySince, since), since)
+	}
+	return t
+}
+
+// connected reports whether a connection for mail is open and not waiting for an overdue reply.
+func (j *judged) connected(now int64) bool {
+	for c := range j.conns {
+		if c.worked && (len(c.underway) == 0 || now < c.overdueAt()) {
+			return true
+		}
+	}
+	return false
+}
+
 // tickJudge runs the timer of a judge.
 func (s *Scheduler) tickJudge(j *judged, now int64) {
 	if s.closed {
 		return
 	}
-	unanswered := false
-	for c := range j.conns {
-		unanswered = unanswered || len(c.underway) > 0 && c.underway[0].progress.Ended
-	}
-	if w, ok := j.Tick(unanswered, now); ok {
+	if w, ok := j.Tick(j.traffic(), now); ok {
 		w.Within = j.estimate.openingLimit(j.hop, w.Warned)
 		w.Within = max(w.Within, min(w.Within<<w.Late, slowestStandard)) // the host may have become slower for good
 		w.Within, w.Delay = w.Within+2*s.crowding(j.hop, now), s.Delay(j.hop, now)
@@ -114,26 +141,20 @@ func (s *Scheduler) Tried(connector mail.GUID, r *mail.TrialResult, now int64) {
 		j.Drop(now)
 		return
 	}
-	var fault *health.Verdict
-	switch l := (&link{hop: j.hop, account: s.accountFor(j.hop)}); {
-	case r.Failure != nil && r.Failure.Reply == nil && j.Verdict().Cause == mail.Sound && s.Moves(j.hop, now):
-	case r.Late:
-		fault = &health.Verdict{Cause: mail.Silent, Reason: "does not answer in time"}
-	case l.setbackOf(r.Failure) != ownTrouble:
-	case r.Failure.Command != 0 && r.Failure.Reply.Code != 421:
-		fault = &health.Verdict{Cause: mail.Deferring, Reason: reasonOf(r.Failure)}
-	default:
-		fault = &health.Verdict{Cause: mail.Refusing, Reason: reasonOf(r.Failure)}
+	sound := j.Verdict().Cause == mail.Sound
+	fault := s.faultOfProbe(j, r)
+	switch {
+	case fault == nil || !sound:
+	case r.Failure.Reply == nil && s.Moves(j.hop, now):
+		fault = nil
+	case j.Outside && fault.Cause != mail.Deferring && j.connected(now):
+		j.Crowded(now)
+		return
 	}
 	if was := j.Verdict().Cause; fault != nil && fault.Cause <= mail.Silent && was > mail.Silent {
 		s.effect(Effect{Kind: EffectSilent, Hop: j.hop}) // without mail, link state would never learn that the link is down
 	}
 	j.Tried(fault, r.Line, now)
-	for c := range j.conns {
-		if what, since, limit := c.waits(); what == forHost && now >= since+limit {
-			j.Overdue(since, now)
-		}
-	}
 	if r.Failure != nil {
 		return
 	}
@@ -145,46 +166,46 @@ func (s *Scheduler) Tried(connector mail.GUID, r *mail.TrialResult, now int64) {
 	}
 }
 
+// faultOfProbe returns what a probe has found against the host, or nil.
+func (s *Scheduler) faultOfProbe(j *judged, r *mail.TrialResult) *health.Fault {
+	if r.Late {
+		return &health.Fault{Verdict: health.Verdict{Cause: mail.Silent, Reason: "does not answer in time"}}
+	}
+	l := &link{hop: j.hop, by: s.sender(j.hop), account: s.accountFor(j.hop)}
+	kind, counts := l.evidence(l.connectionFault(r.Failure, ""))
+	if !counts {
+		return nil
+	}
+	cause := mail.Refusing
+	if r.Failure.Command != 0 && r.Failure.Reply.Code != 421 {
+		cause = mail.Deferring
+	}
+	return &health.Fault{Verdict: health.Verdict{Cause: cause, Reason: reasonOf(r.Failure)}, Kind: kind}
+}
+
+// Probed takes the result of a probe that link state has asked for. failure is nil if it has passed.
+func (s *Scheduler) Probed(h mail.Hop, failure *mail.Outcome, now int64) {
+	s.followProbe(h, failure == nil, now)
+	if j := s.judges[h.Connector]; j != nil && failure == nil {
+		j.Authenticated(now)
+		s.publish(j)
+	}
+}
+
+// Hurry probes a degraded connector now, because an administrator wants its mail tried.
+func (s *Scheduler) Hurry(connector mail.GUID, now int64) {
+	if j := s.judges[connector]; j != nil {
+		j.Hurry(now)
+		s.publish(j)
+	}
+}
+
 // reasonOf is the host's reply, or else our own words for a failure.
 func reasonOf(o *mail.Outcome) string {
 	if o.Reply != nil {
 		return o.Reply.String()
 	}
 	return o.Text
-}
-
-// judge tells the judge of a connection's connector how a transaction has ended. It must be called before Ended.
-func (s *Scheduler) judge(id ConnID, env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, t *mail.Transfer, now int64) {
-	c := s.conns[id]
-	if c == nil || c.link.judged == nil {
-		return
-	}
-	l, j := c.link, c.link.judged
-	defer s.publish(j)
-	j.Measured(t.Line, now)
-	if i := slices.IndexFunc(outcomes, func(o mail.Outcome) bool { return o.Result == mail.Delivered }); i >= 0 {
-		j.Took(env.From, targets[i].Address, now)
-		return
-	}
-	for i := range outcomes {
-		o := &outcomes[i]
-		d := health.Deferral{Message: env.ID, From: env.From, To: targets[i].Address}
-		switch trouble := l.setbackOf(o) == ownTrouble && o.Status != mail.StatusDirectory; {
-		case trouble && o.Unanswered && o.Status == mail.StatusDropped && !c.worked:
-			c.lostEnd = true // this one message may break the host, so the failed connection proves nothing
-			d.Reason, d.Late = "breaks off after a message", true
-			j.Deferred(d, now)
-		case trouble && o.Reply != nil:
-			d.Reason, d.Late = reasonOf(o), l.hop.Kind == mail.HopNode || o.Command == 0 && o.Reply.Code != 421
-			j.Deferred(d, now)
-			if o.Command != mail.CommandRcpt { // one reply stands for all recipients
-				return
-			}
-		case o.Reply != nil && !trouble:
-			j.Answered(now)
-			return
-		}
-	}
 }
 
 // LastConnection returns how the mail connections over a connector have fared.
@@ -229,16 +250,16 @@ func (cs *connections) joinJudge(l *link) {
 }
 
 // Warn records that another bridgehead has found the connector of a hop degraded.
-func (s *Scheduler) Warn(h mail.Hop, now int64) {
+func (s *Scheduler) Warn(h mail.Hop, cause mail.Degradation, now int64) {
 	if j := s.judgeOf(h); j != nil && !s.closed {
 		j.setPause(&link{hop: h, by: s.sender(h)})
-		j.Warned(now)
+		j.Warned(cause, now)
 		s.publish(j)
 	}
 }
 
-// resumeAfterTrial lets the links of a connector that is on trial, or just was, look for their connections again.
-func (s *Scheduler) resumeAfterTrial(l *link, now int64) {
+// resumeHalfOpen lets the links of a connector that is on trial, or just was, look for their connections again.
+func (s *Scheduler) resumeHalfOpen(l *link, now int64) {
 	if j := l.judged; j != nil && j.gated {
 		j.gated = false
 		for _, other := range j.sortedLinks() {
@@ -247,13 +268,20 @@ func (s *Scheduler) resumeAfterTrial(l *link, now int64) {
 	}
 }
 
-// awaitsTrial reports whether a link must hold its mail back, because one message is testing a connector that is on trial.
-func (l *link) awaitsTrial(now int64) bool {
+// heldHalfOpen reports whether a link must hold its mail back, because one message is testing a connector that is on trial.
+func (l *link) heldHalfOpen(now int64) bool {
 	if l.judged == nil || l.judged.Verdict().Cause != mail.OnTrial {
 		return false
 	}
 	for c := range l.judged.conns {
-		if len(c.underway) > 0 && c.bulk == 0 && span(now-c.underway[0].takenAt) < firstHostLimit+time.Second {
+		if len(c.underway) == 0 || c.bulk > 0 {
+			continue
+		}
+		limit := firstHostLimit
+		if l.outside() && c.carriesNewMail() { // which gets its verdict by then
+			limit = muteLimit
+		}
+		if span(now-c.underway[0].takenAt) < limit+2*time.Second {
 			l.judged.gated = true
 			return true
 		}

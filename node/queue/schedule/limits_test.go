@@ -565,7 +565,7 @@ func TestConcurrencyShrinks(t *testing.T) {
 	if q := s.List(epoch)[0]; len(open) != 8 || q.Connections != 8 || q.Window != 8 {
 		t.Fatalf("%d connections, listed %d of %d", len(open), q.Connections, q.Window)
 	}
-	s.slowed(open[0], new(mail.FromReply(mail.Reply{Code: 450}, "x")), epoch)
+	s.conns[open[0]].slowed(s.conns[open[0]].link.faultOf(new(mail.FromReply(mail.Reply{Code: 450}, "x"))), epoch)
 	left := 0
 	for _, id := range open {
 		if takeAndAnswer(s, id, epoch) != nil {

@@ -45,12 +45,12 @@ type link struct {
 	judged *judged // nil if its connector is not judged
 	former bool    // its connector has other smart hosts now
 
-	lastErr  string
-	lastTry  int64
-	lastHost string // the host that answered last
-	timer    timer
-	left     bool // routing moved its last queue to another link
-
+	lastErr   string
+	lastTry   int64
+	lastHost  string // the host that answered last
+	timer     timer
+	left      bool          // routing moved its last queue to another link
+	leftFor   *mail.Hop     // where routing last moved one of its queues, or nil
 	verdict   *mail.Outcome // while it is set, all mail on the link gets this outcome
 	open      int           // connections that count in the limits
 	waitsAt   *connLimit    // the limit that the link is waiting for, or nil
@@ -182,7 +182,7 @@ func (s *Scheduler) connect(l *link, now int64) {
 		return
 	}
 	onlyLarge := l.bulk > 0 && l.due(1, now) == 0 // they have all the connections that they may have
-	if onlyLarge || l.awaitsTrial(now) {
+	if onlyLarge || l.heldHalfOpen(now) {
 		s.leaveWaitList(l)
 		return
 	}
@@ -238,7 +238,9 @@ func (s *Scheduler) dial(l *link, now int64) {
 // because the MX hosts of one domain say nothing about the connector.
 func (cs *connections) report(l *link, ok bool, reason string, now int64) {
 	if h := l.hop; h.Kind == mail.HopSmartHost && !h.Connector.IsZero() && !h.ByHand {
-		cs.judgeAt(h.Connector).Connected(ok, now)
+		j := cs.judgeAt(h.Connector)
+		j.Connected(ok, now)
+		cs.publish(j)
 	}
 	if k := l.hop.Kind; k == mail.HopNode || k == mail.HopSmartHost && !l.hop.Connector.IsZero() {
 		cs.effect(Effect{Kind: EffectLink, Hop: l.hop, OK: ok, Reason: reason})
@@ -262,16 +264,15 @@ func (s *Scheduler) Answers(match func(mail.Hop) bool, now int64) {
 }
 
 // fail records a failed connection and starts the link's backoff.
-func (cs *connections) fail(l *link, end Ending, now int64) {
-	why := l.setbackOf(end.Refusal)
+func (cs *connections) fail(l *link, end Ending, f fault, now int64) {
 	early := 0
-	if why == ownTrouble && l.configured() {
-		early = earlyAttempts
+	if l.configured() {
+		early = f.early
 	}
 	if l.backoff.fail(early, l.regularWait(), now) {
 		cs.report(l, false, end.Err, now)
 	}
-	l.concurrency.failed(why)
+	l.concurrency.failed(f.setback)
 	l.up, l.lastErr = false, end.Err
 	l.left = false // routing did not know of this failure
 	cs.timers.await(l, now)

@@ -46,6 +46,8 @@ type queue struct {
 	hops                    int    // how often that has changed
 	// early is set after the retry intervals were shortened, so entries beyond the cursor may be due before those in the window.
 	early bool
+	// retriesBackup is set by a forced retry of mail that a backup has sent back. The mail may fail over again until the next refusal.
+	retriesBackup bool
 }
 
 // queues holds all queues by name.

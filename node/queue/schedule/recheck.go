@@ -12,7 +12,7 @@ import (
 // The retry intervals are made for long outages, but most troubles of a host end within seconds. So a configured host is tried
 // again after firstRetry, and then after twice as long each time, until the intervals are shorter. A link whose connection has
 // failed does that with one connection. A link whose host defers mail for a trouble of its own does it with one message, the
-// trial. As soon as any host takes a message, the mail that it has deferred for such a trouble follows.
+// canary. As soon as any host takes a message, the mail that it has deferred for such a trouble follows.
 //
 // None of this is stored, so after a restart the retry intervals apply.
 const (
@@ -33,10 +33,10 @@ func (l *link) configured() bool { return l.hop.Kind != mail.HopMX }
 
 // ailment is the state of a link whose host defers mail for a trouble of its own.
 type ailment struct {
-	queues map[*queue]struct{} // those with such mail since the host last took a message
-	tookAt int64               // when it last took one (Unix ms)
-	trial  *entry
-	trials int // since then
+	queues   map[*queue]struct{} // those with such mail since the host last took a message
+	tookAt   int64               // when it last took one (Unix ms)
+	canary   *entry
+	canaries int // since then
 }
 
 // deferrals has the first and the last time (Unix ms) of one kind of deferral in a queue. Entries on disk are recognised by it.
@@ -59,17 +59,16 @@ func (t deferrals) covers(failed int64) bool {
 	return t.until != 0 && t.from <= failed && failed <= t.until
 }
 
-// troubled reports whether the host of a connection has deferred all that is left of an entry for a trouble of its own, and
-// the entry may therefore be retried early. The caller passes that on as [Ref].Troubled.
-func (cs *connections) troubled(id ConnID, outcomes []mail.Outcome) (is bool) {
-	c := cs.conns[id]
-	if c == nil || !c.link.retriesEarly() && c.link.hop.Kind != mail.HopNode {
+// troubled reports whether all that is left of an entry may be retried early. It becomes [Ref].Troubled.
+func (l *link) troubled(r Ref, outcomes []mail.Outcome, faults []fault) (is bool) {
+	if !l.retriesEarly() && l.hop.Kind != mail.HopNode {
 		return false
 	}
 	for i := range outcomes {
 		if o := &outcomes[i]; o.Result == mail.Deferred {
-			invited := o.RetryAfter > 0 && c.link.account != nil // the pause of the account keeps it back until then
-			if is = invited || !o.Unanswered && c.link.setbackOf(o) == ownTrouble; !is {
+			invited := o.RetryAfter > 0 && l.account != nil                              // the pause of the account keeps it back until then
+			hasRetry := faults[i].early == earlyAttempts || r.Attempts < faults[i].early // retries.earliest bounds a whole series
+			if is = invited || !o.Unanswered && hasRetry; !is {
 				break
 			}
 		}
@@ -102,44 +101,44 @@ func (s *Scheduler) noteDeferral(q *queue, r Ref, now int64) {
 		a.queues = map[*queue]struct{}{}
 	}
 	a.queues[q] = struct{}{}
-	s.planTrial(q.link, now)
+	s.planCanary(q.link, now)
 }
 
 func (a *ailment) sortedQueues() []*queue {
 	return slices.SortedFunc(maps.Keys(a.queues), func(x, y *queue) int { return strings.Compare(x.name, y.name) })
 }
 
-// planTrial brings the attempt of one troubled entry forward, unless the link has a trial already. The entries take turns,
+// planCanary brings the attempt of one troubled entry forward, unless the link has a canary already. The entries take turns,
 // because the trouble may be that of one message after all.
-func (s *Scheduler) planTrial(l *link, now int64) {
+func (s *Scheduler) planCanary(l *link, now int64) {
 	a := &l.ailment
-	t := a.trial
+	t := a.canary
 	planned := t != nil && t.queue.refs[t.ID] == t && t.queue.link == l
-	if planned || !l.configured() || a.trials > earlyAttempts {
+	if planned || !l.configured() || a.canaries > earlyAttempts {
 		return
 	}
-	a.trial = nil
+	a.canary = nil
 	var first int64
 	for _, q := range a.sortedQueues() {
 		retries := s.retriesOf(q)
 		for _, e := range q.window.all() {
-			if at, may := retries.earliest(e.Ref); may && e.Failed > a.tookAt && (a.trial == nil || at < first) {
-				a.trial, first = e, at
+			if at, may := retries.earliest(e.Ref); may && e.Failed > a.tookAt && (a.canary == nil || at < first) {
+				a.canary, first = e, at
 			}
 		}
 	}
-	if e := a.trial; e != nil {
-		a.trials++
-		e.reset(min(e.ownAt, max(first, now+earlyPause(a.trials))))
+	if e := a.canary; e != nil {
+		a.canaries++
+		e.reset(min(e.ownAt, max(first, now+earlyPause(a.canaries))))
 		s.refresh(e.queue, now)
 	}
 }
 
-// endTrial must follow when an entry that was in flight has been rewritten or removed.
-func (s *Scheduler) endTrial(l *link, e *entry, now int64) {
-	if l.ailment.trial == e {
-		l.ailment.trial = nil
-		s.planTrial(l, now)
+// endCanary must follow when an entry that was in flight has been rewritten or removed.
+func (s *Scheduler) endCanary(l *link, e *entry, now int64) {
+	if l.ailment.canary == e {
+		l.ailment.canary = nil
+		s.planCanary(l, now)
 	}
 }
 
@@ -182,7 +181,7 @@ func (s *Scheduler) carryAilment(q *queue, old *link, now int64) {
 		return
 	}
 	delete(old.ailment.queues, q)
-	s.planTrial(old, now)
+	s.planCanary(old, now)
 	if q.link.ailment.queues == nil {
 		q.link.ailment.queues = map[*queue]struct{}{}
 	}

@@ -15,38 +15,40 @@ var StatusHeld = mail.Status{Class: 4, Subject: 7}
 // toSmartHost reports whether the link leads to a smart host outside the organisation.
 func (l *link) toSmartHost() bool { return l.hop.Kind == mail.HopSmartHost && !l.hop.Options.Joins }
 
-// refusal returns the meaning of an outcome if it is a smart host's refusal of our account.
-func (l *link) refusal(o *mail.Outcome) (Refusal, bool) {
-	if o.Result == mail.Delivered || o.Reply == nil || o.Quarantine || !l.toSmartHost() {
-		return Refusal{}, false
-	}
-	r, ok := codes.AboutAccount(*o.Reply)
-	return Refusal(r), ok
-}
+// statusCredentials is the status of a failed login (RFC 4954 section 6).
+var statusCredentials = mail.Status{Class: 4, Subject: 7, Detail: 8}
+
+const causeSignIn = "sign-in"
+
+// locksOut reports whether authentication has failed or a permission is missing. Only these refusals of the account cause a
+// failover. Mail that has met a spam block or a quota would do the same harm at the backup.
+func (r Refusal) locksOut() bool { return r.Cause == causeSignIn || r.Cause == "permission" }
 
 // holdRefused defers the recipients that a smart host has refused because of our account, or because it refuses or defers everything.
-func (s *Scheduler) holdRefused(c *conn, a *Attempt, fates []Fate, now int64) {
+func (s *Scheduler) holdRefused(c *conn, a *Attempt, faults []fault, fates []Fate, now int64) {
 	if !c.link.toSmartHost() {
 		return
 	}
 	accepted := firstDelivered(a.Outcomes)
-	if accepted >= 0 && slices.ContainsFunc(a.Outcomes, func(o mail.Outcome) bool { return defersForTheHost(&o) }) {
-		s.streakOf(c.link.hop, now)
+	if accepted >= 0 && slices.ContainsFunc(a.Outcomes, func(o mail.Outcome) bool { return isTemporary(&o) }) {
+		s.streakOf(c.link.hop, now) // so that the message is marked as passed
 	}
 	for n, p := range a.Parts {
 		if firstDelivered(a.Outcomes[p.From:p.To]) >= 0 {
 			s.accepted(c.id, a.Serial, p.Queue, p.Ref.ID, &a.Outcomes[accepted], now)
 		}
 		for i := p.From; i < p.To && !fates[n].GoesBack; i++ {
-			o := &a.Outcomes[i]
+			o, f := &a.Outcomes[i], faults[i]
 			var held Held
-			r, ok := c.link.refusal(o)
-			if ok {
-				held = s.refused(c.id, p.Queue, p.Ref.ID, r, o, now)
-			} else if accepted < 0 && mayBeTheHost(o) {
+			ok := false
+			switch {
+			case f.culprit == codes.TheAccount:
+				held, ok = s.refused(c.id, p.Queue, p.Ref.ID, f.refusal, o, now), true
+			case accepted >= 0 || !f.mayBeTheHost(o):
+			case o.Result == mail.Failed:
 				held, ok = s.rejected(c.id, a.Serial, p.Queue, p.Ref, o, now)
-			} else if accepted < 0 && defersForTheHost(o) {
-				held, ok = s.deferred(c.id, p.Queue, p.Ref, o, now)
+			default:
+				held, ok = s.deferred(c, p.Queue, p.Ref, o, f, now)
 			}
 			if ok {
 				o.Result, o.Status = mail.Deferred, StatusHeld
@@ -56,38 +58,52 @@ func (s *Scheduler) holdRefused(c *conn, a *Attempt, fates []Fate, now int64) {
 	}
 }
 
-// noteRefusal raises the alarm if a connection failed because of our account. A provider that
-// refuses the greeting has seen no message, so its verdict is turned into a failed connection.
-func (s *Scheduler) noteRefusal(c *conn, end *Ending, now int64) {
-	provider := s.Limited(c.id)
-	shutOut := end.Verdict != nil && provider && c.link.toSmartHost() && mayBeTheHost(end.Verdict)
-	if shutOut {
+// mayBeTheHost reports whether a host would give this reply if it refused all mail. If a reply about the message is missed here,
+// the message bounces later, once the host has accepted other mail.
+func (f fault) mayBeTheHost(o *mail.Outcome) bool {
+	judged := f.culprit == codes.Nobody || f.culprit == codes.TheSize || f.culprit == codes.TheRecipient
+	return !judged && o.Reply != nil && o.Remote != ""
+}
+
+// connectionFault classifies the end of a connection or a probe. Some failures concern our account although no table knows their
+// reply. cure is the agent's advice, and may be empty.
+func (l *link) connectionFault(o *mail.Outcome, cure string) fault {
+	f := l.faultOf(o)
+	if o == nil || f.culprit == codes.TheAccount {
+		return f
+	}
+	// A temporary error at AUTH gets its early retry first. A refused token or an unreadable password has no reply.
+	retriesFirst := f.early > 0 && l.failures == 0 && l.retriesEarly()
+	switch {
+	case (l.account != nil || l.toSmartHost()) && o.Status == statusCredentials && !retriesFirst:
+		f.refusal = Refusal{Cause: causeSignIn, Text: "this server cannot sign in", All: true,
+			Cure: cmp.Or(cure, "follow what `postroadctl doctor` says under smart-host-login")}
+	case !l.toSmartHost():
+	case !l.hop.ByHand && o.Status == mail.StatusNoHost:
+		f.refusal = Refusal{Cause: "no-host", Text: "the smart host cannot be found", All: true,
+			Cure: "correct its name, or add it to DNS or /etc/hosts, as `postroadctl doctor` says under smart-host-name"}
+	case o.Reply != nil && o.Reply.Code/100 == 5:
+		f.refusal = Refusal{Cause: "connection", Text: "the smart host refuses the connection", All: true,
+			Cure: "look up the last error in the documentation of the smart host, and remove its cause"}
+	}
+	return f
+}
+
+// noteRefusal classifies the end of a connection, and raises the alarm if our account is the cause. A provider that refuses the
+// greeting has seen no message, so its verdict is turned into a failed connection.
+func (s *Scheduler) noteRefusal(c *conn, end *Ending, now int64) fault {
+	l := c.link
+	if s.Limited(c.id) && l.toSmartHost() && l.faultOf(end.Verdict).mayBeTheHost(end.Verdict) {
 		*end = Ending{Err: end.Verdict.Text, Refusal: end.Verdict}
 	}
-	o := end.Refusal
-	if o == nil {
-		s.shutOut(c.id, nil, now)
-		return
-	}
-	r, ok := c.link.refusal(o)
-	permanent := c.link.toSmartHost() && o.Reply != nil && o.Reply.Code/100 == 5
+	f := l.connectionFault(end.Refusal, end.Cure)
 	switch {
-	case ok:
-	case c.link.toSmartHost() && !c.link.hop.ByHand && o.Status == mail.StatusNoHost:
-		r = Refusal{Cause: "no-host", Text: "the smart host cannot be found", All: true,
-			Cure: "correct its name, or add it to DNS or /etc/hosts, as `postroadctl doctor` says under smart-host-name"}
-	case (provider || c.link.toSmartHost()) && o.Status == statusCredentials: // a refused token or an unreadable password has no reply
-		r = Refusal{Cause: "sign-in", Text: "this server cannot sign in", All: true,
-			Cure: cmp.Or(end.Cure, "follow what `postroadctl doctor` says under smart-host-login")}
-	case permanent:
-		r = Refusal{Cause: "connection", Text: "the smart host refuses the connection", All: true,
-			Cure: "look up the last error in the documentation of the smart host, and remove its cause"}
-	case c.link.toSmartHost() && defersForTheHost(o):
-		s.shutOut(c.id, o, now)
-		return
+	case f.refusal.Cause != "":
+		s.refused(c.id, "", mail.ID{}, f.refusal, end.Refusal, now)
+	case l.toSmartHost() && f.mayBeTheHost(end.Refusal) && len(l.conns) == 1:
+		s.shutOut(c.id, end.Refusal, now)
 	default:
 		s.shutOut(c.id, nil, now)
-		return
 	}
-	s.refused(c.id, "", mail.ID{}, r, o, now)
+	return f
 }

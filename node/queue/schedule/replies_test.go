@@ -72,14 +72,14 @@ func TestWhatASmartHostsReplyDoesToTheMail(t *testing.T) {
 		reply, _ := mail.ParseReply(c.reply)
 		o := mail.FromReply(reply, "smtp.example.net [192.0.2.1]:25")
 		o.Command = c.command
-		_, ofAccount := codes.AboutAccount(reply)
+		f := (&link{hop: mail.Hop{Kind: mail.HopSmartHost}}).faultOf(&o)
 		got := bounce
 		switch {
-		case ofAccount:
+		case f.culprit == codes.TheAccount:
 			got = hold
 		case o.Result == mail.Deferred:
 			got = retry
-		case mayBeTheHost(&o):
+		case f.mayBeTheHost(&o):
 			got = streak
 		}
 		if got != c.want {

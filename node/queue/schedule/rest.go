@@ -25,7 +25,7 @@ func (s *Scheduler) Idle(id ConnID, now int64) Rest {
 	if c.unsound() || l.verdict != nil || l.closed(now) {
 		return RestClose
 	}
-	due := l.backlog > 0 && l.serving(now) && l.due(1, now) > 0 && !l.awaitsTrial(now)
+	due := l.backlog > 0 && l.serving(now) && l.due(1, now) > 0 && !l.heldHalfOpen(now)
 	if due && !c.paused() && c.hasRoom(now) {
 		return RestAgain
 	}

@@ -56,7 +56,7 @@ func (s *Scheduler) Tick(now int64) {
 			s.refresh(tm.queue, now)
 		case tm.conn != nil:
 			s.checkStall(tm.conn, now)
-			s.resumeAfterTrial(tm.conn.link, now)
+			s.resumeHalfOpen(tm.conn.link, now)
 		case tm.judged != nil:
 			s.tickJudge(tm.judged, now)
 		case tm.site != nil:
@@ -74,7 +74,7 @@ func (s *Scheduler) Tick(now int64) {
 func (s *Scheduler) Reroute(hop func(Key) mail.Hop, now int64) int {
 	moved := 0
 	for _, q := range s.queues.sorted() {
-		if s.route(q, hop(q.key), now) {
+		if s.route(q, q.nextHop(hop), now) {
 			moved++
 		}
 	}
@@ -97,6 +97,7 @@ func (s *Scheduler) route(q *queue, hop mail.Hop, now int64) bool {
 		q.retryNow(now) // the long waits were meant for the smart host that the queue is leaving
 	}
 	q.hop = hop
+	s.noteFailover(hop)
 	q.followHop(now)
 	shorter := s.policyOf(q).Expiration < lifetime
 	if by := s.sender(hop); by.Retry != before.Retry || shorter {
@@ -116,6 +117,7 @@ func (s *Scheduler) route(q *queue, hop mail.Hop, now int64) bool {
 	s.leaveRing(q)
 	delete(old.queues, q)
 	old.left = len(old.queues) == 0 && !s.frozen(q) // a freeze is not a routing decision
+	old.leftFor = &q.hop
 	q.link = s.link(q)
 	q.link.queues[q] = struct{}{}
 	// Routing has just chosen this link, which is newer information than its last failure.
@@ -130,7 +132,7 @@ func (s *Scheduler) route(q *queue, hop mail.Hop, now int64) bool {
 
 // Retry makes the deferred messages of the named queues due, and lets their links connect now. nil means all queues. Naming
 // a queue also overrides its connector's schedule. The results are the number of links and the names of the queues that were
-// waiting. With dry, nothing is changed.
+// waiting. With dry, nothing is changed. Otherwise Reroute must follow.
 func (s *Scheduler) Retry(names []string, dry bool, now int64) (links int, waited []string) {
 	seen := map[*link]bool{}
 	named := map[string]bool{}
@@ -161,8 +163,7 @@ func (s *Scheduler) Retry(names []string, dry bool, now int64) (links int, waite
 	}
 	if names == nil {
 		for _, connector := range sortedGUIDs(s.judges) {
-			s.judges[connector].Hurry(now)
-			s.publish(s.judges[connector])
+			s.Hurry(connector, now)
 		}
 	}
 	for _, q := range list {
@@ -173,6 +174,7 @@ func (s *Scheduler) Retry(names []string, dry bool, now int64) (links int, waite
 			q.link.backoff.skip()
 			s.timers.set(&q.link.timer, 0)
 		}
+		q.retriesBackup = mail.SentBack(q.key.Destination, q.key.Visited)
 		q.retryNow(now)
 	}
 	for _, q := range list {

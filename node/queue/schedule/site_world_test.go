@@ -159,7 +159,10 @@ func (w *internet) take(c ConnID) {
 
 func (w *internet) say(c ConnID, host, recipient, reply string) {
 	r, _ := mail.ParseReply(reply)
-	w.replied(c, []mail.Target{{Address: mail.Address{Local: recipient, Domain: "x"}}}, []mail.Outcome{mail.FromReply(r, host+" [192.0.2.1]:25")}, w.now)
+	a := &Attempt{Targets: []mail.Target{{Address: mail.Address{Local: recipient, Domain: "x"}}}, Outcomes: []mail.Outcome{mail.FromReply(r, host+" [192.0.2.1]:25")}}
+	if open := w.conns[c]; open != nil {
+		w.replied(open, a, open.link.faultsOf(a.Outcomes), w.now)
+	}
 }
 
 // times are those at which a domain or a host got messages.

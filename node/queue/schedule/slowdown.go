@@ -144,19 +144,15 @@ func (d *slowdown) lapse(now int64) bool {
 
 // replied slows the site of a connection down, or speeds it up, according to the outcomes of a transaction. An accepted message
 // also lets the link's troubled mail follow.
-func (s *Scheduler) replied(id ConnID, targets []mail.Target, outcomes []mail.Outcome, now int64) {
-	c := s.conns[id]
-	if c == nil {
-		return
-	}
-	accepted := slices.ContainsFunc(outcomes, func(o mail.Outcome) bool { return o.Result == mail.Delivered })
+func (s *Scheduler) replied(c *conn, a *Attempt, faults []fault, now int64) {
+	accepted := firstDelivered(a.Outcomes) >= 0
 	if accepted {
 		s.recovered(c.link, now)
 	}
 	if c.link.site == nil && c.link.account == nil && len(s.spareUntil) == 0 {
 		return
 	}
-	s.pauseAsAsked(c.link, outcomes, now)
+	s.pauseAsAsked(c.link, a.Outcomes, now)
 	if accepted {
 		s.noteAccepted(c.link, now)
 		for st := range c.link.sites {
@@ -166,8 +162,8 @@ func (s *Scheduler) replied(id ConnID, targets []mail.Target, outcomes []mail.Ou
 		}
 		return
 	}
-	if i := slices.IndexFunc(outcomes, func(o mail.Outcome) bool { return pushbackOf(o.Reply) != noPushback }); i >= 0 {
-		s.pushedBack(c.link, &outcomes[i], targets[i].Address.Key(), now)
+	if i := slices.IndexFunc(faults, func(f fault) bool { return f.pushback != noPushback }); i >= 0 {
+		s.pushedBack(c.link, &a.Outcomes[i], faults[i].pushback, a.Targets[i].Address.Key(), now)
 	}
 }
 
@@ -195,8 +191,8 @@ func replyText(o *mail.Outcome) string {
 }
 
 // pushedBack slows the sites of a link, if that is what the outcome asks for.
-func (s *Scheduler) pushedBack(l *link, o *mail.Outcome, recipient string, now int64) {
-	if o == nil {
+func (s *Scheduler) pushedBack(l *link, o *mail.Outcome, p pushback, recipient string, now int64) {
+	if p == noPushback {
 		return
 	}
 	for st := range l.sites {
@@ -204,7 +200,7 @@ func (s *Scheduler) pushedBack(l *link, o *mail.Outcome, recipient string, now i
 		if host, _, _ := strings.Cut(o.Remote, " "); l.hop.Kind == mail.HopMX && !st.rule.matches(host) {
 			continue
 		}
-		if p := pushbackOf(o.Reply); p == complaint || p == hint && st.slowdown.hinted(recipient) {
+		if p == complaint || p == hint && st.slowdown.hinted(recipient) {
 			s.slowDown(st, o, now)
 		}
 	}

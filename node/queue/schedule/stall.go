@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
+	"github.com/postroad/postroad/node/queue/health"
 )
 
 // A connection has stalled if nothing has moved on it for too long by the standard of its own next hop. That tells the judge of
@@ -16,26 +18,38 @@ const (
 	leastReplyLimit = 4500 * time.Millisecond
 	// warnedLimit is for a trial after another bridgehead has found a fault.
 	warnedLimit = 2500 * time.Millisecond
-	// The first connection to a next hop gets more time. A foreign host may delay its greeting on purpose, as postscreen does for 6 s.
+	// muteLimit is for a host outside the cluster that acknowledges our packets. It leaves the agent time to reach a later smart host.
+	muteLimit = mail.HostPatience + time.Second
+	// The first connection to a next hop gets more time, which includes a DNS lookup that has to be repeated.
 	firstNodeLimit, firstHostLimit = 5 * time.Second, 7 * time.Second
 	// scannedPerSecond is how many octets of a message a slow scanner reads in a second.
 	scannedPerSecond = 256 << 10
 	// slowestStandard is the longest reply that still counts as a habit of the host, and not as a fault.
 	slowestStandard = 20 * time.Second
-	// lookAhead is how long (ms) before the limit of a reply a trial may begin. Both then run out at about the same time.
-	lookAhead = 3000
+	// lookAhead is how long (ms) before the limit of a reply a trial begins. It is enough for a slow greeting.
+	lookAhead = 23_000
 	// leastGrace is how long a host may still take for a command, after its link was degraded.
 	leastGrace = time.Second
 	// stallsEvery is how often (ms) a connection that is near its limit is looked at.
 	stallsEvery = 500
 )
 
-// opensLate is the reason of a link whose connections have not opened within their limit.
-const opensLate = "takes no connection in time"
+// outside reports whether the host of a hop is no node of the cluster, as far as is known.
+func (e *estimate) outside(h mail.Hop) bool { return h.Kind != mail.HopNode && !e.node }
+
+func (l *link) outside() bool { return l.estimate.outside(l.hop) }
+
+// hostLimit is how long a host outside the cluster may take for a greeting or a command, in a wait that began at the time since.
+func (l *link) hostLimit(since int64) time.Duration {
+	if l.judged != nil && l.judged.HadItsTime(since) {
+		return min(warnedLimit+max(l.estimate.opening.Duration, l.estimate.slowest)*3/2, muteLimit)
+	}
+	return muteLimit
+}
 
 // openingLimit is how long a connection may take to open.
 func (e *estimate) openingLimit(h mail.Hop, warned bool) time.Duration {
-	own := 2*e.opening.Duration + mail.OpeningTrips*e.delay
+	own := 2*e.dialling.Duration + mail.OpeningTrips*e.delay
 	switch {
 	case warned:
 		return warnedLimit + own
@@ -54,11 +68,11 @@ func (e *estimate) lineLimit() time.Duration {
 
 // replyLimit is how long the host may take for a reply once it has all of a message of this size.
 func (e *estimate) replyLimit(h mail.Hop, size int64) time.Duration {
-	least := leastReplyLimit
-	if !e.alone.known && h.Kind != mail.HopNode {
-		least = firstHostLimit
+	scan := time.Duration(size/scannedPerSecond) * time.Second
+	if e.outside(h) {
+		return muteLimit + scan
 	}
-	return max(least, e.slowest*3/2) + 4*max(e.roundTrip.Duration, e.delay) + time.Duration(size/scannedPerSecond)*time.Second
+	return max(leastReplyLimit, e.slowest*3/2) + 4*max(e.roundTrip.Duration, e.delay) + scan
 }
 
 // wait is what a connection waits for.
@@ -67,6 +81,7 @@ type wait uint8
 const (
 	forNothing    wait = iota // or for this server itself
 	forConnection             // to open
+	forGreeting               // or another reply of the opening dialog, from a host outside the cluster that has all our packets
 	forLine                   // to acknowledge packets
 	forHost                   // to read, or to reply to a command
 	forEnd                    // the reply to the end of a message
@@ -76,7 +91,7 @@ const (
 func (c *conn) waits() (what wait, since, limit int64) {
 	known, hop := c.link.estimate, c.link.hop
 	if !c.opened {
-		return forConnection, c.dialledAt, c.openingLimit()
+		return c.openingWait(c.dialledAt)
 	}
 	if len(c.underway) == 0 {
 		return forNothing, 0, 0
@@ -85,13 +100,15 @@ func (c *conn) waits() (what wait, since, limit int64) {
 	since = max(t.movedAt, c.movedAt, c.pacedUntil)
 	switch p := &t.progress; {
 	case p.Connecting:
-		return forConnection, since, c.openingLimit()
+		return c.openingWait(since)
 	case p.Unacked:
 		return forLine, since, known.lineLimit().Milliseconds()
 	case p.Message.IsZero() && hop.Kind != mail.HopNode: // a milter has it
 		return forNothing, since, 0
 	case p.Ended && hop.Kind != mail.HopNode:
 		what = forEnd
+	case c.link.outside():
+		return forHost, since, c.link.hostLimit(since).Milliseconds()
 	default:
 		what = forHost
 	}
@@ -100,6 +117,17 @@ func (c *conn) waits() (what wait, since, limit int64) {
 		size = 0
 	}
 	return what, since, known.replyLimit(hop, size).Milliseconds()
+}
+
+// openingWait is like waits for a connection that began to open at a time. It returns the wait whose limit comes first.
+func (c *conn) openingWait(began int64) (what wait, since, limit int64) {
+	if c.ackedAt <= began || !c.link.outside() {
+		return forConnection, began, c.openingLimit()
+	}
+	if patience := c.link.hostLimit(c.askedAt).Milliseconds(); c.askedAt+patience <= c.ackedAt+c.openingLimit() {
+		return forGreeting, c.askedAt, patience
+	}
+	return forConnection, c.ackedAt, c.openingLimit()
 }
 
 // openingLimit is how long (ms) the connection may take to open. Its own round trip may be longer than any that was known before.
@@ -119,7 +147,7 @@ func (c *conn) watched() bool {
 }
 
 // firstLook is the earliest time (ms) at which the wait of a connection can matter.
-const firstLook = int64(leastReplyLimit/time.Millisecond) - lookAhead
+const firstLook = 1500
 
 // watchStall starts the timer of a connection that has begun to wait.
 func (cs *connections) watchStall(c *conn, now int64) {
@@ -149,21 +177,21 @@ func (cs *connections) checkStall(c *conn, now int64) {
 		cs.stalled(c, what, since, now)
 	case what == forHost && c.link.hop.Kind != mail.HopNode && now >= since+limit-lookAhead && c.suspected != since:
 		c.suspected = since
-		j.Slow(now)
+		j.Slow(since, now)
 		cs.publish(j)
 	}
 }
 
 // checkLateFailure counts a connection as stalled if it fails when its time to open is nearly over. The dialler has a limit of
 // its own, which can end the connection a moment before checkStall looks.
-func (cs *connections) checkLateFailure(c *conn, end Ending, now int64) {
+func (cs *connections) checkLateFailure(c *conn, end Ending, f fault, now int64) {
 	j := c.link.judged
-	unanswered := c.link.setbackOf(end.Refusal) == ownTrouble && end.Refusal.Reply == nil
+	unanswered := f.culprit == codes.TheHost && end.Refusal.Reply == nil
 	if j == nil || c.opened || !c.watched() || !unanswered {
 		return
 	}
-	if _, since, limit := cs.waitOf(c, now); now >= since+limit-stallsEvery {
-		c.blame(j, opensLate, since, now)
+	if what, since, limit := cs.waitOf(c, now); now >= since+limit-stallsEvery {
+		c.blame(j, what, since, now)
 		cs.publish(j)
 	}
 }
@@ -173,19 +201,7 @@ func (cs *connections) stalled(c *conn, what wait, since, now int64) {
 	node := l.hop.Kind == mail.HopNode
 	news := c.told != since
 	if j := l.judged; j != nil {
-		switch {
-		case what == forConnection:
-			c.blame(j, opensLate, since, now)
-		case what == forLine || node:
-			c.blame(j, "mail makes no progress", since, now)
-		case what == forEnd && c.mayProveHang(now):
-			j.Hangs(c.underway[0].takenAt, now)
-		case what == forHost && c.suspected != since:
-			c.suspected = since
-			j.Slow(now)
-		case what == forHost:
-			j.Overdue(since, now)
-		}
+		c.blame(j, what, since, now)
 		cs.publish(j)
 	}
 	c.told = since
@@ -195,7 +211,7 @@ func (cs *connections) stalled(c *conn, what wait, since, now int64) {
 	switch {
 	case c.doubt != "" && !c.waitsOut(what, now): // a hung node does not close its connections
 		cs.breakOff(c, c.doubt)
-	case what == forConnection && cs.mayDoBetter(c, now):
+	case (what == forConnection || what == forGreeting && c.opened) && cs.mayDoBetter(c, now):
 		cs.breakOff(c, "it does not open in time, and the mail has another way")
 	}
 }
@@ -208,28 +224,48 @@ func (cs *connections) breakOff(c *conn, why string) {
 
 // blame holds a stall against the link, but only for one verdict. A connection can stay mute for minutes after the fault is over, and
 // would otherwise count as one relapse after another.
-func (c *conn) blame(j *judged, reason string, since, now int64) {
+func (c *conn) blame(j *judged, what wait, since, now int64) {
 	if c.blamed == since {
 		return
 	}
-	j.Stalled(reason, c.link.estimate.lineLimit().Milliseconds(), now)
+	l := c.link
+	still := l.estimate.lineLimit().Milliseconds()
+	switch {
+	case what == forConnection:
+		j.Stalled(health.Verdict{Cause: mail.Silent, Reason: "takes no connection in time"}, still, now)
+	case what == forGreeting:
+		if c.opened || l.backlog > 0 { // otherwise another connection has sent its mail
+			j.Stalled(health.Verdict{Cause: mail.Mute, Reason: "does not greet in time"}, l.hostLimit(since).Milliseconds(), now)
+		}
+	case what == forLine || l.hop.Kind == mail.HopNode:
+		j.Stalled(health.Verdict{Cause: mail.Silent, Reason: "mail makes no progress"}, still, now)
+	case what == forHost:
+		j.Overdue(since, c.mayProveHang(now), now)
+	case c.mayProveHang(now):
+		j.Hangs(since, now)
+	}
 	if j.Avoided() {
 		c.blamed = since
 	}
 }
 
 // mayProveHang reports whether a missing reply may be held against the host. One message can hang every scanner that it meets, so
-// a message that has failed before or comes from another exit needs a second one beside it.
+// a message that has failed before or comes from another exit needs a new one beside it.
 func (c *conn) mayProveHang(now int64) bool {
-	if !c.underway[0].entry.tried() && c.link.hop.Around.IsZero() {
+	if c.carriesNewMail() {
 		return true
 	}
 	for other := range c.link.judged.conns {
-		if what, since, limit := other.waits(); other != c && what == forEnd && now >= since+limit {
+		if what, since, limit := other.waits(); other != c && what >= forHost && now >= since+limit && !other.underway[0].entry.tried() {
 			return true
 		}
 	}
 	return false
+}
+
+func (c *conn) carriesNewMail() bool {
+	h := &c.underway[0].entry.queue.hop
+	return !c.underway[0].entry.tried() && (c.link.hop.Around.IsZero() || h.AroundIsDown)
 }
 
 // mayDoBetter reports whether mail waits for a connection that does not open, although it could go elsewhere: over another

@@ -31,7 +31,7 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 	if s.closed || c.unsound() || !l.serving(now) {
 		return nil
 	}
-	if s.leaves(c, now) || c.paused() || !c.hasRoom(now) || l.awaitsTrial(now) {
+	if s.leaves(c, now) || c.paused() || !c.hasRoom(now) || l.heldHalfOpen(now) {
 		return nil
 	}
 	paid := c.paid || c.handedOver
@@ -49,8 +49,10 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 	s.watchStall(c, now)
 	taken := []Taken{c.carry(e)}
 	for _, o := range s.multi[e.ID] {
+		// Recipients that were deferred together are retried together, because Graph writes those of each call into the header.
+		due := o.at <= now || e.Failed != 0 && o.Failed == e.Failed && o.Troubled == e.Troubled
 		// The transaction tells the next node whether the message was thawed, so other recipients need their own transaction.
-		if o.state == waiting && o.queue.link == l && o.at <= now && o.Exempt == e.Exempt {
+		if o.state == waiting && o.queue.link == l && due && o.Exempt == e.Exempt {
 			s.withdraw(o)
 			taken = append(taken, c.carry(o))
 		}
@@ -170,7 +172,7 @@ func (s *Scheduler) Gone(name string, id mail.ID, now int64) {
 		s.noteHandOver(e.queue)
 		e.queue.leave(e.Ref)
 		s.drop(e)
-		s.endTrial(e.queue.link, e, now)
+		s.endCanary(e.queue.link, e, now)
 		s.refresh(e.queue, now)
 	}
 	if len(s.alarms) > 0 {
@@ -203,7 +205,7 @@ func (s *Scheduler) Requeued(name string, ref Ref, why string, now int64) {
 	}
 	e.Ref = ref
 	s.admit(e, now)
-	s.endTrial(q.link, e, now)
+	s.endCanary(q.link, e, now)
 	if attempted {
 		s.noteDeferral(q, ref, now)
 	}
@@ -225,7 +227,7 @@ func (s *Scheduler) Return(name string, id mail.ID, broke bool, now int64) bool 
 	}
 	at := s.ready(e.queue, e.Ref, now)
 	if e.conn != 0 {
-		at = min(at, e.at) // it was due, perhaps as a trial
+		at = min(at, e.at) // it was due, perhaps as a canary
 	}
 	if !s.startAction(e) {
 		s.place(e, at, now)

@@ -60,7 +60,7 @@ func (s *Scheduler) land(e *entry, now int64) {
 	c.movedAt = now
 	s.reconsider(c, now)
 	s.connect(c.link, now)
-	s.resumeAfterTrial(c.link, now)
+	s.resumeHalfOpen(c.link, now)
 }
 
 // ended records the end of a transaction that began with an entry, so that its connection may take the next. t has its

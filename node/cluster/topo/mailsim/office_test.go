@@ -119,8 +119,8 @@ func (o *office) follow() {
 				case r.Server == o.self && is.IsDown() != was.IsDown():
 					o.wentDown[is.Connector] = true
 					o.sched.DropVerdict(connector, now)
-				case r.Server != o.self && ours && newlyAvoided && is.Degraded != linkstate.Hanging:
-					o.sched.Warn(o.routes.Probes(connector, mail.GUID{})[0], now)
+				case r.Server != o.self && ours && newlyAvoided && !is.Degraded.OfAllBridgeheads():
+					o.sched.Warn(o.routes.Probes(connector, mail.GUID{})[0], mail.Degradation(is.Degraded), now)
 				}
 			}
 		}
@@ -180,9 +180,7 @@ func (o *office) reserve(k schedule.Key, id mail.ID, now int64) (queue string) {
 // passOn gives the next server its copy.
 func (o *office) passOn(m stored, hop mail.Hop) {
 	m.exit = hop.Travel
-	if !hop.Around.IsZero() && !slices.Contains(m.visited, hop.Around) {
-		m.visited = append(slices.Clip(m.visited), hop.Around)
-	}
+	m.visited = hop.Marked(m.visited)
 	o.offices[linkstate.GUID(hop.Server)].accept(m)
 }
 

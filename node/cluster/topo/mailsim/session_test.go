@@ -45,6 +45,8 @@ type wire struct {
 	// line and moved say what has happened since the last report.
 	line           mail.Line
 	moved, unacked bool
+	// waiting is told while a smart host owes its greeting. It may be nil.
+	waiting func(owed time.Duration)
 }
 
 func (c *wire) sickness() sickness { return c.sick[linkstate.GUID(c.hop.Connector)] }
@@ -124,12 +126,22 @@ func (c *wire) open(then func(refusal *mail.Outcome)) {
 	c.exchange(1, 1, func() {
 		switch c.sickness() {
 		case silent:
+			c.awaitGreeting(progressEvery)
 		case unavailable:
 			then(reply(closing, 0))
 		default:
 			c.exchange(3, 1, func() { then(nil) })
 		}
 	})
+}
+
+func (c *wire) awaitGreeting(owed time.Duration) {
+	if c.waiting != nil && c.hop.Kind == mail.HopSmartHost {
+		c.after(progressEvery, func() {
+			c.waiting(owed)
+			c.awaitGreeting(owed + progressEvery)
+		})
+	}
 }
 
 // offer sends MAIL and RCPT. The refusal is nil if the host wants the message.
@@ -154,7 +166,7 @@ func (c *wire) offer(to mail.Address, then func(refusal *mail.Outcome)) {
 	})
 }
 
-// try makes a trial. Each of its steps has the time that the scheduler allows.
+// try makes a trial. Each of its steps has the time that the scheduler allows a node, or that mail allows a greeting.
 func (o *office) try(hop mail.Hop, t mail.Trial) {
 	if own, _ := o.table.Get(o.self).Connector(linkstate.GUID(hop.Connector)); o.old || own.IsDown() {
 		o.do(func(now int64) { o.sched.Tried(hop.Connector, nil, now) })
@@ -166,6 +178,9 @@ func (o *office) try(hop mail.Hop, t mail.Trial) {
 		o.do(func(now int64) {
 			o.sched.Tried(hop.Connector, &mail.TrialResult{Failure: failure, Late: late, Line: c.report()}, now)
 		})
+	}
+	if hop.Kind != mail.HopNode {
+		t.Within = time.Minute
 	}
 	steps := 0
 	step := func() {
@@ -233,6 +248,7 @@ func (o *office) dial(e schedule.Effect) {
 	}
 	s := &session{wire: wire{office: o, hop: e.Hop}, id: e.Conn}
 	o.sessions[s.id] = s
+	s.waiting = func(owed time.Duration) { o.do(func(now int64) { o.sched.Waiting(s.id, owed, now) }) }
 	s.after(commandTimeout, func() {
 		if !s.opened {
 			s.lose(mail.StatusNoAnswer, "no greeting")

@@ -237,8 +237,12 @@ var stories = map[string]func(c *country){
 		c.infect(c.oneOf(unavailable, silent, deferring), c.exits[0])
 		l := c.write(&letter{to: mail.Address{Local: "operator", Domain: "partner0.test"}, size: 4000})
 		c.idle(time.Minute)
+		limit := 10 * time.Second
+		if c.sick[c.exits[0]] == silent {
+			limit = 45 * time.Second
+		}
 		if !c.mixed {
-			c.within(10*time.Second, []*letter{l})
+			c.within(limit, []*letter{l})
 		}
 	},
 	"all exits use one sick provider": func(c *country) {
