@@ -2804,7 +2804,7 @@ type SecondCopy struct {
 	// Default: off. Example: prefer.
 	Mode SecondCopyMode `protobuf:"varint,1,opt,name=mode,proto3,enum=postroad.directory.v1.SecondCopyMode" json:"mode,omitempty"`
 	// How long a server may be unreachable before the servers that keep its copies send its mail.
-	// Choose a time that is longer than a reboot.
+	// Choose a time that is longer than a reboot. A restart of the keeper starts this time again.
 	// Default: 15m. Range: 1s or more. Example: 1h.
 	TakeOverAfter *durationpb.Duration `protobuf:"bytes,2,opt,name=take_over_after,json=takeOverAfter,proto3" json:"take_over_after,omitempty"`
 	// The routing groups whose servers keep the copies, in order of preference. An SMTP client waits
@@ -3247,7 +3247,7 @@ type Server struct {
 	// Limits what an intruder can learn from a server in the perimeter network (DMZ). `postroad etcd`
 	// gives this server only hashes of the recipients' addresses, and no accounts. The server refuses
 	// unknown recipients and passes mail for all others to the nearest server without this setting.
-	// It cannot have mailboxes.
+	// It cannot have mailboxes, and shares second copies only with other servers that have this setting.
 	HashedRecipients bool `protobuf:"varint,9,opt,name=hashed_recipients,json=hashedRecipients,proto3" json:"hashed_recipients,omitempty"`
 	// A name for the physical host, rack or room that the server shares with other servers. Servers
 	// in the same failure domain can be lost together, so they keep no second copies for each other.

@@ -151,6 +151,10 @@ const (
 	Degradation_DEGRADATION_HANGING Degradation = 5
 	// The link takes mail again, but none of high priority, until a message has passed.
 	Degradation_DEGRADATION_ON_TRIAL Degradation = 6
+	// The host accepts connections, but does not greet or does not reply to commands.
+	Degradation_DEGRADATION_MUTE Degradation = 7
+	// The host does not let the connector's account send, from any bridgehead.
+	Degradation_DEGRADATION_FORBIDDEN Degradation = 8
 )
 
 // Enum value maps for Degradation.
@@ -163,6 +167,8 @@ var (
 		4: "DEGRADATION_DEFERRING",
 		5: "DEGRADATION_HANGING",
 		6: "DEGRADATION_ON_TRIAL",
+		7: "DEGRADATION_MUTE",
+		8: "DEGRADATION_FORBIDDEN",
 	}
 	Degradation_value = map[string]int32{
 		"DEGRADATION_UNSPECIFIED": 0,
@@ -172,6 +178,8 @@ var (
 		"DEGRADATION_DEFERRING":   4,
 		"DEGRADATION_HANGING":     5,
 		"DEGRADATION_ON_TRIAL":    6,
+		"DEGRADATION_MUTE":        7,
+		"DEGRADATION_FORBIDDEN":   8,
 	}
 )
 
@@ -3540,7 +3548,7 @@ const file_postroad_linkstate_v1_linkstate_proto_rawDesc = "" +
 	"\n" +
 	"DRAIN_SOFT\x10\x01\x12\x0e\n" +
 	"\n" +
-	"DRAIN_HARD\x10\x02*\xc1\x01\n" +
+	"DRAIN_HARD\x10\x02*\xf2\x01\n" +
 	"\vDegradation\x12\x1b\n" +
 	"\x17DEGRADATION_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14DEGRADATION_REFUSING\x10\x01\x12\x16\n" +
@@ -3548,7 +3556,9 @@ const file_postroad_linkstate_v1_linkstate_proto_rawDesc = "" +
 	"\x11DEGRADATION_LOSSY\x10\x03\x12\x19\n" +
 	"\x15DEGRADATION_DEFERRING\x10\x04\x12\x17\n" +
 	"\x13DEGRADATION_HANGING\x10\x05\x12\x18\n" +
-	"\x14DEGRADATION_ON_TRIAL\x10\x06*Y\n" +
+	"\x14DEGRADATION_ON_TRIAL\x10\x06\x12\x14\n" +
+	"\x10DEGRADATION_MUTE\x10\a\x12\x19\n" +
+	"\x15DEGRADATION_FORBIDDEN\x10\b*Y\n" +
 	"\vCheckResult\x12\x1c\n" +
 	"\x18CHECK_RESULT_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11CHECK_RESULT_PASS\x10\x01\x12\x15\n" +
