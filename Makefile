@@ -289,7 +289,7 @@ REPEATS ?= 3
 YEAR_NEEDS := man $(PACKERS) $(BIN)/$(PREVIOUS).deb
 
 # Each part is a target, so that a failed one can be repeated alone. Long ones come early, for `make -j`.
-NIGHTLY := $(addprefix nightly-,year upgrade repeats kills notices accidents properties worlds explain movein renewal secondcopy transfers refusals moves certificates faults setup-cuts full-lines compose)
+NIGHTLY := $(addprefix nightly-,year upgrade repeats kills notices accidents properties worlds healthy-hosts explain movein renewal secondcopy transfers refusals moves certificates faults setup-cuts full-lines compose)
 LONG = $(TEST) $(TAGS) -count 1 -timeout 0
 .PHONY: $(NIGHTLY)
 
