@@ -17,7 +17,7 @@ func inspectSource(t *testing.T, visit func(n ast.Node, at token.Position)) {
 		if err != nil {
 			return err
 		}
-		if path == "bin" || path == "data" || entry.Name() == "testdata" || entry.Name() == ".git" {
+		if entry.IsDir() && (path == "bin" || path == "data" || entry.Name() == "testdata" || entry.Name() == ".git") {
 			return filepath.SkipDir
 		}
 		if !strings.HasSuffix(path, ".go") {
