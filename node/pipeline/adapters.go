@@ -21,7 +21,7 @@ import (
 	"github.com/postroad/postroad/node/outbound/report"
 	"github.com/postroad/postroad/node/outbound/sizes"
 	"github.com/postroad/postroad/node/queue"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/route/live"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/spool"
@@ -124,8 +124,8 @@ type triggers struct{ p *Pipeline }
 
 // withheld selects the queues of these connectors and domains. Queues for mailboxes in other
 // routing groups have no domain; they are selected with their connector.
-func withheld(connectors []mail.GUID, domain func(string) bool) func(schedule.Key, mail.Hop) bool {
-	return func(k schedule.Key, h mail.Hop) bool {
+func withheld(connectors []mail.GUID, domain func(string) bool) func(ondisk.Key, mail.Hop) bool {
+	return func(k ondisk.Key, h mail.Hop) bool {
 		return h.Options.Remote && slices.Contains(connectors, h.Connector) && domain(k.Destination.Domain)
 	}
 }
@@ -142,7 +142,7 @@ func (t triggers) Stopped(connectors []mail.GUID, domain func(string) bool) bool
 // Hand implements vserver.Triggers. What asked for REQUIRETLS goes by connections
 // that this node opens, and proves, itself.
 func (t triggers) Hand(connectors []mail.GUID, domain func(string) bool) (func(context.Context, net.Conn), bool) {
-	mine := func(k schedule.Key, h mail.Hop) bool {
+	mine := func(k ondisk.Key, h mail.Hop) bool {
 		return withheld(connectors, domain)(k, h) && !k.Class.RequireTLS
 	}
 	if !t.p.Queues.Offers(mine) {

@@ -9,7 +9,7 @@ import (
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/outbound/deliver"
 	"github.com/postroad/postroad/node/queue"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // Only a refusal for good becomes a verdict on every message behind the hop.
@@ -72,12 +72,12 @@ func TestWhatIsAskedFor(t *testing.T) {
 	all := func(string) bool { return true }
 	named := func(d string) bool { return d == "x.test" }
 	remote := mail.HopOptions{Remote: true}
-	outside := func(domain string) schedule.Key {
-		return schedule.Key{Destination: mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: domain}}
+	outside := func(domain string) ondisk.Key {
+		return ondisk.Key{Destination: mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: domain}}
 	}
-	mailbox := schedule.Key{Destination: mail.Destination{Place: mail.PlaceServer, Server: mail.GUID{3}}}
+	mailbox := ondisk.Key{Destination: mail.Destination{Place: mail.PlaceServer, Server: mail.GUID{3}}}
 	for name, c := range map[string]struct {
-		key        schedule.Key
+		key        ondisk.Key
 		hop        mail.Hop
 		all, named bool
 	}{

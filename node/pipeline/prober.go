@@ -15,6 +15,7 @@ import (
 	"github.com/postroad/postroad/node/observe/probe"
 	"github.com/postroad/postroad/node/outbound/deliver"
 	"github.com/postroad/postroad/node/queue"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -102,7 +103,7 @@ func (p *Pipeline) handshakeStalls(hop mail.Hop) bool {
 }
 
 func (p *Pipeline) discardProbes(ctx context.Context, ids []mail.ID) {
-	order := queue.Action{Verb: queue.VerbDelete, Note: schedule.Note{By: p.Self.Name, Reason: "the time of the probe is over"}}
+	order := queue.Action{Verb: queue.VerbDelete, Note: ondisk.Note{By: p.Self.Name, Reason: "the time of the probe is over"}}
 	if _, err := p.Queues.Act(ctx, queue.Selection{IDs: ids}, order, false); err != nil && ctx.Err() == nil {
 		p.Logger.Named("queue").Warn("probes_not_discarded", zap.Int("messages", len(ids)), zap.Error(err))
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/node/route"
 	"github.com/postroad/postroad/routing"
@@ -64,9 +65,9 @@ func BenchmarkRemap(b *testing.B) {
 	conf := remapConfiguration(b)
 	routes.Update(remapMap(0, true), conf)
 	s := schedule.NewScheduler(schedule.Senders{})
-	hop := func(k schedule.Key) mail.Hop { return routes.Hop(k.Destination, k.Class, k.Visited) }
+	hop := func(k ondisk.Key) mail.Hop { return routes.Hop(k.Destination, k.Class, k.Visited) }
 	for d := range destinations {
-		k := schedule.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: fmt.Sprintf("d%d.test", d)}, mail.Class{}, nil)
+		k := ondisk.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: fmt.Sprintf("d%d.test", d)}, mail.Class{}, nil)
 		s.AddQueue(k, hop(k), false, 1)
 		for n := range each {
 			ref := schedule.Ref{ID: mail.ID{byte(d >> 8), byte(d), byte(n), 1}, Due: 1, Created: 1}

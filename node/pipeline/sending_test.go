@@ -16,6 +16,7 @@ import (
 	"github.com/postroad/postroad/node/cluster/topo"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/outbound/deliver"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/node/route"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -97,7 +98,7 @@ func newNode(conf *directory.Configuration) *node {
 func (n *node) ms() int64 { return 1 + n.now.Milliseconds() }
 
 func (n *node) send(id byte, domain string) {
-	k := schedule.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: domain}, mail.Class{}, nil)
+	k := ondisk.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: domain}, mail.Class{}, nil)
 	n.AddQueue(k, n.routes.Hop(k.Destination, k.Class, k.Visited), false, n.ms())
 	n.Reserve(k.Name(), mail.ID{id})
 	n.Commit(k.Name(), schedule.Ref{ID: mail.ID{id}, Due: n.ms(), Created: n.ms()}, n.ms())

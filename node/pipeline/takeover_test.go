@@ -8,7 +8,7 @@ import (
 	"github.com/postroad/postroad/internal/testnode"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"
 )
@@ -49,7 +49,7 @@ func TestAdoptJudgesTheHeaderAndKeepsTheContent(t *testing.T) {
 	p := pipelineOf(t, rewritingOrganization+rule)
 	owner, _ := p.Catalog.Config().Server("edge")
 	stored := codec.EncodeEnvelope(&mail.Envelope{Trusted: true, Recipients: []mail.Recipient{{Address: mail.Address{Local: "b", Domain: "partner.test"}}}})
-	for subject, want := range map[string]string{"audit": schedule.InheritedHold("audit"), "other": ""} {
+	for subject, want := range map[string]string{"audit": ondisk.InheritedHold("audit"), "other": ""} {
 		content := "Subject: " + subject + "\r\n\r\n" + strings.Repeat("text\r\n", 10_000)
 		in, _, err := p.adopt(owner.GUID, "test", stored, nil, nil, strings.NewReader(content))
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
@@ -13,7 +14,7 @@ import (
 func (f *connection) admit(d *delivery) bool {
 	all, targets := d.parts, d.Targets
 	d.parts, d.Targets = nil, nil
-	d.client = schedule.IdentityOf(d.Envelope)
+	d.client = quota.IdentityOf(d.Envelope)
 	f.dispatcher.do(func(now int64) {
 		room := f.dispatcher.sched.Admit(f.id, d.client, len(targets), now)
 		for _, p := range all {
@@ -35,7 +36,7 @@ func (f *connection) admit(d *delivery) bool {
 }
 
 // spend counts a finished transaction against its account. A lost reply counts as accepted, because the provider may have the mail.
-func (f *connection) spend(who schedule.Identity, outcomes []mail.Outcome) {
+func (f *connection) spend(who quota.Identity, outcomes []mail.Outcome) {
 	accepted := 0
 	for _, o := range outcomes {
 		if o.Result == mail.Delivered || o.Unanswered || schedule.Broken(o) && o.Reply == nil {
@@ -89,7 +90,7 @@ func (d *dispatcher) UsageFor(peer mail.GUID) (all []schedule.Usage) {
 }
 
 // Counts returns the counts that are new to a neighbour; see [schedule.Scheduler.Counts].
-func (d *dispatcher) Counts(after int64, own bool) (news []schedule.Count, stamp int64) {
+func (d *dispatcher) Counts(after int64, own bool) (news []quota.Count, stamp int64) {
 	d.do(func(now int64) { news, stamp = d.sched.Counts(after, own, now) })
 	return news, stamp
 }

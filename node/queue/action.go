@@ -16,6 +16,7 @@ import (
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -206,7 +207,7 @@ func (a *actionRun) queues() error {
 	for _, name := range slices.Sorted(maps.Keys(a.infos)) {
 		for e, err := range entries(a.c.Store, name) {
 			if err != nil {
-				return fmt.Errorf("queue %s: %w", schedule.QueueID(name), err)
+				return fmt.Errorf("queue %s: %w", ondisk.QueueID(name), err)
 			}
 			if err := a.ctx.Err(); err != nil {
 				return err
@@ -387,7 +388,7 @@ func (a *actionRun) choose(name string, e spool.QueueEntry, st *spool.Stored) (c
 	if !chosen {
 		return c, nil
 	}
-	key, err := schedule.ParseName(name)
+	key, err := ondisk.ParseName(name)
 	if err != nil {
 		return c, err
 	}
@@ -397,7 +398,7 @@ func (a *actionRun) choose(name string, e spool.QueueEntry, st *spool.Stored) (c
 		a.recall(name, id)
 		return c, nil
 	}
-	t, err := schedule.DecodeTag(e.Tag, true)
+	t, err := ondisk.DecodeTag(e.Tag, true)
 	if err != nil {
 		a.refuse(err)
 		return c, nil
@@ -441,8 +442,8 @@ func (a *actionRun) recall(name string, id mail.ID) {
 }
 
 // look returns the targets of an entry that the action matches, and the size of the message.
-func (a *actionRun) look(key schedule.Key, info schedule.Info, o *Action, ref schedule.Ref,
-	note *schedule.Note, st *spool.Stored) (mine []int, octets int64, err error) {
+func (a *actionRun) look(key ondisk.Key, info schedule.Info, o *Action, ref schedule.Ref,
+	note *ondisk.Note, st *spool.Stored) (mine []int, octets int64, err error) {
 	if st == nil {
 		loaded, err := a.c.Store.Load(spool.ID(ref.ID))
 		if err != nil {
@@ -532,7 +533,7 @@ func (a *actionRun) give(c chosenEntry) error {
 }
 
 // itemOf describes an entry, without any of its recipients.
-func itemOf(key schedule.Key, hop mail.Hop, m *message, ref schedule.Ref, note *schedule.Note) Item {
+func itemOf(key ondisk.Key, hop mail.Hop, m *message, ref schedule.Ref, note *ondisk.Note) Item {
 	return Item{
 		Key: key, Hop: hop, Envelope: m.env, Created: ref.Created, Attempts: ref.Attempts, Due: ref.Due, Exempt: ref.Exempt, note: note, failed: ref.Failed,
 	}

@@ -8,13 +8,14 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
 
 // Item is one recipient of a queued message, as filters and rules see it.
 type Item struct {
-	Key      schedule.Key
+	Key      ondisk.Key
 	Hop      mail.Hop
 	Envelope *mail.Envelope
 	Target   mail.Target
@@ -29,9 +30,9 @@ type Item struct {
 	Exempt     bool          // no rule may hold it
 
 	*details
-	note   *schedule.Note // who froze it and why
-	failed int64          // when it was deferred last, Unix ms
-	ruled  bool           // a rule asks, which sees the judged size and not the stored one
+	note   *ondisk.Note // who froze it and why
+	failed int64        // when it was deferred last, Unix ms
+	ruled  bool         // a rule asks, which sees the judged size and not the stored one
 }
 
 // Recipient returns the address of Target as listings show it.
@@ -40,7 +41,7 @@ func (it Item) Recipient() string { return addressOf(it.Target) }
 // Action is an operation of an administrator or a rule on queue entries, such as freeze, thaw, delete or redirect.
 type Action struct {
 	Verb Verb
-	Note schedule.Note
+	Note ondisk.Note
 	// Hold is the hold that VerbFreeze sets.
 	Hold string
 	// Report makes VerbDelete send a bounce with Status.
@@ -91,7 +92,7 @@ type Result struct {
 }
 
 // Revocable implements [schedule.Action]. A manual thaw cancels a manual freeze that is still pending.
-func (o *Action) Revocable() bool { return o.Verb == VerbFreeze && o.Hold == schedule.HoldByHand }
+func (o *Action) Revocable() bool { return o.Verb == VerbFreeze && o.Hold == ondisk.HoldByHand }
 
 func (o *Action) settled(res Result) {
 	if o.done != nil {
@@ -100,7 +101,7 @@ func (o *Action) settled(res Result) {
 }
 
 // to returns the queue to which the action moves recipients of queue k.
-func (o *Action) to(k schedule.Key) schedule.Key {
+func (o *Action) to(k ondisk.Key) ondisk.Key {
 	switch o.Verb {
 	case VerbFreeze:
 		if k.Hold == "" { // an existing hold is kept
@@ -122,7 +123,7 @@ func (o *Action) to(k schedule.Key) schedule.Key {
 var errElsewhere = errors.New("mail to servers of the organisation takes the way of the map: redirect it to a host")
 
 // refuses returns why an action cannot be applied to a queue, or nil.
-func (c *Config) refuses(o *Action, k schedule.Key) error {
+func (c *Config) refuses(o *Action, k ondisk.Key) error {
 	if o.Verb != VerbRedirect || o.To.Connector.IsZero() {
 		return nil
 	}
@@ -142,7 +143,7 @@ func (c *Config) refuses(o *Action, k schedule.Key) error {
 }
 
 // idle reports whether the action would change nothing in a queue.
-func (o *Action) idle(k schedule.Key) bool {
+func (o *Action) idle(k ondisk.Key) bool {
 	if o.Verb == verbClass {
 		return false // it depends on each message's size
 	}
@@ -151,11 +152,11 @@ func (o *Action) idle(k schedule.Key) bool {
 
 // opened is the entry of an action, freshly read from disk.
 type opened struct {
-	key     schedule.Key
+	key     ondisk.Key
 	exit    string // see [mail.Hop]
 	msg     *message
 	ref     schedule.Ref
-	tag     schedule.Tag
+	tag     ondisk.Tag
 	stored  spool.Stored
 	mine    []int // indexes of the targets that the action selects
 	others  []int
@@ -193,7 +194,7 @@ func (se *settler) perform(e schedule.Effect) {
 	if o.Verb == VerbDelete {
 		s, err = se.deleted(e.Queue, w, o)
 	} else if s = se.redirected(e.Queue, w, o); s == nil {
-		o.settled(Result{Err: schedule.ErrName})
+		o.settled(Result{Err: ondisk.ErrName})
 		return
 	}
 	if err != nil {
@@ -224,7 +225,7 @@ func (se *settler) unchanged(queue string, ref schedule.Ref) {
 
 // open reads the entry of an action. The entry is in flight, so nothing else changes it meanwhile.
 func (se *settler) open(e schedule.Effect, o *Action) (*opened, error) {
-	key, err := schedule.ParseName(e.Queue)
+	key, err := ondisk.ParseName(e.Queue)
 	if err != nil {
 		return nil, err
 	}
@@ -238,13 +239,13 @@ func (se *settler) open(e schedule.Effect, o *Action) (*opened, error) {
 			continue
 		}
 		found = true
-		if w.tag, err = schedule.DecodeTag(entry.Tag, true); err != nil {
+		if w.tag, err = ondisk.DecodeTag(entry.Tag, true); err != nil {
 			return nil, err
 		}
 		w.ref = schedule.RefOf(e.Ref.ID, entry.Due, w.tag, entry.Tag)
 	}
 	if !found {
-		return nil, fmt.Errorf("message %s in queue %s: %w", e.Ref.ID, schedule.QueueID(e.Queue), spool.ErrNotFound)
+		return nil, fmt.Errorf("message %s in queue %s: %w", e.Ref.ID, ondisk.QueueID(e.Queue), spool.ErrNotFound)
 	}
 	w.ref.Client, w.ref.Size = storedClientAndSize(w.stored) // without it, a limited queue would be read again from this entry on
 	se.dispatcher.do(func(int64) { se.dispatcher.sched.Learn(e.Queue, w.ref) })
@@ -283,7 +284,7 @@ func shown(m *message, targets []int) []string {
 }
 
 // parted limits a tag to the given targets, if the action splits the entry.
-func (w *opened) parted(t schedule.Tag, targets []int) schedule.Tag {
+func (w *opened) parted(t ondisk.Tag, targets []int) ondisk.Tag {
 	if len(w.others) > 0 {
 		t.Multi, t.Targets = true, targets
 	}
@@ -338,7 +339,7 @@ func (se *settler) redirected(queue string, w *opened, o *Action) *settled {
 }
 
 // withoutHold ends a hold. The time that the message was held does not count for its age.
-func withoutHold(t schedule.Tag, now int64) schedule.Tag {
+func withoutHold(t ondisk.Tag, now int64) ondisk.Tag {
 	if t.Note != nil {
 		t.Created += max(now-t.Note.At, 0)
 	}
@@ -395,7 +396,7 @@ func (se *settler) actionEvent(w *opened, o *Action, kind mail.EventKind, detail
 	for _, t := range w.targets {
 		e.Recipients = append(e.Recipients, addressOf(t))
 	}
-	if rule := schedule.RuleOf(o.Hold); rule != "" && o.Verb == VerbFreeze && o.Note.By == "" {
+	if rule := ondisk.RuleOf(o.Hold); rule != "" && o.Verb == VerbFreeze && o.Note.By == "" {
 		detail = "rule " + rule
 	}
 	e.Detail = o.words(detail)

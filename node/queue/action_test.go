@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/store/spool"
 )
 
@@ -73,7 +73,7 @@ func TestOrderForSomeOfMany(t *testing.T) {
 			return nil
 		}
 		act := func(verb Verb, match func(Item) bool) Tally {
-			tally, err := g.Act(t.Context(), Selection{Match: match}, Action{Verb: verb, Hold: schedule.HoldByHand}, false)
+			tally, err := g.Act(t.Context(), Selection{Match: match}, Action{Verb: verb, Hold: ondisk.HoldByHand}, false)
 			if err != nil || len(tally.Refused) > 0 {
 				t.Fatal(tally, err)
 			}

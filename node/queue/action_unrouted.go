@@ -10,6 +10,7 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -120,7 +121,7 @@ func (a *actionRun) chooseUnrouted(id mail.ID, postponed map[mail.ID]bool) (m un
 	}
 	it := Item{Envelope: m.env, Created: a.controlRecord.begins(m.env), Queue: a.stages[m.at], details: &details{c: a.c, id: id}}
 	if frozen {
-		it.Queue.State, it.Key.Hold = schedule.Frozen, schedule.HoldByHand
+		it.Queue.State, it.Key.Hold = schedule.Frozen, ondisk.HoldByHand
 	}
 	for _, rcpt := range m.env.Recipients {
 		it.Recipients = append(it.Recipients, rcpt.Address.String())
@@ -163,7 +164,7 @@ func (e unroutedAction) with(o *Action) unroutedAction {
 		e.Note = o.Note
 	case VerbThaw:
 		e.Paused += max(o.Note.At-e.Note.At, 0)
-		e.Note = schedule.Note{}
+		e.Note = ondisk.Note{}
 	case VerbRedirect:
 		e.Sent = nil
 		if !o.To.auto() {

@@ -11,6 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/node/mail/codec"
+	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -98,7 +100,7 @@ func (rd *reader) countBacklogs(queues map[string]string) (schedule.Backlogs, er
 	all := schedule.Backlogs{}
 	for name, account := range queues {
 		if all[account] == nil {
-			all[account] = map[schedule.Identity]schedule.Use{}
+			all[account] = map[quota.Identity]quota.Use{}
 		}
 		for e, err := range entries(rd.c.Store, name) {
 			if err = cmp.Or(err, rd.dispatcher.draining.Err()); err != nil {
@@ -112,11 +114,11 @@ func (rd *reader) countBacklogs(queues map[string]string) (schedule.Backlogs, er
 			if err != nil || undecoded != nil {
 				continue // the message has left, or is quarantined in its turn
 			}
-			u := schedule.Use{Recipients: countTargets(e.Tag, st.Plan)}
+			u := quota.Use{Recipients: countTargets(e.Tag, st.Plan)}
 			if !slices.ContainsFunc(st.Entries, func(o spool.Entry) bool { return o.Queue < name && queues[o.Queue] == account }) {
 				u.Messages = 1
 			}
-			addBacklog(all[account], schedule.IdentityOf(env), u)
+			addBacklog(all[account], quota.IdentityOf(env), u)
 		}
 	}
 	return all, nil
@@ -124,7 +126,7 @@ func (rd *reader) countBacklogs(queues map[string]string) (schedule.Backlogs, er
 
 // countTargets returns the number of recipients of an entry. An unreadable entry counts as one.
 func countTargets(tag, plan []byte) int {
-	if t, err := schedule.DecodeTag(tag, true); err == nil && t.Targets != nil {
+	if t, err := ondisk.DecodeTag(tag, true); err == nil && t.Targets != nil {
 		return len(t.Targets)
 	}
 	targets, _ := codec.DecodePlan(plan)
@@ -132,11 +134,11 @@ func countTargets(tag, plan []byte) int {
 }
 
 // addBacklog makes room in a full table by forgetting the half of the clients that has the least mail.
-func addBacklog(of map[schedule.Identity]schedule.Use, who schedule.Identity, u schedule.Use) {
+func addBacklog(of map[quota.Identity]quota.Use, who quota.Identity, u quota.Use) {
 	if len(of) >= maxBacklogs {
-		for _, small := range slices.SortedFunc(maps.Keys(of), func(a, b schedule.Identity) int { return of[a].Recipients - of[b].Recipients })[:maxBacklogs/2] {
+		for _, small := range slices.SortedFunc(maps.Keys(of), func(a, b quota.Identity) int { return of[a].Recipients - of[b].Recipients })[:maxBacklogs/2] {
 			delete(of, small)
 		}
 	}
-	of[who] = schedule.Use{Messages: of[who].Messages + u.Messages, Recipients: of[who].Recipients + u.Recipients}
+	of[who] = quota.Use{Messages: of[who].Messages + u.Messages, Recipients: of[who].Recipients + u.Recipients}
 }

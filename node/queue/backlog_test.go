@@ -8,6 +8,7 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
@@ -19,11 +20,11 @@ func TestBacklogsAndFiltersOfClients(t *testing.T) {
 		g.router.set("SMTP:x", hop)
 		g.router.set("SMTP:y", hop)
 		g.start(func(c *Config) {
-			c.Accounts = []schedule.Account{{Key: "account", Connectors: []mail.GUID{hop.Connector}, MessagesPerMinute: 30}}
+			c.Accounts = []quota.Account{{Key: "account", Connectors: []mail.GUID{hop.Connector}, MessagesPerMinute: 30}}
 			c.Limits = schedule.Limits{Window: 8}
 		})
 		defer g.stop()
-		want, n := map[schedule.Identity]schedule.Use{}, 0
+		want, n := map[quota.Identity]quota.Use{}, 0
 		for i, from := range []mail.Envelope{
 			{ClientHost: "192.0.2.1"}, {ClientHost: "192.0.2.10"}, {ClientHost: "2001:db8::1"}, {Local: true},
 			{ClientHost: "192.0.2.1", Account: "ann"}, {ClientHost: "192.0.2.1", Account: `a*" or \`}, {Local: true, Account: "root"},
@@ -36,10 +37,10 @@ func TestBacklogsAndFiltersOfClients(t *testing.T) {
 				g.store.accept(env)
 				g.Enqueue(env.ID, env)
 			}
-			want[schedule.IdentityOf(&from)] = schedule.Use{Messages: 20 + i, Recipients: 3 * (20 + i)}
+			want[quota.IdentityOf(&from)] = quota.Use{Messages: 20 + i, Recipients: 3 * (20 + i)}
 		}
 		pass(time.Second)
-		got := map[schedule.Identity]schedule.Use{}
+		got := map[quota.Identity]quota.Use{}
 		for _, c := range g.Accounts()[0].Clients {
 			got[c.Identity] = c.Waiting
 			f, err := filter.Parse(filter.Messages, c.Identity.Filter())

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/test/standin"
 )
@@ -63,7 +65,7 @@ func TestActionsOnMailThatTakesTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig()
 		hop := mail.Hop{Kind: mail.HopSmartHost, Name: "out", Hosts: []string{"out"}, Connector: mail.GUID{0xc}, ConnectorName: "out"}
-		accounts := []schedule.Account{{Key: "account", Connectors: []mail.GUID{hop.Connector}, MessagesPerMinute: 30}}
+		accounts := []quota.Account{{Key: "account", Connectors: []mail.GUID{hop.Connector}, MessagesPerMinute: 30}}
 		limits := schedule.Limits{Window: 40}
 		g.router.set("SMTP:x", hop)
 		g.start(func(c *Config) { c.Accounts, c.Limits = accounts, limits })
@@ -95,7 +97,7 @@ func TestActionsOnMailThatTakesTurns(t *testing.T) {
 			}
 			pass(time.Second)
 		}
-		act(frozen, Action{Verb: VerbFreeze, Hold: schedule.HoldByHand})
+		act(frozen, Action{Verb: VerbFreeze, Hold: ondisk.HoldByHand})
 		act(deleted, Action{Verb: VerbDelete})
 		act(redirected, Action{Verb: VerbRedirect, To: RouteOverride{Host: "other:25"}})
 		act(frozen, Action{Verb: VerbThaw})

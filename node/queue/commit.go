@@ -14,6 +14,7 @@ import (
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -31,7 +32,7 @@ type settled struct {
 }
 
 // requeue replaces the entry by one with another tag and due time.
-func (s *settled) requeue(t schedule.Tag, due int64) {
+func (s *settled) requeue(t ondisk.Tag, due int64) {
 	ref := schedule.RefOf(s.ref.ID, due, t, t.Encode())
 	s.next = &ref
 	s.commit.Requeue = &spool.Entry{Queue: s.commit.Queue, Due: due, Tag: ref.Tag}
@@ -338,7 +339,7 @@ func Recipients(envelope, plan []byte, tags [][]byte) (int, error) {
 	all := -1
 	n := 0
 	for _, b := range tags {
-		t, err := schedule.DecodeTag(b, true)
+		t, err := ondisk.DecodeTag(b, true)
 		if err != nil {
 			return 0, err
 		}

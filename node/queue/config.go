@@ -8,6 +8,8 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
+	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -186,7 +188,7 @@ type Config struct {
 	// Connections, Bandwidths and Accounts are described at [schedule.Senders].
 	Connections int
 	Bandwidths  map[mail.GUID]int64
-	Accounts    []schedule.Account
+	Accounts    []quota.Account
 	// Workers is the number of goroutines that plan messages. The default is one for each processor, and at least two,
 	// because a slow message may occupy one.
 	Workers int
@@ -209,7 +211,7 @@ func (c *Config) senders() schedule.Senders {
 }
 
 // hop returns the next hop of a queue; deferred mail has none yet.
-func (c *Config) hop(k schedule.Key) mail.Hop {
+func (c *Config) hop(k ondisk.Key) mail.Hop {
 	switch {
 	case k.Held:
 		return mail.Hop{Kind: mail.HopHeld, Name: "deferred delivery", Reason: "its sender asked for a later time"}

@@ -15,6 +15,8 @@ import (
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -61,7 +63,7 @@ type delivery struct {
 	admitted bool   // it counts against the limits of an account
 	serial   uint64 // numbers the transactions in the order in which they began
 	transfer mail.Transfer
-	client   schedule.Identity // set if it was admitted
+	client   quota.Identity // set if it was admitted
 	// connecting is how long it has waited for its connection to open.
 	connecting time.Duration
 }
@@ -412,7 +414,7 @@ func told(taken []schedule.Taken) bool {
 
 // targetsOf returns the indexes of an entry's targets in a plan of n targets.
 func targetsOf(ref schedule.Ref, n int) ([]int, error) {
-	t, err := schedule.DecodeTag(ref.Tag, true)
+	t, err := ondisk.DecodeTag(ref.Tag, true)
 	if err != nil {
 		return nil, err
 	}
@@ -423,7 +425,7 @@ func targetsOf(ref schedule.Ref, n int) ([]int, error) {
 		}
 	}
 	if k := len(t.Targets); k == 0 || t.Targets[k-1] >= n {
-		return nil, schedule.ErrTag
+		return nil, ondisk.ErrTag
 	}
 	return t.Targets, nil
 }

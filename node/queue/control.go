@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -20,12 +21,12 @@ import (
 // controlData is the control record: the freezes, pending actions and other state that the spool stores beside the messages.
 // testdata/control.json pins its format.
 type controlData struct {
-	Frozen   map[string]schedule.Note `json:"frozen,omitempty"` // by the queue's name
-	Outbound *schedule.Note           `json:"outbound,omitempty"`
+	Frozen   map[string]ondisk.Note `json:"frozen,omitempty"` // by the queue's name
+	Outbound *ondisk.Note           `json:"outbound,omitempty"`
 	// Patterns freeze all matching queues, including future ones.
 	Patterns []schedule.FreezePattern `json:"standing,omitempty"`
 	// Stages are the frozen stages, by queue ID.
-	Stages map[string]schedule.Note `json:"stages,omitempty"`
+	Stages map[string]ondisk.Note `json:"stages,omitempty"`
 	// Unrouted has the actions on messages without a plan, by message ID.
 	Unrouted map[string]unroutedAction `json:"early,omitempty"`
 	// Pending has the actions on messages that were in flight, oldest first.
@@ -127,7 +128,7 @@ func (cr *controlRecord) stopAll(cause error) error {
 	if err != nil {
 		return err
 	}
-	note := schedule.Note{Reason: "what was frozen cannot be read from the disk", At: cr.c.now()}
+	note := ondisk.Note{Reason: "what was frozen cannot be read from the disk", At: cr.c.now()}
 	cr.log.Error("orders_unreadable", zap.Int("queues", len(heads)), zap.Error(cause),
 		zap.String("cure", "thaw what is to move with postroadctl queue thaw and node outbound enable"))
 	err = cr.update(func(d *controlData) {
@@ -157,9 +158,9 @@ func (cr *controlRecord) addFrozen() {
 	cr.freezeNamed(cr.data.Frozen)
 }
 
-func (cr *controlRecord) freezeNamed(queues map[string]schedule.Note) {
+func (cr *controlRecord) freezeNamed(queues map[string]ondisk.Note) {
 	for name, note := range queues {
-		key, err := schedule.ParseName(name)
+		key, err := ondisk.ParseName(name)
 		if err != nil {
 			cr.log.Error("queue_name_unreadable", zap.String("queue", name), zap.Error(err))
 			continue
@@ -168,7 +169,7 @@ func (cr *controlRecord) freezeNamed(queues map[string]schedule.Note) {
 	}
 }
 
-func (cr *controlRecord) freeze(key schedule.Key, note schedule.Note) {
+func (cr *controlRecord) freeze(key ondisk.Key, note ondisk.Note) {
 	cr.dispatcher.do(func(now int64) { cr.dispatcher.sched.Freeze(key, cr.c.hop(key), note, now) })
 }
 
@@ -198,13 +199,13 @@ func anyIn[V any](m map[string]V, names []string) bool {
 
 // FreezeQueues freezes the named queues until ThawQueues, even across restarts. It returns the number of newly frozen
 // queues, once the change is on disk.
-func (cr *controlRecord) FreezeQueues(names []string, note schedule.Note) (int, error) {
+func (cr *controlRecord) FreezeQueues(names []string, note ondisk.Note) (int, error) {
 	cr.lock()
 	defer cr.mu.Unlock()
-	keys := make([]schedule.Key, len(names))
+	keys := make([]ondisk.Key, len(names))
 	for i, name := range names {
 		var err error
-		if keys[i], err = schedule.ParseName(name); err != nil {
+		if keys[i], err = ondisk.ParseName(name); err != nil {
 			return 0, err
 		}
 	}
@@ -249,7 +250,7 @@ func (cr *controlRecord) ThawQueues(names []string) (int, error) {
 
 // SetOutbound stops all mail that leaves this server, even across restarts. A nil note lets the mail go again. Local
 // delivery is not affected.
-func (cr *controlRecord) SetOutbound(stop *schedule.Note) error {
+func (cr *controlRecord) SetOutbound(stop *ondisk.Note) error {
 	cr.lock()
 	defer cr.mu.Unlock()
 	if err := cr.update(func(d *controlData) { d.Outbound = stop }); err != nil {
@@ -260,7 +261,7 @@ func (cr *controlRecord) SetOutbound(stop *schedule.Note) error {
 }
 
 // Outbound says who stopped outbound mail, and why, or nil.
-func (cr *controlRecord) Outbound() *schedule.Note { return cr.current().Outbound }
+func (cr *controlRecord) Outbound() *ondisk.Note { return cr.current().Outbound }
 
 var errEmptyPattern = errors.New("a standing freeze needs a destination, a next hop or a connector")
 
@@ -269,7 +270,7 @@ const maxFreezePatterns = 256
 
 // FreezeMatching freezes all matching queues, including future ones, until ThawMatching, even across restarts. It returns
 // once the change is on disk. changed is false if the pattern was already frozen.
-func (cr *controlRecord) FreezeMatching(p schedule.QueuePattern, note schedule.Note) (changed bool, err error) {
+func (cr *controlRecord) FreezeMatching(p schedule.QueuePattern, note ondisk.Note) (changed bool, err error) {
 	if p == (schedule.QueuePattern{}) {
 		return false, errEmptyPattern
 	}
@@ -317,7 +318,7 @@ func (cr *controlRecord) matching(list []schedule.FreezePattern) []schedule.Free
 	list = slices.Clone(list)
 	for i := range list {
 		p := list[i].Pattern
-		list[i].Match = func(k schedule.Key, hop mail.Hop) bool {
+		list[i].Match = func(k ondisk.Key, hop mail.Hop) bool {
 			return p.Match(k.Destination, cr.c.Describe(k.Destination), hop)
 		}
 	}
@@ -332,7 +333,7 @@ func (cr *controlRecord) Stopped() (queues int, held map[string]int64) {
 	held = map[string]int64{}
 	for _, o := range d.Unrouted {
 		if o.frozen() {
-			held[schedule.HoldByHand]++
+			held[ondisk.HoldByHand]++
 		}
 	}
 	heads, err := cr.c.Store.Queues()
@@ -340,14 +341,14 @@ func (cr *controlRecord) Stopped() (queues int, held map[string]int64) {
 		return queues, held
 	}
 	for _, h := range heads {
-		if k, err := schedule.ParseName(h.Queue); err == nil && k.Hold != "" {
-			held[schedule.ShownHold(k.Hold)] += cr.c.Store.Weigh(h.Queue).Entries
+		if k, err := ondisk.ParseName(h.Queue); err == nil && k.Hold != "" {
+			held[ondisk.ShownHold(k.Hold)] += cr.c.Store.Weigh(h.Queue).Entries
 		}
 	}
 	return queues, held
 }
 
 // NoteOf returns a note with the current time.
-func NoteOf(by, reason string, now time.Time) schedule.Note {
-	return schedule.Note{By: by, Reason: reason, At: now.UnixMilli()}
+func NoteOf(by, reason string, now time.Time) ondisk.Note {
+	return ondisk.Note{By: by, Reason: reason, At: now.UnixMilli()}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/postroad/postroad/node/mail/rewrite"
 	"github.com/postroad/postroad/node/outbound/deliver"
 	"github.com/postroad/postroad/node/outbound/signin"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/quota"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/test/standin"
 )
@@ -72,7 +72,7 @@ func TestEachCureWorks(t *testing.T) {
 		t.Run(fault.Reply, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := &standin.Provider{Host: "smtp.example.net", Mechanisms: []string{"LOGIN", "XOAUTH2"}, Tokens: new(standin.Tokens)}
-				o := newOffice(t, p, schedule.Account{}, 1)
+				o := newOffice(t, p, quota.Account{}, 1)
 				p.Tokens.Serve(t, o.network.Listen(":443"), o.authority)
 				if fault.Hits == standin.Anonymous {
 					o.hop.Options.Account = ""

@@ -5,7 +5,7 @@ import (
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // goBack moves an entry to a queue that leads to the exit which it was to go round, and that takes no detour. The result is nil
@@ -14,8 +14,8 @@ func (se *settler) goBack(s *settled, p part, hop mail.Hop, now time.Time) *sett
 	if s == nil || s.next == nil || s.to != "" {
 		return s
 	}
-	key, err := schedule.ParseName(p.queue)
-	t, tagErr := schedule.DecodeTag(s.next.Tag, true)
+	key, err := ondisk.ParseName(p.queue)
+	t, tagErr := ondisk.DecodeTag(s.next.Tag, true)
 	if err != nil || tagErr != nil {
 		return s
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
@@ -190,7 +191,7 @@ func TestMailLeavesASpareThatDoesNotTakeIt(t *testing.T) {
 func TestARedirectEndsADetour(t *testing.T) {
 	redirect := Action{Verb: VerbRedirect}
 	redirect.To.Connector = mail.GUID{9}
-	to := redirect.to(schedule.KeyOf(mail.Destination{Place: mail.PlaceForeign}, mail.Class{}, []mail.GUID{relayHost.Connector}))
+	to := redirect.to(ondisk.KeyOf(mail.Destination{Place: mail.PlaceForeign}, mail.Class{}, []mail.GUID{relayHost.Connector}))
 	if !slices.Contains(to.Visited, mail.NoDetour()) || to.Destination.Connector != redirect.To.Connector {
 		t.Errorf("the mail could go back from %+v", to)
 	}

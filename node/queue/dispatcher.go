@@ -14,6 +14,8 @@ import (
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
+	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -188,7 +190,7 @@ func (d *dispatcher) fill(e schedule.Effect) {
 	for _, q := range list {
 		ref := schedule.Ref{ID: mail.ID(q.ID), Due: q.Due, Tag: q.Tag, Created: mail.ID(q.ID).Time().UnixMilli()}
 		// An entry whose tag cannot be read takes its turn and is quarantined then.
-		if t, err := schedule.DecodeTag(q.Tag, false); err == nil {
+		if t, err := ondisk.DecodeTag(q.Tag, false); err == nil {
 			ref = schedule.RefOf(ref.ID, ref.Due, t, ref.Tag)
 		}
 		if e.Clients {
@@ -204,20 +206,20 @@ func (d *dispatcher) fill(e schedule.Effect) {
 }
 
 // clientAndSize reads the envelope of a stored message. An unreadable message takes its turn and is quarantined then.
-func (c *Config) clientAndSize(id spool.ID) (schedule.Client, int64) {
+func (c *Config) clientAndSize(id spool.ID) (quota.Client, int64) {
 	st, err := c.Store.Load(id)
 	if err != nil {
-		return schedule.NoClient, 0
+		return quota.NoClient, 0
 	}
 	return storedClientAndSize(st)
 }
 
-func storedClientAndSize(st spool.Stored) (schedule.Client, int64) {
+func storedClientAndSize(st spool.Stored) (quota.Client, int64) {
 	env, err := codec.DecodeEnvelope(st.Envelope)
 	if err != nil {
-		return schedule.NoClient, 0
+		return quota.NoClient, 0
 	}
-	return schedule.ClientOf(env), env.Size
+	return quota.ClientOf(env), env.Size
 }
 
 const fillRetry = 10 * time.Second
@@ -345,7 +347,7 @@ func (d *dispatcher) wakeDrain() {
 
 // Trigger sends the mail of the matching queues, even if their links wait for a schedule or for ETRN. It returns the number
 // of those queues and of their messages.
-func (d *dispatcher) Trigger(match func(schedule.Key, mail.Hop) bool) (queues int, messages int64) {
+func (d *dispatcher) Trigger(match func(ondisk.Key, mail.Hop) bool) (queues int, messages int64) {
 	d.do(func(now int64) {
 		names := d.sched.Trigger(match, now)
 		queues = len(names)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
@@ -76,7 +77,7 @@ func (g *earlyRig) attempts(who string) []int {
 func chosenIntervals(c *Config) { c.Retry.Early = false }
 
 func withLimits(c *Config) {
-	c.Accounts = []schedule.Account{{Key: "a", Name: "account", Connectors: []mail.GUID{relayHost.Connector}}}
+	c.Accounts = []quota.Account{{Key: "a", Name: "account", Connectors: []mail.GUID{relayHost.Connector}}}
 }
 
 func TestALinkThatFailsIsTriedSoonAndThenAsBefore(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
@@ -185,7 +186,7 @@ func TestForceNamed(t *testing.T) {
 			}
 		}
 		name, _ := g.QueueNames([]string{ids["z"]})
-		if _, err := g.FreezeQueues(name, schedule.Note{At: 1}); err != nil {
+		if _, err := g.FreezeQueues(name, ondisk.Note{At: 1}); err != nil {
 			t.Fatal(err)
 		}
 		if f := g.Retry([]string{ids["x"], ids["z"]}, false); f != (Forced{0, 1, 1}) {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
+	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -75,19 +77,19 @@ func (rd *reader) Forecast(id mail.ID, node string, destination func(schedule.In
 	for _, e := range f.entries(rec) {
 		rec.at = e.at
 		rec.entry = &e.Entry
-		rec.tag = schedule.Tag{}
+		rec.tag = ondisk.Tag{}
 		rec.to = nil
 		if st.Plan == nil {
 			rec.action = rd.controlRecord.unroutedAction(id)
 			out = append(out, rd.forecastUnrouted(rec))
 			continue
 		}
-		if rec.tag, err = schedule.DecodeTag(e.Tag, true); err != nil {
+		if rec.tag, err = ondisk.DecodeTag(e.Tag, true); err != nil {
 			return nil, err
 		}
 		o := Forecast{Message: rec.describe()}
-		if key, err := schedule.ParseName(e.Queue); err == nil {
-			o.Class = schedule.ClassText(key.Class)
+		if key, err := ondisk.ParseName(e.Queue); err == nil {
+			o.Class = ondisk.ClassText(key.Class)
 		}
 		if err := rd.forecastEntry(rec, e.Queue, &o); err != nil {
 			return nil, err
@@ -100,7 +102,7 @@ func (rd *reader) Forecast(id mail.ID, node string, destination func(schedule.In
 // forecastEntry fills in the forecast of one entry.
 func (rd *reader) forecastEntry(rec *record, queue string, o *Forecast) error {
 	ref := schedule.RefOf(rec.id, rec.entry.Due, rec.tag, rec.entry.Tag)
-	ref.Client = schedule.ClientOf(rec.env)
+	ref.Client = quota.ClientOf(rec.env)
 	var p schedule.Forecast
 	known := false
 	rd.dispatcher.do(func(now int64) { p, known = rd.dispatcher.sched.Forecast(queue, ref, rec.tag.Note, now) })

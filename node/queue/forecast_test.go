@@ -9,6 +9,7 @@ import (
 
 	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
@@ -157,7 +158,7 @@ func TestOutlookNamesAll(t *testing.T) {
 		if want := "frozen queue, frozen queue, outbound"; blocksOf(o) != want || !o.Leaves.IsZero() || !o.Notified || !o.Notice.IsZero() {
 			t.Errorf("%s, want %s; %+v", blocksOf(o), want, o)
 		}
-		for i, cure := range []string{"`queue thaw " + schedule.QueueID(name) + "`", "`queue thaw --next-hop x`", "`node outbound enable`"} {
+		for i, cure := range []string{"`queue thaw " + ondisk.QueueID(name) + "`", "`queue thaw --next-hop x`", "`node outbound enable`"} {
 			if b := o.Blocks[i]; !strings.Contains(b.Text, cure) || !strings.Contains(b.Text, "by ada: ill") {
 				t.Errorf("%+v does not say %s", b, cure)
 			}
@@ -183,7 +184,7 @@ func TestOutlookElsewhere(t *testing.T) {
 		g := newRig().start()
 		end := time.Now().Add(time.Hour)
 		g.SetRules([]Rule{{Rule: mailrule.Rule{Name: "audit", Until: end.UnixMilli()}, Action: Action{
-			Verb: VerbFreeze, Hold: schedule.RuleHold("audit"), Note: schedule.Note{Reason: "case 1"}, Match: func(it Item) bool { return it.Target.Address.Domain == "x" },
+			Verb: VerbFreeze, Hold: ondisk.RuleHold("audit"), Note: ondisk.Note{Reason: "case 1"}, Match: func(it Item) bool { return it.Target.Address.Domain == "x" },
 		}}})
 		held := g.send(1, "b@x")
 		synctest.Wait()

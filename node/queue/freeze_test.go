@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
@@ -75,7 +76,7 @@ func TestStandingFreezeFollowsTheMap(t *testing.T) {
 		over := mail.Hop{Kind: mail.HopSmartHost, Name: "ill", Hosts: []string{"ill:25"}}
 		g.router.hops = map[string]mail.Hop{"SMTP:x": over}
 		g.start()
-		if _, err := g.FreezeMatching(schedule.QueuePattern{NextHop: "ill"}, schedule.Note{At: 1}); err != nil {
+		if _, err := g.FreezeMatching(schedule.QueuePattern{NextHop: "ill"}, ondisk.Note{At: 1}); err != nil {
 			t.Fatal(err)
 		}
 		g.send(1, "b@x")
@@ -119,7 +120,7 @@ func TestStandingFreezeOfKind(t *testing.T) {
 		}
 		pass(time.Minute)
 		equal(t, "thawed", sorted(g.agent.got()), []string{"local delivery a@here", "x b@x", "x c@x"})
-		if _, err := g.FreezeMatching(schedule.QueuePattern{}, schedule.Note{}); !errors.Is(err, errEmptyPattern) {
+		if _, err := g.FreezeMatching(schedule.QueuePattern{}, ondisk.Note{}); !errors.Is(err, errEmptyPattern) {
 			t.Error(err)
 		}
 		g.stop()
@@ -131,18 +132,18 @@ func sorted(list []string) []string { return slices.Sorted(slices.Values(list)) 
 // unstarted orders come before the runner has read from the disk what stands.
 var unstarted = map[string]func(*Runner) error{
 	"stages": func(r *Runner) error {
-		_, err := r.FreezeStages([]string{schedule.IDPreSubmission}, schedule.Note{})
+		_, err := r.FreezeStages([]string{schedule.IDPreSubmission}, ondisk.Note{})
 		return err
 	},
 	"queues": func(r *Runner) error {
-		_, err := r.FreezeQueues([]string{keyFor(2).Name()}, schedule.Note{})
+		_, err := r.FreezeQueues([]string{keyFor(2).Name()}, ondisk.Note{})
 		return err
 	},
 	"like": func(r *Runner) error {
-		_, err := r.FreezeMatching(schedule.QueuePattern{NextHop: "y"}, schedule.Note{})
+		_, err := r.FreezeMatching(schedule.QueuePattern{NextHop: "y"}, ondisk.Note{})
 		return err
 	},
-	"outbound": func(r *Runner) error { return r.SetOutbound(&schedule.Note{}) },
+	"outbound": func(r *Runner) error { return r.SetOutbound(&ondisk.Note{}) },
 	"thaw":     func(r *Runner) error { _, err := r.ThawQueues([]string{keyFor(1).Name()}); return err },
 	"one like": func(r *Runner) error { _, err := r.ThawMatching(schedule.QueuePattern{NextHop: "y"}); return err },
 	"routed":   func(r *Runner) error { _, err := r.ThawStages([]string{schedule.IDPreSubmission}); return err },
@@ -158,7 +159,7 @@ func TestOrdersBeforeTheStart(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := newRig()
-				g.store.control, _ = json.Marshal(controlData{Frozen: map[string]schedule.Note{keyFor(1).Name(): {}, keyFor(3).Name(): {}}})
+				g.store.control, _ = json.Marshal(controlData{Frozen: map[string]ondisk.Note{keyFor(1).Name(): {}, keyFor(3).Name(): {}}})
 				r := New(g.config())
 				ordered, ended := make(chan error, 1), make(chan error, 1)
 				go func() { ordered <- order(r) }()
@@ -206,6 +207,6 @@ func TestOrdersOverUnreadOnes(t *testing.T) {
 	}
 }
 
-func keyFor(d int) schedule.Key {
-	return schedule.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "d" + strconv.Itoa(d)}, mail.Class{}, nil)
+func keyFor(d int) ondisk.Key {
+	return ondisk.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "d" + strconv.Itoa(d)}, mail.Class{}, nil)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -86,8 +87,8 @@ func fill(b *testing.B, dir string) {
 			d := mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: a.Domain}
 			plan := codec.EncodePlan([]mail.Target{{Address: a, Destination: d}})
 			due := env.Received.UnixMilli()
-			t := schedule.Tag{Created: due}
-			if err := sp.Plan(spool.ID(env.ID), plan, []spool.Entry{{Queue: schedule.KeyOf(d, mail.Class{}, nil).Name(), Due: due, Tag: t.Encode()}}, nil, nil); err != nil {
+			t := ondisk.Tag{Created: due}
+			if err := sp.Plan(spool.ID(env.ID), plan, []spool.Entry{{Queue: ondisk.KeyOf(d, mail.Class{}, nil).Name(), Due: due, Tag: t.Encode()}}, nil, nil); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -193,7 +194,7 @@ func look(b *testing.B, r *Runner, took func(string, time.Time)) {
 	b.ReportMetric(float64(n), "queues")
 	for _, s := range []struct{ name, text, queue string }{
 		{"all", "", ""}, {"often", "sender ~ *@s7.example", ""}, {"rarely", "sender = sender999999@s0.example", ""},
-		{"age", "age > 10w", ""}, {"queue", "", schedule.QueueID(schedule.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "d9.example"}, mail.Class{}, nil).Name())},
+		{"age", "age > 10w", ""}, {"queue", "", ondisk.QueueID(ondisk.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "d9.example"}, mail.Class{}, nil).Name())},
 	} {
 		search := Search{Queue: s.queue, Budget: 120 * time.Millisecond}
 		if s.text != "" {

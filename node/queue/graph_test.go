@@ -15,6 +15,7 @@ import (
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/outbound/deliver"
 	"github.com/postroad/postroad/node/outbound/signin"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/test/standin"
 )
@@ -34,7 +35,7 @@ func graphOffice(t *testing.T) (*office, *standin.Graph) {
 	trust := &tls.Config{RootCAs: authority.Roots}
 	tokens := signin.NewTokens(&http.Transport{DialContext: network.DialContext, TLSClientConfig: trust.Clone(), DisableKeepAlives: true}, nil)
 	t.Cleanup(tokens.Close)
-	o := &office{t: t, heads: make([]*rig, 1), limits: schedule.Account{Connections: 4, MessagesPerMinute: 30, RecipientsPerDay: 10_000, RecipientsPerMessage: 500}}
+	o := &office{t: t, heads: make([]*rig, 1), limits: quota.Account{Connections: 4, MessagesPerMinute: 30, RecipientsPerDay: 10_000, RecipientsPerMessage: 500}}
 	o.hop = mail.Hop{
 		Kind: mail.HopSmartHost, Name: "smart host graph", Hosts: []string{standin.GraphHost + ":443"}, Connector: mail.GUID{0xc}, ConnectorName: "out",
 		Options: mail.HopOptions{TLS: mail.TLSVerified, Account: mailbox, OAuth: oauth, Preset: "microsoft365-graph"},

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 const (
@@ -25,14 +25,14 @@ func (se *settler) handOver(s *settled, d *delivery, p part, hop mail.Hop, now t
 	if !staysWhole {
 		return s
 	}
-	key, err := schedule.ParseName(p.queue)
-	t, tagErr := schedule.DecodeTag(s.next.Tag, true)
+	key, err := ondisk.ParseName(p.queue)
+	t, tagErr := ondisk.DecodeTag(s.next.Tag, true)
 	if err != nil || tagErr != nil {
 		return s
 	}
 	anew := now.Sub(d.Envelope.Received) >= nextRound && d.Envelope.Hops < roundHops
 	if visited, ok := se.c.Refused(hop.Connector, key.Visited, anew); ok && p.Held.OfServer {
-		key.Visited = schedule.KeyOf(key.Destination, key.Class, visited).Visited
+		key.Visited = ondisk.KeyOf(key.Destination, key.Class, visited).Visited
 	}
 	due := s.next.Due
 	if !se.c.hop(key).RefusedFrom.IsZero() { // the wait was meant for the smart host
@@ -47,7 +47,7 @@ func (se *settler) handOver(s *settled, d *delivery, p part, hop mail.Hop, now t
 }
 
 // moveInstead changes a result so that its entry is requeued in another queue. It returns nil if the entry was quarantined instead.
-func (se *settler) moveInstead(s *settled, p part, key schedule.Key, t schedule.Tag, due int64) *settled {
+func (se *settler) moveInstead(s *settled, p part, key ondisk.Key, t ondisk.Tag, due int64) *settled {
 	moved := se.move(p.queue, p.ref, key, t, due)
 	if moved == nil {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // twoBridgeheads routes as bridgehead 0 does, with bridgehead 1 beside it.
@@ -109,7 +109,7 @@ func TestFrozenMailKeepsNoAlarmOnceOtherMailPasses(t *testing.T) {
 		defer g.stop()
 		g.send(1, "b@x")
 		pass(time.Minute)
-		if _, err := g.Act(t.Context(), Selection{}, Action{Verb: VerbFreeze, Hold: schedule.HoldByHand}, false); err != nil {
+		if _, err := g.Act(t.Context(), Selection{}, Action{Verb: VerbFreeze, Hold: ondisk.HoldByHand}, false); err != nil {
 			t.Fatal(err)
 		}
 		pass(2 * watchEvery)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // When a keeper takes a message over, all inherited state is written into the envelope, so that neither a crash nor another
@@ -35,18 +35,18 @@ func (r *Runner) Inherit(env *mail.Envelope, content io.Reader, progress []byte,
 	if err == nil {
 		err = orders.err
 	}
-	var all *schedule.Note // if set, it freezes every recipient
+	var all *ondisk.Note // if set, it freezes every recipient
 	if err != nil {
 		r.log.Error("takeover_state_unreadable", zap.Stringer("origin", env.Origin), zap.Error(err),
 			zap.String("cure", "the message is frozen; let it go with postroadctl message thaw"))
-		all = &schedule.Note{Reason: "what was settled or frozen before the takeover cannot be read"}
+		all = &ondisk.Note{Reason: "what was settled or frozen before the takeover cannot be read"}
 	} else if len(progress) == 0 {
 		all = orders.stage(env)
 	}
 	needsTargets := !p.Planned && all == nil
 	if needsTargets && (orders.stopQueues() || len(from.Rules) > 0) {
 		if err := r.predictTargets(env, p, from.Keeper); err != nil {
-			all = &schedule.Note{Reason: "it is not known whether it stood still before the takeover: " + err.Error()}
+			all = &ondisk.Note{Reason: "it is not known whether it stood still before the takeover: " + err.Error()}
 		}
 	}
 	now := r.c.now()
@@ -143,11 +143,11 @@ func regroup(list []mail.Part, f func(s mail.Standing, t *mail.Target, index int
 }
 
 // keyOf returns the queue that a target had at the owner, without its hold.
-func (o Owner) keyOf(c *Config, env *mail.Envelope, sender mail.Sender, t mail.Target, s mail.Standing) schedule.Key {
+func (o Owner) keyOf(c *Config, env *mail.Envelope, sender mail.Sender, t mail.Target, s mail.Standing) ondisk.Key {
 	if t.Destination.Server == o.Server {
 		t.Destination = mail.Destination{Place: mail.PlaceLocal}
 	}
-	k := schedule.KeyOf(t.Destination, c.classOf(env, sender), env.Visited)
+	k := ondisk.KeyOf(t.Destination, c.classOf(env, sender), env.Visited)
 	k.Held = env.HoldUntil.After(c.Now())
 	k.Via = s.Via
 	return k

@@ -11,7 +11,7 @@ import (
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // ownerOrders is the control record of a node whose mail is taken over. Mail that was frozen there is
@@ -20,7 +20,7 @@ type ownerOrders struct {
 	controlData
 	record []byte
 	err    error // why the record cannot be read
-	queues map[likeQueues]schedule.Note
+	queues map[likeQueues]ondisk.Note
 }
 
 // likeQueues is the part of a queue's key that is the same on every node. The rest depends on a node's
@@ -31,7 +31,7 @@ type likeQueues struct {
 	system, held bool
 }
 
-func like(k schedule.Key) likeQueues {
+func like(k ondisk.Key) likeQueues {
 	k.Destination.Connector = mail.GUID{}
 	return likeQueues{k.Destination, k.Class.Priority, k.Class.System, k.Held}
 }
@@ -41,10 +41,10 @@ func (r *Runner) ordersOf(record []byte) *ownerOrders {
 	if o := r.owner.Load(); o != nil && bytes.Equal(o.record, record) {
 		return o
 	}
-	o := &ownerOrders{record: record, queues: map[likeQueues]schedule.Note{}}
+	o := &ownerOrders{record: record, queues: map[likeQueues]ondisk.Note{}}
 	o.controlData, o.err = decodeControl(record)
 	for _, name := range slices.Sorted(maps.Keys(o.Frozen)) {
-		if k, err := schedule.ParseName(name); err == nil && k.Hold == "" {
+		if k, err := ondisk.ParseName(name); err == nil && k.Hold == "" {
 			o.queues[like(k)] = o.Frozen[name]
 		}
 	}
@@ -64,20 +64,20 @@ func decodeControl(record []byte) (d controlData, err error) {
 
 // frozen returns s with an administrator's freeze, or unchanged if n is nil. The freeze replaces
 // the hold of a rule, because the rule may expire.
-func frozen(s mail.Standing, n *schedule.Note, since int64) mail.Standing {
-	if n == nil || s.Hold == schedule.HoldByHand {
+func frozen(s mail.Standing, n *ondisk.Note, since int64) mail.Standing {
+	if n == nil || s.Hold == ondisk.HoldByHand {
 		return s
 	}
 	if s.Hold != "" {
 		since = s.Note.At
 	}
-	s.Hold = schedule.HoldByHand
+	s.Hold = ondisk.HoldByHand
 	s.Note = mail.Note{By: n.By, Reason: n.Reason, At: since}
 	return s
 }
 
 // stage returns the freeze that would have stopped a message before routing, or nil.
-func (o *ownerOrders) stage(env *mail.Envelope) *schedule.Note {
+func (o *ownerOrders) stage(env *mail.Envelope) *ondisk.Note {
 	for _, s := range []stage{stageOf(env), stageDirectory, stageRouting} {
 		if n, ok := o.Stages[s.id()]; ok {
 			return &n
@@ -126,7 +126,7 @@ func (o *ownerOrders) stopQueues() bool {
 }
 
 // queue returns the freeze that stopped a queue of the owner, or nil.
-func (o *ownerOrders) queue(c *Config, from Owner, k schedule.Key) *schedule.Note {
+func (o *ownerOrders) queue(c *Config, from Owner, k ondisk.Key) *ondisk.Note {
 	// Mail with a future delivery time is stopped by a freeze of its present queue, or of its next one.
 	for _, k.Held = range slices.Compact([]bool{k.Held, false}) {
 		if n, ok := o.queues[like(k)]; ok {
@@ -172,21 +172,21 @@ func (o Owner) ruled(d *details, env *mail.Envelope, sender mail.Sender, t mail.
 	}
 	switch a := &rule.Action; {
 	case s.Hold != "":
-		s.Hold = schedule.InheritedHold(rule.Name)
+		s.Hold = ondisk.InheritedHold(rule.Name)
 	case d.err != nil:
-		s = frozen(s, &schedule.Note{Reason: "it is not known whether rule " + rule.Name + " matches it: " + d.err.Error()}, now)
+		s = frozen(s, &ondisk.Note{Reason: "it is not known whether rule " + rule.Name + " matches it: " + d.err.Error()}, now)
 	case a.Verb == VerbFreeze:
-		s.Hold = schedule.InheritedHold(rule.Name)
+		s.Hold = ondisk.InheritedHold(rule.Name)
 		s.Note = mail.Note{By: a.Note.By, Reason: a.Note.Reason, At: now}
 	case a.Verb == VerbRedirect:
 		s.Via, s.Connector = a.To.Host, a.To.Connector
 	default:
-		s = frozen(s, &schedule.Note{By: a.Note.By, Reason: join(a.Note.Reason, "the rule would have ended it before the takeover")}, now)
+		s = frozen(s, &ondisk.Note{By: a.Note.By, Reason: join(a.Note.Reason, "the rule would have ended it before the takeover")}, now)
 	}
 	return s
 }
 
-func (o Owner) hop(c *Config, k schedule.Key) mail.Hop {
+func (o Owner) hop(c *Config, k ondisk.Key) mail.Hop {
 	if k.Held || k.Via != "" {
 		return c.hop(k)
 	}

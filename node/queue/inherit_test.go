@@ -11,6 +11,7 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -95,9 +96,9 @@ func TestStandingSurvives(t *testing.T) {
 		want := &mail.Progress{Planned: true, Sender: mail.NewSender([]uint64{7})}
 		for i, s := range []mail.Standing{
 			{}, {Paused: 5000, Exempt: true, Released: true}, {Notified: true}, {NotifiedLate: true}, {Via: "h:25"},
-			{Hold: schedule.HoldByHand, Note: mail.Note{By: "ada", Reason: "why", At: 5}},
-			{Hold: schedule.HoldByHand, Note: mail.Note{By: byQuarantine, Reason: "virus", At: 6}, Caught: true},
-			{Hold: schedule.HoldByHand, Note: mail.Note{By: byQuarantine, Reason: "it is down", At: 7}, Caught: true, Unfiltered: true},
+			{Hold: ondisk.HoldByHand, Note: mail.Note{By: "ada", Reason: "why", At: 5}},
+			{Hold: ondisk.HoldByHand, Note: mail.Note{By: byQuarantine, Reason: "virus", At: 6}, Caught: true},
+			{Hold: ondisk.HoldByHand, Note: mail.Note{By: byQuarantine, Reason: "it is down", At: 7}, Caught: true, Unfiltered: true},
 			{Exempt: true, Excused: true},
 		} {
 			to := mail.Target{Address: mail.Address{Local: string(rune('a' + i)), Domain: "x"}, Destination: mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "x"}}
@@ -114,7 +115,7 @@ func TestStandingSurvives(t *testing.T) {
 }
 
 func queueTo(domain string) string {
-	return schedule.Key{Destination: mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: domain}}.Name()
+	return ondisk.Key{Destination: mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: domain}}.Name()
 }
 
 func TestWhatStoodStillArrivesFrozen(t *testing.T) {
@@ -134,10 +135,10 @@ func TestWhatStoodStillArrivesFrozen(t *testing.T) {
 			without, with []string // delivered, by whether there is progress
 		}{
 			"nothing":    {controlData{}, nil, both, both},
-			"queue":      {controlData{Frozen: map[string]schedule.Note{queueTo("x"): note}}, nil, y, y},
+			"queue":      {controlData{Frozen: map[string]ondisk.Note{queueTo("x"): note}}, nil, y, y},
 			"pattern":    {controlData{Patterns: []schedule.FreezePattern{{Pattern: schedule.QueuePattern{NextHop: "x"}, Note: note}}}, nil, y, y},
 			"outbound":   {controlData{Outbound: &note}, nil, nil, nil},
-			"stage":      {controlData{Stages: map[string]schedule.Note{schedule.IDRouting: note}}, nil, nil, both},
+			"stage":      {controlData{Stages: map[string]ondisk.Note{schedule.IDRouting: note}}, nil, nil, both},
 			"unrouted":   {controlData{Unrouted: map[string]unroutedAction{id: {Note: note}}}, nil, nil, both},
 			"in flight":  {controlData{Pending: []pendingAction{{ID: id, Targets: []int{0}, Verb: VerbFreeze, Note: note}}}, nil, nil, y},
 			"own rule":   {controlData{}, []Rule{{Action: Action{Verb: VerbDelete, Diverts: true, Note: note, Match: addressed("a@x")}}}, y, both},
@@ -188,7 +189,7 @@ func TestRestoreOrders(t *testing.T) {
 		note := NoteOf("ada", "", time.Now())
 		pattern := schedule.QueuePattern{NextHop: "y"}
 		record := must(json.Marshal(controlData{
-			Frozen: map[string]schedule.Note{queueTo("x"): note}, Stages: map[string]schedule.Note{schedule.IDRouting: note},
+			Frozen: map[string]ondisk.Note{queueTo("x"): note}, Stages: map[string]ondisk.Note{schedule.IDRouting: note},
 			Patterns: []schedule.FreezePattern{{Pattern: pattern, Note: note}}, Outbound: &note,
 		}))
 		g = g.again()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -114,12 +115,12 @@ func TestMailThatArrivesLateIsTried(t *testing.T) {
 // A backlog that is larger than the window and slower than the grace of late mail is sent in full.
 func TestMailDoesNotExpireWhileItWaitsItsTurn(t *testing.T) {
 	for name, c := range map[string]struct {
-		limits schedule.Account
+		limits quota.Account
 		want   int
 	}{
-		"a limit by the minute":              {schedule.Account{MessagesPerMinute: 1}, 100},
-		"a daily limit":                      {schedule.Account{MessagesPerDay: 30}, 100},
-		"a limit that takes more than weeks": {schedule.Account{MessagesPerDay: 1}, 7},
+		"a limit by the minute":              {quota.Account{MessagesPerMinute: 1}, 100},
+		"a daily limit":                      {quota.Account{MessagesPerDay: 30}, 100},
+		"a limit that takes more than weeks": {quota.Account{MessagesPerDay: 1}, 7},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -129,7 +130,7 @@ func TestMailDoesNotExpireWhileItWaitsItsTurn(t *testing.T) {
 				c.limits.Key = "out"
 				c.limits.Connectors = []mail.GUID{hop.Connector}
 				defer g.start(func(cf *Config) {
-					cf.Accounts = []schedule.Account{c.limits}
+					cf.Accounts = []quota.Account{c.limits}
 					cf.Limits.Window = 40
 				}).stop()
 				pass(time.Hour)
@@ -157,7 +158,7 @@ func TestABacklogOfDeferredMailExpires(t *testing.T) {
 			return o
 		}
 		defer g.start(noNotice, func(c *Config) {
-			c.Accounts = []schedule.Account{{Key: "out", Connectors: []mail.GUID{hop.Connector}, MessagesPerMinute: 1}}
+			c.Accounts = []quota.Account{{Key: "out", Connectors: []mail.GUID{hop.Connector}, MessagesPerMinute: 1}}
 			c.Retry.First = time.Minute
 			c.Retry.Second = time.Minute
 			c.Retry.Third = time.Minute

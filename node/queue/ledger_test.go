@@ -12,7 +12,7 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/store/spool"
 )
 
@@ -48,8 +48,8 @@ func TestRecipients(t *testing.T) {
 		want int
 	}{
 		{"submitted", nil, nil, 3},
-		{"all in one queue", plan, [][]byte{schedule.Tag{}.Encode()}, 5},
-		{"in two queues", plan, [][]byte{schedule.Tag{Targets: []int{0, 4}}.Encode(), schedule.Tag{Targets: []int{2}}.Encode()}, 3},
+		{"all in one queue", plan, [][]byte{ondisk.Tag{}.Encode()}, 5},
+		{"in two queues", plan, [][]byte{ondisk.Tag{Targets: []int{0, 4}}.Encode(), ondisk.Tag{Targets: []int{2}}.Encode()}, 3},
 	} {
 		if got, err := Recipients(env, c.plan, c.tags); got != c.want || err != nil {
 			t.Errorf("%s: %d, %v, want %d", c.name, got, err, c.want)
@@ -57,7 +57,7 @@ func TestRecipients(t *testing.T) {
 	}
 	for name, f := range map[string]func() (int, error){
 		"envelope": func() (int, error) { return Recipients([]byte("?"), nil, nil) },
-		"plan":     func() (int, error) { return Recipients(env, []byte("?"), [][]byte{schedule.Tag{}.Encode()}) },
+		"plan":     func() (int, error) { return Recipients(env, []byte("?"), [][]byte{ondisk.Tag{}.Encode()}) },
 		"tag":      func() (int, error) { return Recipients(env, plan, [][]byte{{9}}) },
 	} {
 		if _, err := f(); err == nil {

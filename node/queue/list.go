@@ -14,6 +14,7 @@ import (
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -180,8 +181,8 @@ type Message struct {
 
 	Authentication string // as in the envelope
 
-	Hold   string        // see [schedule.Key]
-	Frozen schedule.Note // who froze it and why
+	Hold   string      // see [ondisk.Key]
+	Frozen ondisk.Note // who froze it and why
 }
 
 // QueueNames returns the names of the queues with these IDs, and the IDs that match no queue. nil selects all queues.
@@ -217,7 +218,7 @@ func (rd *reader) Matching(p schedule.QueuePattern) (list []schedule.Info) {
 		if q.Name == "" {
 			continue
 		}
-		key, err := schedule.ParseName(q.Name)
+		key, err := ondisk.ParseName(q.Name)
 		if err == nil && p.Match(key.Destination, rd.c.Describe(key.Destination), rd.c.hop(key)) {
 			list = append(list, q)
 		}
@@ -298,7 +299,7 @@ func (rd *reader) oldest(ctx context.Context) (map[string]int64, error) {
 			if err = cmp.Or(err, ctx.Err()); err != nil {
 				return nil, err
 			}
-			if t, err := schedule.DecodeTag(e.Tag, false); err == nil && (least == 0 || t.Created < least) {
+			if t, err := ondisk.DecodeTag(e.Tag, false); err == nil && (least == 0 || t.Created < least) {
 				least = t.Created
 			}
 		}
@@ -340,7 +341,7 @@ func (rd *reader) Shape(ctx context.Context, name func(schedule.Info) string) (m
 				return nil, err
 			}
 			created := mail.ID(e.ID).Time()
-			if t, err := schedule.DecodeTag(e.Tag, false); err == nil {
+			if t, err := ondisk.DecodeTag(e.Tag, false); err == nil {
 				created = time.UnixMilli(t.Created)
 			}
 			ages.add(now.Sub(created))

@@ -5,7 +5,7 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/store/spool"
 )
 
@@ -30,7 +30,7 @@ func Waiting(st spool.Stored) (*mail.Envelope, []mail.Recipient, error) {
 	m.env.Quarantine = ""
 	open := make([]bool, len(m.targets))
 	for _, e := range st.Entries {
-		t, err := schedule.DecodeTag(e.Tag, true)
+		t, err := ondisk.DecodeTag(e.Tag, true)
 		if err != nil {
 			return nil, nil, err
 		}

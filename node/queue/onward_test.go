@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -262,7 +263,7 @@ func TestRemoteTriggered(t *testing.T) {
 			t.Errorf("%+v, dials %q", q, g.agent.dialled())
 		}
 		ask := func() (int, int64) {
-			return g.Trigger(func(k schedule.Key, _ mail.Hop) bool { return k.Destination.Domain == "x" })
+			return g.Trigger(func(k ondisk.Key, _ mail.Hop) bool { return k.Destination.Domain == "x" })
 		}
 		if queues, n := ask(); queues != 1 || n != 1 {
 			t.Errorf("%d queues, %d messages", queues, n)
@@ -292,8 +293,8 @@ func TestHand(t *testing.T) {
 			g.send(i+1, to)
 		}
 		synctest.Wait()
-		mine := func(k schedule.Key, _ mail.Hop) bool { return k.Destination.Domain != "z" }
-		if !g.Offers(mine) || g.Offers(func(k schedule.Key, _ mail.Hop) bool { return k.Destination.Domain == "other" }) {
+		mine := func(k ondisk.Key, _ mail.Hop) bool { return k.Destination.Domain != "z" }
+		if !g.Offers(mine) || g.Offers(func(k ondisk.Key, _ mail.Hop) bool { return k.Destination.Domain == "other" }) {
 			t.Error("offers something else")
 		}
 		var got []string

@@ -11,6 +11,7 @@ import (
 
 	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
@@ -54,9 +55,9 @@ func (g *rig) again() *rig {
 }
 
 var (
-	byHand     = Action{Verb: VerbFreeze, Hold: schedule.HoldByHand, Note: schedule.Note{By: "ada", Reason: "look at it"}}
+	byHand     = Action{Verb: VerbFreeze, Hold: ondisk.HoldByHand, Note: ondisk.Note{By: "ada", Reason: "look at it"}}
 	letGo      = Action{Verb: VerbThaw}
-	withReport = Action{Verb: VerbDelete, Report: true, Status: mail.StatusNotAccepting, Note: schedule.Note{By: "ada", Reason: "junk"}}
+	withReport = Action{Verb: VerbDelete, Report: true, Status: mail.StatusNotAccepting, Note: ondisk.Note{By: "ada", Reason: "junk"}}
 )
 
 func away(g *rig) {
@@ -111,7 +112,7 @@ func TestFrozenQueue(t *testing.T) {
 		synctest.Wait()
 		equal(t, "thawed", g2.agent.got(), []string{"x b@x", "x c@x", "x e@x"})
 		// An empty queue stays listed while it is frozen.
-		if _, err := g2.FreezeQueues([]string{name}, schedule.Note{At: 1}); err != nil {
+		if _, err := g2.FreezeQueues([]string{name}, ondisk.Note{At: 1}); err != nil {
 			t.Fatal(err)
 		}
 		g2.idOf(t, "x")
@@ -148,10 +149,10 @@ func TestFreezeOnFullDisk(t *testing.T) {
 			return nil
 		}
 		g.store.mu.Unlock()
-		if _, err := g.FreezeQueues([]string{name}, schedule.Note{At: 1}); !errors.Is(err, full) {
+		if _, err := g.FreezeQueues([]string{name}, ondisk.Note{At: 1}); !errors.Is(err, full) {
 			t.Error(err)
 		}
-		if err := g.SetOutbound(&schedule.Note{At: 1}); !errors.Is(err, full) || g.Outbound() != nil {
+		if err := g.SetOutbound(&ondisk.Note{At: 1}); !errors.Is(err, full) || g.Outbound() != nil {
 			t.Error(err, g.Outbound())
 		}
 		if q := g.queue(t, schedule.KindRemote); q.State != schedule.Retry {
@@ -192,7 +193,7 @@ func TestTimeOfTheFrozen(t *testing.T) {
 		pass(100 * time.Hour)
 		equal(t, "reports", slices.Sorted(slices.Values(g.reporter.got())), []string{"delay to a@here: b@x 4.3.2", "delay to a@here: c@y 4.4.1", "failure to a@here: b@x 4.3.2"})
 		list, err := g.Messages("", 0)
-		if err != nil || len(list) == 0 || list[0].Hold != schedule.HoldByHand || list[0].Frozen.Reason != "look at it" {
+		if err != nil || len(list) == 0 || list[0].Hold != ondisk.HoldByHand || list[0].Frozen.Reason != "look at it" {
 			t.Errorf("%+v, %v", list, err)
 		}
 		g.agent.mu.Lock()
@@ -412,7 +413,7 @@ func TestOutboundDisabled(t *testing.T) {
 
 func rule(name string, o Action, local string) Rule {
 	if o.Verb == VerbFreeze {
-		o.Hold = schedule.RuleHold(name)
+		o.Hold = ondisk.RuleHold(name)
 	}
 	o.Note.Reason = "policy"
 	o.Match = func(it Item) bool { return it.Target.Address.Local == local }
@@ -453,7 +454,7 @@ func TestRules(t *testing.T) {
 		pass(time.Minute)
 		equal(t, "delivered", g.agent.got(), []string{"local delivery a@here", "local delivery a@here", "other on@x", "other on@x", "x plain@x", "x plain@x"})
 		equal(t, "reports", g.reporter.got(), []string{"failure to a@here: back@x 5.7.1", "failure to a@here: back@x 5.7.1"})
-		if _, held := g.Stopped(); held[schedule.RuleHold("hold")] != 2 {
+		if _, held := g.Stopped(); held[ondisk.RuleHold("hold")] != 2 {
 			t.Errorf("held %v", held)
 		}
 		g.stop()
@@ -480,7 +481,7 @@ func TestRules(t *testing.T) {
 		g2.act(t, Selection{IDs: []mail.ID{free.ID}}, letGo)
 		g2.SetRules([]Rule{open, rule("other", Action{Verb: VerbFreeze}, "nobody")})
 		synctest.Wait()
-		if _, held := g2.Stopped(); held[schedule.RuleHold("open")] != 1 {
+		if _, held := g2.Stopped(); held[ondisk.RuleHold("open")] != 1 {
 			t.Errorf("held %v", held)
 		}
 		g2.agent.mu.Lock()
@@ -505,7 +506,7 @@ func TestFrozenMailDoesNotExpireWhileOutboundIsDisabled(t *testing.T) {
 		}
 		g.send(1, "b@x")
 		synctest.Wait()
-		g.act(t, Selection{}, Action{Verb: VerbFreeze, Hold: schedule.HoldByHand, Note: note})
+		g.act(t, Selection{}, Action{Verb: VerbFreeze, Hold: ondisk.HoldByHand, Note: note})
 		pass(2 * testPolicy.Expiration)
 		equal(t, "reports", g.reporter.got(), nil)
 		want := "`node outbound enable`: frozen by ada: the line is down; messages are also frozen one by one, and do not expire meanwhile"

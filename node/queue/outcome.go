@@ -13,6 +13,7 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -440,10 +441,10 @@ func (se *settler) attend(e schedule.Effect) {
 
 // release performs EffectRelease.
 func (se *settler) release(e schedule.Effect) {
-	key, err := schedule.ParseName(e.Queue)
-	t, tagErr := schedule.DecodeTag(e.Ref.Tag, true)
+	key, err := ondisk.ParseName(e.Queue)
+	t, tagErr := ondisk.DecodeTag(e.Ref.Tag, true)
 	if err != nil || tagErr != nil {
-		se.quarantine.unreadable([]schedule.Taken{{Queue: e.Queue, Ref: e.Ref}}, nil, schedule.ErrTag)
+		se.quarantine.unreadable([]schedule.Taken{{Queue: e.Queue, Ref: e.Ref}}, nil, ondisk.ErrTag)
 		return
 	}
 	if key.Hold != "" {
@@ -461,12 +462,12 @@ func (se *settler) release(e schedule.Effect) {
 
 // move prepares the result that moves an entry to another queue, and reserves it there. If that fails, it quarantines or
 // postpones the entry and returns nil.
-func (se *settler) move(from string, ref schedule.Ref, key schedule.Key, t schedule.Tag, due int64) *settled {
+func (se *settler) move(from string, ref schedule.Ref, key ondisk.Key, t ondisk.Tag, due int64) *settled {
 	s := &settled{ref: ref, commit: spool.Settlement{ID: spool.ID(ref.ID), Queue: from, Due: ref.Due}}
 	next := schedule.RefOf(ref.ID, due, t, t.Encode())
 	for ok := true; ok && s.to == ""; key.Part++ {
 		name := key.Name()
-		if len(name) > schedule.MaxName || name == from || key.Part == math.MaxUint8 {
+		if len(name) > ondisk.MaxName || name == from || key.Part == math.MaxUint8 {
 			break
 		}
 		se.dispatcher.do(func(now int64) {
@@ -488,7 +489,7 @@ func (se *settler) move(from string, ref schedule.Ref, key schedule.Key, t sched
 		}
 	}
 	if s.to == "" {
-		se.quarantine.unreadable([]schedule.Taken{{Queue: from, Ref: ref}}, nil, schedule.ErrName)
+		se.quarantine.unreadable([]schedule.Taken{{Queue: from, Ref: ref}}, nil, ondisk.ErrName)
 		return nil
 	}
 	s.next = &next
@@ -503,9 +504,9 @@ func (se *settler) stands(id mail.ID, queue string) (bool, error) {
 }
 
 // ruleEnded releases a message whose rule has ended or was removed. Another rule may then apply to it.
-func (se *settler) ruleEnded(e schedule.Effect, key schedule.Key, t schedule.Tag) {
+func (se *settler) ruleEnded(e schedule.Effect, key ondisk.Key, t ondisk.Tag) {
 	now := se.c.now()
-	ended := schedule.RuleOf(key.Hold)
+	ended := ondisk.RuleOf(key.Hold)
 	key.Hold = ""
 	s := se.move(e.Queue, e.Ref, key, withoutHold(t, now), e.Ref.Due)
 	if s == nil {

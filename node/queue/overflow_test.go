@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
@@ -110,7 +111,7 @@ func TestFurtherTransactionsKeepToAProvidersLimit(t *testing.T) {
 		g.takeTwo(100, tooMany)
 		defer g.start(func(c *Config) {
 			c.Webhooks = w
-			c.Accounts = []schedule.Account{{Key: "out", Connectors: []mail.GUID{hop.Connector}, MessagesPerMinute: 6, RecipientsPerMessage: 3}}
+			c.Accounts = []quota.Account{{Key: "out", Connectors: []mail.GUID{hop.Connector}, MessagesPerMinute: 6, RecipientsPerMessage: 3}}
 		}).stop()
 		g.send(1, "a@x", "b@x", "c@x", "d@y", "e@y", "f@y", "g@y", "h@y")
 		pass(5 * time.Second)

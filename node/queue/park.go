@@ -7,6 +7,7 @@ import (
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -107,7 +108,7 @@ func (r *Runner) parkEntries(ctx context.Context, m *parked) bool {
 
 // isForThisHost is true for the mail that another node could only send back.
 func isForThisHost(e spool.Entry) bool {
-	key, err := schedule.ParseName(e.Queue)
+	key, err := ondisk.ParseName(e.Queue)
 	return err != nil || key.Destination.Place == mail.PlaceLocal
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -25,7 +26,7 @@ type pendingAction struct {
 	ID      string        `json:"id"`
 	Targets []int         `json:"targets"` // indexes into the plan
 	Verb    Verb          `json:"verb"`
-	Note    schedule.Note `json:"note"`
+	Note    ondisk.Note   `json:"note"`
 	Hold    string        `json:"hold,omitempty"`
 	Report  bool          `json:"report,omitempty"`
 	Status  mail.Status   `json:"status"`
@@ -162,7 +163,7 @@ func (cr *controlRecord) resume() (map[string][]resumedAction, error) {
 		o := g.action()
 		var queues []string
 		for _, e := range st.Entries {
-			t, err := schedule.DecodeTag(e.Tag, true)
+			t, err := ondisk.DecodeTag(e.Tag, true)
 			if err == nil && (t.Targets == nil || slices.ContainsFunc(t.Targets, o.only)) {
 				queues = append(queues, e.Queue)
 			}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // An order for a message in flight holds though the node dies during the attempt: it
@@ -21,7 +21,7 @@ func TestOrderInFlightSurvivesKill(t *testing.T) {
 		hold    string
 	}{
 		"delete":              {[]Action{withReport}, []string{"failure to a@here: b@x 4.3.2"}, 0, ""},
-		"freeze":              {[]Action{byHand}, nil, 1, schedule.HoldByHand},
+		"freeze":              {[]Action{byHand}, nil, 1, ondisk.HoldByHand},
 		"redirect":            {[]Action{{Verb: VerbRedirect, To: RouteOverride{Host: "other:25", Name: "other"}}}, nil, 0, ""},
 		"freeze, then delete": {[]Action{byHand, withReport}, []string{"failure to a@here: b@x 4.3.2"}, 0, ""},
 	} {

@@ -10,13 +10,15 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
+	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
 
 // group is the targets of a message that share a queue.
 type group struct {
-	key     schedule.Key
+	key     ondisk.Key
 	name    string
 	targets []int      // indexes into the plan
 	rule    *Rule      // the rule that holds or redirects them, or nil
@@ -131,7 +133,7 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 	var groups []group
 	targets := make([]mail.Target, 0, len(p.Targets))
 	// All targets share the class and the visited groups, so the destination determines the key.
-	keys := map[mail.Destination]schedule.Key{}
+	keys := map[mail.Destination]ondisk.Key{}
 	seen := map[way]int{}
 	named := map[string]int{}
 	parts := partsOf(env.Inherited)
@@ -143,7 +145,7 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 		if !ok {
 			class.Bucket = 0
 			class.Bucket = pl.c.Router.Bucket(t.Destination, class, env.Visited, env.Origin)
-			key = schedule.KeyOf(t.Destination, class, env.Visited)
+			key = ondisk.KeyOf(t.Destination, class, env.Visited)
 			key.Held = held
 			keys[t.Destination] = key
 		}
@@ -168,7 +170,7 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 				key.Part++ // targets with different inherited state need separate entries
 				name = key.Name()
 			}
-			if len(name) > schedule.MaxName {
+			if len(name) > ondisk.MaxName {
 				p.Failed = append(p.Failed,
 					Failure{t, mail.Fail(mail.StatusBadSyntax, fmt.Sprintf("the address is too long: %d octets", len(t.Destination.Domain)))})
 				continue
@@ -189,7 +191,7 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 
 // sentOn returns the queue for a target of a message that an administrator redirected before routing. That overrides a
 // redirecting rule. If the redirection is impossible, sentOn logs it and keeps the key.
-func (pl *planner) sentOn(s *redirection, env *mail.Envelope, t mail.Target, key schedule.Key, rule *Rule) (schedule.Key, *Rule) {
+func (pl *planner) sentOn(s *redirection, env *mail.Envelope, t mail.Target, key ondisk.Key, rule *Rule) (ondisk.Key, *Rule) {
 	to, err := s.redirect(pl.c, key)
 	if err == nil {
 		if rule != nil && rule.Action.Verb == VerbRedirect {
@@ -251,7 +253,7 @@ func (pl *planner) enqueue(it item, p Plan, targets []mail.Target, groups []grou
 	refs := make([]schedule.Ref, len(groups))
 	for i, g := range groups {
 		due := due
-		t := schedule.Tag{Created: pl.controlRecord.begins(it.env), Multi: len(groups) > 1, Targets: g.targets, Notified: it.env.Notified}
+		t := ondisk.Tag{Created: pl.controlRecord.begins(it.env), Multi: len(groups) > 1, Targets: g.targets, Notified: it.env.Notified}
 		if wait := returnDelay(it.env, g.key); wait > 0 {
 			t.Failed = due
 			due += wait.Milliseconds()
@@ -266,12 +268,12 @@ func (pl *planner) enqueue(it item, p Plan, targets []mail.Target, groups []grou
 		}
 		t = inheritTag(t, it.env, g.part)
 		if it.env.Quarantine != "" {
-			t.Note = &schedule.Note{By: byQuarantine, Reason: it.env.Quarantine, At: due}
+			t.Note = &ondisk.Note{By: byQuarantine, Reason: it.env.Quarantine, At: due}
 		} else if g.key.Hold != "" && t.Note == nil {
-			t.Note = &schedule.Note{By: g.rule.Action.Note.By, Reason: g.rule.Action.Note.Reason, At: due}
+			t.Note = &ondisk.Note{By: g.rule.Action.Note.By, Reason: g.rule.Action.Note.Reason, At: due}
 		}
 		refs[i] = schedule.RefOf(it.id, due, t, t.Encode())
-		refs[i].Client, refs[i].Size = schedule.ClientOf(it.env), it.env.Size
+		refs[i].Client, refs[i].Size = quota.ClientOf(it.env), it.env.Size
 		entries[i] = spool.Entry{Queue: g.name, Due: due, Tag: refs[i].Tag}
 	}
 	hops, reserved, hot := pl.reserve(it, groups)
@@ -304,7 +306,7 @@ func (pl *planner) enqueue(it item, p Plan, targets []mail.Target, groups []grou
 }
 
 // returnDelay is how long a message that came back waits in a queue.
-func returnDelay(env *mail.Envelope, k schedule.Key) time.Duration {
+func returnDelay(env *mail.Envelope, k ondisk.Key) time.Duration {
 	if env.FromNode.IsZero() || k.Held || k.Destination.Place == mail.PlaceLocal {
 		return 0
 	}
@@ -379,7 +381,7 @@ func (pl *planner) announceRules(env *mail.Envelope, targets []mail.Target, grou
 		} else if g.part != nil && g.part.Hold != "" {
 			e := eventOf(env, mail.EventFreeze, "QUEUE", pl.c.Now())
 			e.Recipients = shown(&message{env, targets}, g.targets)
-			e.Detail = "as before the takeover; " + schedule.Note(g.part.Note).Text()
+			e.Detail = "as before the takeover; " + ondisk.Note(g.part.Note).Text()
 			pl.c.Events(e)
 		}
 		if g.rule == nil {

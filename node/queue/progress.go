@@ -6,6 +6,7 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -23,11 +24,11 @@ func Progress(st spool.Stored) ([]byte, error) {
 	}
 	p := &mail.Progress{Planned: true}
 	for _, e := range st.Entries {
-		key, err := schedule.ParseName(e.Queue)
+		key, err := ondisk.ParseName(e.Queue)
 		if err != nil {
 			return nil, err
 		}
-		tag, err := schedule.DecodeTag(e.Tag, false)
+		tag, err := ondisk.DecodeTag(e.Tag, false)
 		if err != nil {
 			return nil, err
 		}
@@ -50,7 +51,7 @@ func Progress(st spool.Stored) ([]byte, error) {
 	return codec.EncodeProgress(p), nil
 }
 
-func standingOf(env *mail.Envelope, key schedule.Key, t schedule.Tag) mail.Standing {
+func standingOf(env *mail.Envelope, key ondisk.Key, t ondisk.Tag) mail.Standing {
 	s := mail.Standing{
 		Hold: key.Hold, Via: key.Via, Paused: max(t.Created-env.Begins().UnixMilli(), 0),
 		Notified: t.Notified, NotifiedLate: t.By == 0 && !env.DeliverBy.IsZero(),
@@ -92,7 +93,7 @@ func (p parts) of(t mail.Target) *mail.Part {
 
 // inheritKey returns the queue for a target and the rule that applies, or nil. A hold or redirection inherited in part takes
 // precedence over the holds and redirections of this node's rules.
-func (pl *planner) inheritKey(key schedule.Key, env *mail.Envelope, t mail.Target, part *mail.Part, d *details) (schedule.Key, *Rule) {
+func (pl *planner) inheritKey(key ondisk.Key, env *mail.Envelope, t mail.Target, part *mail.Part, d *details) (ondisk.Key, *Rule) {
 	if part == nil {
 		return pl.ruleSet.ruled(key, env, t, false, d)
 	}
@@ -112,7 +113,7 @@ func (pl *planner) inheritKey(key schedule.Key, env *mail.Envelope, t mail.Targe
 }
 
 // inheritTag applies the inherited state to a new tag. The hold and the redirection belong to the key; see inheritKey.
-func inheritTag(t schedule.Tag, env *mail.Envelope, part *mail.Part) schedule.Tag {
+func inheritTag(t ondisk.Tag, env *mail.Envelope, part *mail.Part) ondisk.Tag {
 	if part == nil {
 		return t
 	}
@@ -129,7 +130,7 @@ func inheritTag(t schedule.Tag, env *mail.Envelope, part *mail.Part) schedule.Ta
 		}
 	}
 	if part.Hold != "" {
-		note := schedule.Note(part.Note)
+		note := ondisk.Note(part.Note)
 		t.Note = &note
 	}
 	if part.Caught {

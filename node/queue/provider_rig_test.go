@@ -15,6 +15,7 @@ import (
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/outbound/deliver"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/test/standin"
 )
@@ -25,13 +26,13 @@ const mailbox = "scan@example.com"
 const subsequent = 4 * time.Hour
 
 // microsoftLimits are those of the preset microsoft365-submission.
-var microsoftLimits = schedule.Account{Connections: 3, MessagesPerMinute: 30, RecipientsPerDay: 10_000, RecipientsPerMessage: 100}
+var microsoftLimits = quota.Account{Connections: 3, MessagesPerMinute: 30, RecipientsPerDay: 10_000, RecipientsPerMessage: 100}
 
 // office has bridgeheads that send all mail to a stand-in, with the real SMTP client.
 type office struct {
 	t        *testing.T
 	provider *standin.Provider
-	limits   schedule.Account
+	limits   quota.Account
 	hop      mail.Hop
 	client   *deliver.Agent
 	sent     int
@@ -43,7 +44,7 @@ type office struct {
 	heads []*rig // nil: stopped
 }
 
-func newOffice(t *testing.T, p *standin.Provider, limits schedule.Account, bridgeheads int) *office {
+func newOffice(t *testing.T, p *standin.Provider, limits quota.Account, bridgeheads int) *office {
 	network := &standin.Network{Delay: 40 * time.Millisecond}
 	authority := standin.NewAuthority(t)
 	p.Passwords = map[string]string{mailbox: "secret"}
@@ -104,7 +105,7 @@ func (o *office) start(i int, g *rig, m schedule.Memory) {
 			return new(o.client.Try(ctx, h, t))
 		}
 		c.Retry = schedule.DefaultRetryPolicy()
-		c.Accounts = []schedule.Account{account}
+		c.Accounts = []quota.Account{account}
 		if account.RecipientsPerMessage == 0 { // every preset and all limits set it
 			c.Accounts = nil
 		}

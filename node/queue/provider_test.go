@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/test/standin"
 )
@@ -279,7 +280,7 @@ func TestAMessageInPartsGoesOnPastDeferredRecipients(t *testing.T) {
 			return delivered
 		}
 		g.start(func(c *Config) {
-			c.Accounts = []schedule.Account{{Key: "k", Connectors: []mail.GUID{hop.Connector}, RecipientsPerMessage: 2}}
+			c.Accounts = []quota.Account{{Key: "k", Connectors: []mail.GUID{hop.Connector}, RecipientsPerMessage: 2}}
 		})
 		defer g.stop()
 		g.send(1, "a@x", "b@x", "c@x", "d@x", "e@x")

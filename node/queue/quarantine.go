@@ -15,6 +15,7 @@ import (
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -26,7 +27,7 @@ import (
 // damaged reports whether an error calls for quarantine: the data is corrupt, or the message has crashed or failed to be read too often.
 func damaged(err error) bool {
 	return errors.Is(err, errCrashed) || errors.Is(err, errReadFailed) || errors.Is(err, spool.ErrCorrupt) ||
-		errors.Is(err, codec.ErrCorrupt) || errors.Is(err, schedule.ErrTag)
+		errors.Is(err, codec.ErrCorrupt) || errors.Is(err, ondisk.ErrTag)
 }
 
 // quarantine sets aside the messages that are unreadable or cause crashes. Mail that a filter quarantines is in suspect.go.
@@ -206,13 +207,13 @@ func (q *quarantine) putBack(id mail.ID) (submitted bool, err error) {
 	}
 	q.log.Info("message_unquarantined", zap.Stringer("id", id))
 	for _, e := range entries {
-		key, err := schedule.ParseName(e.Queue)
+		key, err := ondisk.ParseName(e.Queue)
 		if err != nil {
 			q.log.Error("queue_name_unreadable", zap.String("queue", e.Queue), zap.Error(err))
 			continue
 		}
 		ref := schedule.Ref{ID: id, Due: e.Due, Tag: e.Tag, Created: id.Time().UnixMilli()}
-		if t, err := schedule.DecodeTag(e.Tag, false); err == nil {
+		if t, err := ondisk.DecodeTag(e.Tag, false); err == nil {
 			ref = schedule.RefOf(id, e.Due, t, e.Tag)
 		}
 		ref.Client, ref.Size = q.c.clientAndSize(spool.ID(id))

@@ -8,23 +8,24 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
 // The control record is JSON that other versions have to read: the names and numbers in
 // testdata/control.json never change, whatever the Go identifiers are called.
 func TestControlRecordFormat(t *testing.T) {
-	note := schedule.Note{By: "anna", Reason: "test", At: 1_700_000_000_000}
+	note := ondisk.Note{By: "anna", Reason: "test", At: 1_700_000_000_000}
 	way := RouteOverride{Connector: mail.GUID{1, 2, 3}, Host: "relay.example:25", Name: "relay"}
 	order := pendingAction{
-		Seq: 7, ID: "0000000000000000000000000a", Targets: []int{0, 2}, Note: note, Hold: schedule.HoldByHand, Report: true,
+		Seq: 7, ID: "0000000000000000000000000a", Targets: []int{0, 2}, Note: note, Hold: ondisk.HoldByHand, Report: true,
 		Status: mail.Status{Class: 5, Subject: 7, Detail: 1}, To: way,
 	}
 	want := controlData{
-		Frozen:   map[string]schedule.Note{"queue": note},
+		Frozen:   map[string]ondisk.Note{"queue": note},
 		Outbound: &note,
 		Patterns: []schedule.FreezePattern{{Pattern: schedule.QueuePattern{Kind: schedule.IDLocal, Destination: "*.example", NextHop: "mx", Connector: "internet"}, Note: note}},
-		Stages:   map[string]schedule.Note{schedule.IDPreSubmission: note},
+		Stages:   map[string]ondisk.Note{schedule.IDPreSubmission: note},
 		Unrouted: map[string]unroutedAction{"message": {Note: note, Paused: 5, Sent: &redirection{way, note}}},
 		Sizes:    []int64{1 << 20},
 		Crashed:  map[string]crash{"message": {Times: 1, Last: time.Unix(1_700_000_000, 0).UTC()}},

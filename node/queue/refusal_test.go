@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/test/standin"
 )
@@ -20,7 +21,7 @@ import (
 func plainOffice(t *testing.T) *office {
 	p := standin.Gmail()
 	p.Messages, p.Recipients = standin.Limit{}, standin.Limit{}
-	return newOffice(t, p, schedule.Account{}, 1)
+	return newOffice(t, p, quota.Account{}, 1)
 }
 
 // refuse makes the provider give an unknown refusal, each time in other words, to the recipients
@@ -309,7 +310,7 @@ func TestMailForAMissingSmartHostIsHeld(t *testing.T) {
 					c.Agent = missing
 					c.Retry = schedule.DefaultRetryPolicy()
 					if hasPreset {
-						c.Accounts = []schedule.Account{{Key: "k", Connectors: []mail.GUID{hop.Connector}}}
+						c.Accounts = []quota.Account{{Key: "k", Connectors: []mail.GUID{hop.Connector}}}
 					}
 				})
 				defer g.stop()

@@ -4,6 +4,8 @@ import (
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
@@ -48,10 +50,10 @@ func (r *Runner) Rehearse(router Router, sizeLimits []int64, judge func(*mailrul
 
 // Placement is where the planner puts one recipient.
 type Placement struct {
-	Key schedule.Key
+	Key ondisk.Key
 	Hop mail.Hop
 	// Client is empty if the envelope does not say where the message comes from.
-	Client schedule.Identity
+	Client quota.Identity
 	// Failed is set if the recipient bounces and gets no queue.
 	Failed *mail.Outcome
 	// Diverted is the order of a rule that discards the message, or sends it to another address.
@@ -77,7 +79,7 @@ func (h *Rehearsal) Place(env *mail.Envelope, sender mail.Sender, t mail.Target,
 		at.Hop = h.planner.c.hop(groups[0].key)
 	}
 	if env.System || env.Authenticated() || env.Source().Client != "" {
-		at.Client = schedule.IdentityOf(env)
+		at.Client = quota.IdentityOf(env)
 	}
 	at.Spread = h.router.spread
 	return at

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -61,7 +62,7 @@ func (rd *reader) remainingPlanned(st spool.Stored) (*Remaining, error) {
 	}
 	left := &Remaining{}
 	for _, e := range st.Entries {
-		key, err := schedule.ParseName(e.Queue)
+		key, err := ondisk.ParseName(e.Queue)
 		if err != nil {
 			return nil, err
 		}

@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
@@ -18,8 +19,8 @@ func (cr *controlRecord) RestoreOrders(record []byte) error {
 	}
 	cr.lock()
 	defer cr.mu.Unlock()
-	maps.DeleteFunc(old.Frozen, func(name string, _ schedule.Note) bool { _, ok := cr.data.Frozen[name]; return ok })
-	maps.DeleteFunc(old.Stages, func(id string, _ schedule.Note) bool { _, ok := cr.data.Stages[id]; return ok })
+	maps.DeleteFunc(old.Frozen, func(name string, _ ondisk.Note) bool { _, ok := cr.data.Frozen[name]; return ok })
+	maps.DeleteFunc(old.Stages, func(id string, _ ondisk.Note) bool { _, ok := cr.data.Stages[id]; return ok })
 	old.Patterns = slices.DeleteFunc(old.Patterns, func(p schedule.FreezePattern) bool { return cr.patternOf(p.Pattern) >= 0 })
 	outbound := old.Outbound != nil && cr.data.Outbound == nil
 	if len(old.Frozen)+len(old.Stages)+len(old.Patterns) == 0 && !outbound {

@@ -12,6 +12,7 @@ import (
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
@@ -32,7 +33,7 @@ type Rule struct {
 
 // NewRule gives a rule its action. match is the [Matcher] of its filter.
 func NewRule(r mailrule.Rule, match func(Item) bool) Rule {
-	a := Action{Note: schedule.Note{By: "rule " + r.Name, Reason: r.Reason}}
+	a := Action{Note: ondisk.Note{By: "rule " + r.Name, Reason: r.Reason}}
 	if match != nil {
 		a.Match = func(it Item) bool {
 			it.ruled = true
@@ -42,7 +43,7 @@ func NewRule(r mailrule.Rule, match func(Item) bool) Rule {
 	switch r.Effect {
 	case mailrule.Hold:
 		a.Verb = VerbFreeze
-		a.Hold = schedule.RuleHold(r.Name)
+		a.Hold = ondisk.RuleHold(r.Name)
 	case mailrule.Bounce:
 		a.Verb = VerbDelete
 		a.Report = true
@@ -130,7 +131,7 @@ func (rs *ruleSet) set(all []Rule) {
 		if rule.Action.Verb != VerbFreeze {
 			continue
 		}
-		rs.holds[schedule.InheritedHold(rule.Name)] = rule.Until
+		rs.holds[ondisk.InheritedHold(rule.Name)] = rule.Until
 		if !rule.Elsewhere {
 			rs.holds[rule.Action.Hold] = rule.Until
 		}
@@ -193,9 +194,9 @@ func (rs *ruleSet) preceded(earlier []Rule, it Item) bool {
 
 // ruled returns the queue for a new recipient after the rules, and the rule that applies, or nil.
 // mu must be locked.
-func (rs *ruleSet) ruled(key schedule.Key, env *mail.Envelope, t mail.Target, exempt bool, d *details) (schedule.Key, *Rule) {
+func (rs *ruleSet) ruled(key ondisk.Key, env *mail.Envelope, t mail.Target, exempt bool, d *details) (ondisk.Key, *Rule) {
 	if env.Quarantine != "" {
-		key.Hold = schedule.HoldByHand
+		key.Hold = ondisk.HoldByHand
 		return key, nil // the rules apply when the message is released
 	}
 	if key.Hold != "" {
@@ -216,7 +217,7 @@ func (rs *ruleSet) ruled(key schedule.Key, env *mail.Envelope, t mail.Target, ex
 func aboveRules(env *mail.Envelope) bool { return env.System && env.Null() || env.IsProbe() }
 
 // arriving describes a recipient on its way into a queue.
-func arriving(key schedule.Key, hop mail.Hop, env *mail.Envelope, t mail.Target, exempt bool, d *details) Item {
+func arriving(key ondisk.Key, hop mail.Hop, env *mail.Envelope, t mail.Target, exempt bool, d *details) Item {
 	return Item{details: d, Exempt: exempt, Key: key, Hop: hop, Envelope: env, Target: t,
 		Recipients: []string{addressOf(t)}, Errors: []string{""}, Created: env.Begins().UnixMilli(),
 		Queue: schedule.Info{NextHop: hop.Name, Connector: hop.ConnectorName, Kind: schedule.KindOf(key.Destination, hop),

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // A rule that came while a message was held meets it when it is let go, before a
@@ -72,7 +72,7 @@ func TestRulesMeetWhatIsLetGo(t *testing.T) {
 				if n := len(g.reporter.got()); n != c.reports {
 					t.Errorf("%d reports", n)
 				}
-				if _, held := g.Stopped(); name == "hold" && held[schedule.RuleHold("later")] != 1 {
+				if _, held := g.Stopped(); name == "hold" && held[ondisk.RuleHold("later")] != 1 {
 					t.Errorf("held %v", held)
 				}
 				g.stop()

@@ -11,7 +11,7 @@ import (
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/store/spool"
 )
 
@@ -171,7 +171,7 @@ func (r *Runner) recover() error {
 		return err
 	}
 	for _, h := range heads {
-		key, err := schedule.ParseName(h.Queue)
+		key, err := ondisk.ParseName(h.Queue)
 		if err != nil {
 			r.log.Error("queue_name_unreadable", zap.String("queue", h.Queue), zap.Error(err),
 				zap.String("cure", "its messages stay in the spool; start the version that wrote them"))

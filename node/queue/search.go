@@ -10,6 +10,7 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -333,9 +334,9 @@ func (f *finder) look(id mail.ID, st *spool.Stored) (more bool) {
 		}
 		rec.at = e.at
 		rec.entry = &e.Entry
-		rec.tag = schedule.Tag{}
+		rec.tag = ondisk.Tag{}
 		if st.Plan != nil {
-			rec.tag, _ = schedule.DecodeTag(e.Tag, true)
+			rec.tag, _ = ondisk.DecodeTag(e.Tag, true)
 		} else {
 			rec.action = f.reader.controlRecord.unroutedAction(id)
 		}
@@ -371,7 +372,7 @@ func (f *finder) entries(r *record) []placedEntry {
 		at := f.queues[e.Queue]
 		if at == nil {
 			// The queue was created after the listing, or its name cannot be parsed.
-			p := f.place(schedule.Info{Name: e.Queue, ID: schedule.QueueID(e.Queue), Kind: schedule.KindRemote})
+			p := f.place(schedule.Info{Name: e.Queue, ID: ondisk.QueueID(e.Queue), Kind: schedule.KindRemote})
 			at = &p
 			f.queues[e.Queue] = at
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -20,7 +21,7 @@ type record struct {
 	id     mail.ID
 	st     *spool.Stored
 	entry  *spool.Entry
-	tag    schedule.Tag
+	tag    ondisk.Tag
 	noted  *Message       // set for a quarantined message; st is nil then
 	config *Config        // set with noted
 	action unroutedAction // for a message that was not routed yet
@@ -131,9 +132,9 @@ func (r *record) state() string {
 
 func (r *record) hold() string {
 	if r.action.frozen() {
-		return schedule.HoldByHand
+		return ondisk.HoldByHand
 	}
-	key, _ := schedule.ParseName(r.at.Name) // a queue before routing has no name, and no hold
+	key, _ := ondisk.ParseName(r.at.Name) // a queue before routing has no name, and no hold
 	return holdWord(key.Hold, r.tag.Note)
 }
 
@@ -246,14 +247,14 @@ func (r *record) describe() Message {
 	if r.action.Sent != nil {
 		m.NextHop = "redirected to " + r.action.Sent.To.Name
 	}
-	if key, err := schedule.ParseName(r.at.Name); err == nil {
+	if key, err := ondisk.ParseName(r.at.Name); err == nil {
 		m.Hold = key.Hold
 	}
 	if r.tag.Note != nil {
 		m.Frozen = *r.tag.Note
 	}
 	if r.action.frozen() {
-		m.Hold = schedule.HoldByHand
+		m.Hold = ondisk.HoldByHand
 		m.Frozen = r.action.Note
 	}
 	if r.err != nil {

@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // A message's size class is derived from the connectors' size limits when the message arrives. Removing a limit leaves the
@@ -57,7 +57,7 @@ func (r *Runner) reclass(ctx context.Context, limits []int64, least int64) error
 		if q.Name == "" || q.Messages == 0 {
 			continue
 		}
-		k, err := schedule.ParseName(q.Name)
+		k, err := ondisk.ParseName(q.Name)
 		if err != nil || k.Destination.Place == mail.PlaceLocal {
 			continue
 		}

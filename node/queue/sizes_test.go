@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
@@ -60,7 +61,7 @@ func TestSizeLimitMeetsWhatWaits(t *testing.T) {
 						if q.Messages == 0 {
 							continue
 						}
-						k, err := schedule.ParseName(q.Name)
+						k, err := ondisk.ParseName(q.Name)
 						if err != nil {
 							t.Fatal(err)
 						}
@@ -72,7 +73,7 @@ func TestSizeLimitMeetsWhatWaits(t *testing.T) {
 							t.Fatal(err)
 						}
 						for _, m := range list {
-							if (m.Size <= 1000) != (k.Class.Size <= 1000) || m.ID == id && m.Hold != schedule.HoldByHand {
+							if (m.Size <= 1000) != (k.Class.Size <= 1000) || m.ID == id && m.Hold != ondisk.HoldByHand {
 								t.Errorf("%d octets in class %d: %+v", m.Size, k.Class.Size, m)
 							}
 						}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -15,15 +16,15 @@ import (
 // treats every other hold as the hold of a rule. It would find no such rule, and release the mail.
 
 // byQuarantine is the author in the note of suspect mail.
-const byQuarantine = schedule.ByQuarantine
+const byQuarantine = ondisk.ByQuarantine
 
 var errSuspect = errors.New("it is in quarantine: thaw it by its ID, or add `hold = quarantine` to the filter")
 
-func suspect(n *schedule.Note) bool { return n != nil && n.By == byQuarantine }
+func suspect(n *ondisk.Note) bool { return n != nil && n.By == byQuarantine }
 
 // waived reports what a thaw of the entry overrules: the verdict of a connector's filter, or the failure of that filter. Both
 // are false if no such filter froze the entry.
-func waived(t schedule.Tag) (verdict, failure bool) {
+func waived(t ondisk.Tag) (verdict, failure bool) {
 	if !suspect(t.Note) || t.Attempts == 0 { // no filter of a connector has seen it yet
 		return false, false
 	}
@@ -31,11 +32,11 @@ func waived(t schedule.Tag) (verdict, failure bool) {
 }
 
 // holdWord is the value of filter.Hold.
-func holdWord(hold string, n *schedule.Note) string {
+func holdWord(hold string, n *ondisk.Note) string {
 	switch {
 	case hold == "":
 		return "none"
-	case hold != schedule.HoldByHand:
+	case hold != ondisk.HoldByHand:
 		return "rule"
 	case suspect(n):
 		return byQuarantine
@@ -93,12 +94,12 @@ func (se *settler) freezeSuspects(s *settled, d *delivery, p part, outcomes []ma
 	if targets == nil {
 		return s
 	}
-	key, err := schedule.ParseName(p.queue)
+	key, err := ondisk.ParseName(p.queue)
 	if err != nil {
 		se.quarantine.unreadable([]schedule.Taken{{Queue: p.queue, Ref: p.ref}}, nil, err)
 		return nil
 	}
-	key.Hold = schedule.HoldByHand
+	key.Hold = ondisk.HoldByHand
 	note := NoteOf(byQuarantine, d.Envelope.Quarantine, now)
 	t := p.ref.Again(p.ref.Attempts+1, targets)
 	t.Note = &note

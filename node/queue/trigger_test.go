@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
@@ -15,8 +16,8 @@ import (
 var pulled = mail.Hop{Kind: mail.HopSmartHost, Name: "branch", Connector: mail.GUID{9}, ConnectorName: "branch", Hosts: []string{"branch:25"},
 	Options: mail.HopOptions{Remote: true}}
 
-func forDomain(d string) func(schedule.Key, mail.Hop) bool {
-	return func(k schedule.Key, h mail.Hop) bool { return h.Options.Remote && k.Destination.Domain == d }
+func forDomain(d string) func(ondisk.Key, mail.Hop) bool {
+	return func(k ondisk.Key, h mail.Hop) bool { return h.Options.Remote && k.Destination.Domain == d }
 }
 
 func pulledRig(domains ...string) *rig {

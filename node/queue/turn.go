@@ -6,24 +6,25 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
 // Withheld reports whether a matching queue has mail that an administrator has stopped, so that ETRN, ATRN and TURN do not get it.
-func (d *dispatcher) Withheld(match func(schedule.Key, mail.Hop) bool) (is bool) {
+func (d *dispatcher) Withheld(match func(ondisk.Key, mail.Hop) bool) (is bool) {
 	d.do(func(int64) { is = d.sched.Withheld(match) })
 	return is
 }
 
 // Offers reports whether mail waits in the queues that match.
-func (d *dispatcher) Offers(match func(schedule.Key, mail.Hop) bool) (ok bool) {
+func (d *dispatcher) Offers(match func(ondisk.Key, mail.Hop) bool) (ok bool) {
 	d.do(func(int64) { ok = d.sched.Offers(match) })
 	return ok
 }
 
 // HandOver sends the queues that match over a connection that is already open (ATRN, TURN). It
 // returns when serve does; serve is not called if nothing waits.
-func (d *dispatcher) HandOver(ctx context.Context, match func(schedule.Key, mail.Hop) bool, serve func(context.Context, mail.Hop, mail.Feed) error) {
+func (d *dispatcher) HandOver(ctx context.Context, match func(ondisk.Key, mail.Hop) bool, serve func(context.Context, mail.Hop, mail.Feed) error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	h := &handover{of: map[*mail.Transaction]*connection{}}

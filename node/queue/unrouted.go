@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/store/spool"
 )
 
@@ -16,7 +16,7 @@ import (
 
 // unroutedAction is the stored result of the actions on one message without a plan.
 type unroutedAction struct {
-	Note schedule.Note `json:"note"` // who froze it and why; At is 0 if it is not frozen
+	Note ondisk.Note `json:"note"` // who froze it and why; At is 0 if it is not frozen
 	// Paused is the total length (ms) of its earlier freezes, which does not count towards its age.
 	Paused int64 `json:"paused,omitempty"`
 	// Sent is the redirection to apply when the message is routed, or nil.
@@ -26,7 +26,7 @@ type unroutedAction struct {
 // redirection is a redirect action that waits for its message to be routed.
 type redirection struct {
 	To   RouteOverride `json:"to"`
-	Note schedule.Note `json:"note"`
+	Note ondisk.Note   `json:"note"`
 }
 
 func (o unroutedAction) frozen() bool { return o.Note.At != 0 }
@@ -122,7 +122,7 @@ func (cr *controlRecord) routed(id mail.ID) {
 
 // FreezeStages freezes the stages with these queue IDs until ThawStages, even across restarts. It returns the number of
 // newly frozen stages.
-func (cr *controlRecord) FreezeStages(ids []string, note schedule.Note) (int, error) {
+func (cr *controlRecord) FreezeStages(ids []string, note ondisk.Note) (int, error) {
 	cr.lock()
 	defer cr.mu.Unlock()
 	before := len(cr.data.Stages)
@@ -164,7 +164,7 @@ func (cr *controlRecord) ThawStages(ids []string) (int, error) {
 
 // redirect returns the queue for a recipient of a message that was redirected before routing. An error says why the normal
 // route is used instead.
-func (s *redirection) redirect(c *Config, key schedule.Key) (schedule.Key, error) {
+func (s *redirection) redirect(c *Config, key ondisk.Key) (ondisk.Key, error) {
 	o := Action{Verb: VerbRedirect, To: s.To}
 	if err := c.refuses(&o, key); err != nil {
 		return key, err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -98,7 +99,7 @@ func TestFrozenReports(t *testing.T) {
 		g.intake.limit = 3
 		g.intake.mu.Unlock()
 		for _, id := range []string{schedule.IDPreSubmission, schedule.IDReports} {
-			if _, err := g.FreezeStages([]string{id}, schedule.Note{At: 1}); err != nil {
+			if _, err := g.FreezeStages([]string{id}, ondisk.Note{At: 1}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -154,7 +155,7 @@ func TestFrozenBeforeRouting(t *testing.T) {
 		}
 		_, held := g.Stopped()
 		list, err := g.Messages(schedule.IDDirectory, 0)
-		if err != nil || held[schedule.HoldByHand] != 1 || len(list) != 2 || list[0].State != "frozen" || list[0].Hold != schedule.HoldByHand || list[0].Frozen.Reason != "look at it" || list[1].State == "frozen" {
+		if err != nil || held[ondisk.HoldByHand] != 1 || len(list) != 2 || list[0].State != "frozen" || list[0].Hold != ondisk.HoldByHand || list[0].Frozen.Reason != "look at it" || list[1].State == "frozen" {
 			t.Errorf("%v, %+v, %v", held, list, err)
 		}
 		pass(10 * time.Hour)
@@ -198,7 +199,7 @@ func TestDeleteBeforeRouting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig()
 		g.start()
-		if _, err := g.FreezeStages([]string{schedule.IDPreSubmission}, schedule.Note{At: 1}); err != nil {
+		if _, err := g.FreezeStages([]string{schedule.IDPreSubmission}, ondisk.Note{At: 1}); err != nil {
 			t.Fatal(err)
 		}
 		var sent []*mail.Envelope
@@ -251,7 +252,7 @@ func TestOrderMeetsCategorizer(t *testing.T) {
 			t.Errorf("%+v", got)
 		}
 		list, err := g.Messages("", 0)
-		if err != nil || len(list) != 1 || list[0].Hold != schedule.HoldByHand || list[0].Kind != schedule.KindRemote {
+		if err != nil || len(list) != 1 || list[0].Hold != ondisk.HoldByHand || list[0].Kind != schedule.KindRemote {
 			t.Errorf("%+v, %v", list, err)
 		}
 		g.stop()
@@ -277,7 +278,7 @@ func TestFreezeBeforeRoutingOnFullDisk(t *testing.T) {
 		if tally, err := g.Act(t.Context(), Selection{IDs: []mail.ID{env.ID}}, byHand, false); !errors.Is(err, spool.ErrFull) || tally.Messages != 0 {
 			t.Errorf("%+v, %v", tally, err)
 		}
-		if _, err := g.FreezeStages([]string{schedule.IDDirectory}, schedule.Note{At: 1}); !errors.Is(err, spool.ErrFull) {
+		if _, err := g.FreezeStages([]string{schedule.IDDirectory}, ondisk.Note{At: 1}); !errors.Is(err, spool.ErrFull) {
 			t.Error(err)
 		}
 		g.dir.mu.Lock()
@@ -321,7 +322,7 @@ func TestRedirectBeforeRouting(t *testing.T) {
 					synctest.Wait()
 					var got Tally
 					for _, to := range c.orders {
-						got = g.act(t, Selection{IDs: []mail.ID{env.ID}}, Action{Verb: VerbRedirect, To: to, Note: schedule.Note{By: "ada", Reason: "line is down"}})
+						got = g.act(t, Selection{IDs: []mail.ID{env.ID}}, Action{Verb: VerbRedirect, To: to, Note: ondisk.Note{By: "ada", Reason: "line is down"}})
 					}
 					if got.Messages != c.touched || len(got.Refused) != 0 {
 						t.Errorf("%+v", got)
@@ -448,7 +449,7 @@ func TestOneAdministratorAtATime(t *testing.T) {
 		g := newRig()
 		slow := slowReporter{g.reporter, make(chan struct{})}
 		g.start(func(c *Config) { c.Reporter = slow })
-		if _, err := g.FreezeStages([]string{schedule.IDPreSubmission}, schedule.Note{At: 1}); err != nil {
+		if _, err := g.FreezeStages([]string{schedule.IDPreSubmission}, ondisk.Note{At: 1}); err != nil {
 			t.Fatal(err)
 		}
 		env := g.send(1, "b@x")

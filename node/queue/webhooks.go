@@ -8,6 +8,7 @@ import (
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/journey"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -134,7 +135,7 @@ func (c *Config) actionNotes(env *mail.Envelope, o *Action, targets []mail.Targe
 		return nil
 	}
 	why := "frozen by an administrator"
-	if rule := schedule.RuleOf(o.Hold); rule != "" {
+	if rule := ondisk.RuleOf(o.Hold); rule != "" {
 		why = "held by rule " + rule
 	}
 	return c.notes(mail.DeliveryHeld, env, mail.Outcome{Text: why}, o.Note.At, targets...)
@@ -197,7 +198,7 @@ func (r *Runner) NoteWaiting(ctx context.Context) (err error) {
 
 // standstill returns the event for the mail of a queue that cannot move. The type is empty for any other queue.
 func standstill(q schedule.Info) (mail.DeliveryEventType, mail.Outcome) {
-	switch key, err := schedule.ParseName(q.Name); {
+	switch key, err := ondisk.ParseName(q.Name); {
 	case err != nil || key.Held || key.Hold != "":
 	case q.State == schedule.Frozen:
 		return mail.DeliveryHeld, mail.Outcome{Text: "its queue is frozen"}
@@ -240,7 +241,7 @@ func (r *Runner) noteQueue(ctx context.Context, w waitingQueue, at spool.Positio
 
 // waitingNotes returns nothing for a message that has left or cannot be read, or whose attempt has given the event already.
 func (r *Runner) waitingNotes(typ mail.DeliveryEventType, e spool.QueueEntry, o mail.Outcome) (notes []spool.Note) {
-	if t, err := schedule.DecodeTag(e.Tag, true); err != nil || typ == mail.DeliveryDeferred && t.Attempts > 0 {
+	if t, err := ondisk.DecodeTag(e.Tag, true); err != nil || typ == mail.DeliveryDeferred && t.Attempts > 0 {
 		return nil
 	}
 	m, err := r.settler.load(mail.ID(e.ID))

@@ -15,7 +15,7 @@ import (
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/observe/track"
 	"github.com/postroad/postroad/node/queue"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
@@ -166,7 +166,7 @@ func (c comparison) fates(id string) (fates, []mail.Event) {
 		switch {
 		case m.MessageID != id:
 		case m.Hold != "":
-			add(m.Recipients, "held by "+schedule.RuleOf(m.Hold))
+			add(m.Recipients, "held by "+ondisk.RuleOf(m.Hold))
 		case m.State == "scheduled":
 			add(m.Recipients, "waits for "+cmp.Or(sinkAddress.FindString(m.NextHop), m.NextHop))
 		case m.NextHop == "currently unreachable":

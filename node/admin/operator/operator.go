@@ -19,7 +19,7 @@ import (
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/pipeline"
 	"github.com/postroad/postroad/node/queue"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/route/live"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
@@ -189,7 +189,7 @@ func (qs *mailQueues) ruleStatus(name string) []*nodev1.ObjectStatus {
 		all = append(all, s)
 	}
 	for _, hold := range slices.Sorted(maps.Keys(held)) { // rules of a server whose mail was taken over
-		rule := schedule.RuleOf(hold)
+		rule := ondisk.RuleOf(hold)
 		askedFor := name == "" || rule == name
 		if rule != "" && askedFor && held[hold] > 0 {
 			all = append(all, &nodev1.ObjectStatus{Node: qs.node, Kind: directory.KindMailRule, Name: rule, State: fmt.Sprintf("holds %d", held[hold])})

@@ -16,6 +16,7 @@ import (
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	"github.com/postroad/postroad/store/spool"
@@ -78,7 +79,7 @@ func (qs *mailQueues) orderOf(req *queuev1.ActRequest, who string) (queue.Action
 	switch req.GetAction() {
 	case queuev1.Action_ACTION_FREEZE:
 		o.Verb = queue.VerbFreeze
-		o.Hold = schedule.HoldByHand
+		o.Hold = ondisk.HoldByHand
 	case queuev1.Action_ACTION_THAW:
 		o.Verb = queue.VerbThaw
 	case queuev1.Action_ACTION_DELETE:
@@ -533,7 +534,7 @@ func (qs *mailQueues) Outbound(req *queuev1.OutboundRequest, who string) (*queue
 	if req.GetDryRun() || !req.GetDisable() && !res.GetWasDisabled() {
 		return res, nil
 	}
-	var note *schedule.Note
+	var note *ondisk.Note
 	if req.GetDisable() {
 		n := queue.NoteOf(who, req.GetReason(), time.Now())
 		note = &n
@@ -555,11 +556,11 @@ type Stopped struct {
 
 // Stopped counts what administrators and mail rules hold back.
 func (qs *mailQueues) Stopped() Stopped {
-	s := Stopped{Messages: map[string]int64{schedule.HoldByHand: 0}, Outbound: qs.runner.Outbound() != nil}
+	s := Stopped{Messages: map[string]int64{ondisk.HoldByHand: 0}, Outbound: qs.runner.Outbound() != nil}
 	var held map[string]int64
 	s.Queues, held = qs.runner.Stopped()
 	for hold, n := range held {
-		s.Messages[cmp.Or(schedule.RuleOf(hold), hold)] += n
+		s.Messages[cmp.Or(ondisk.RuleOf(hold), hold)] += n
 	}
 	return s
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codes"
 	"github.com/postroad/postroad/node/queue"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	"github.com/postroad/postroad/store/spool"
@@ -167,7 +168,7 @@ func (qs *mailQueues) message(m *queue.Message) *queuev1.Message {
 		Attempts: int32(m.Attempts), LastError: m.LastError, Authentication: m.Authentication,
 		State: m.State, Priority: m.Priority.String(), NextHop: m.NextHop, Connector: m.Connector, VirtualServer: m.VirtualServer, Destination: m.Destination,
 		Kind: m.Kind, NextAttemptUnixMs: mail.Millis(m.NextAttempt), CreatedUnixMs: mail.Millis(m.Created),
-		Hold: schedule.ShownHold(m.Hold), FrozenBy: m.Frozen.By, FrozenReason: m.Frozen.Reason, FrozenUnixMs: m.Frozen.At,
+		Hold: ondisk.ShownHold(m.Hold), FrozenBy: m.Frozen.By, FrozenReason: m.Frozen.Reason, FrozenUnixMs: m.Frozen.At,
 	}
 }
 

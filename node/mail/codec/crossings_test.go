@@ -9,7 +9,7 @@ import (
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
 	"github.com/postroad/postroad/node/queue"
-	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 type crossing struct{ hop, takeover, redirect string }
@@ -38,7 +38,7 @@ func crossings(t *testing.T) map[string]crossing {
 func TestCrossingsAreCompleteAndTrue(t *testing.T) {
 	rows := crossings(t)
 	for prefix, typ := range map[string]reflect.Type{
-		"": reflect.TypeFor[mail.Envelope](), "Tag.": reflect.TypeFor[schedule.Tag](), "Key.": reflect.TypeFor[schedule.Key](),
+		"": reflect.TypeFor[mail.Envelope](), "Tag.": reflect.TypeFor[ondisk.Tag](), "Key.": reflect.TypeFor[ondisk.Key](),
 	} {
 		for i := range typ.NumField() {
 			name := prefix + typ.Field(i).Name

@@ -23,7 +23,6 @@ type session struct {
 	peer  *peer
 	feed  mail.Feed
 	lmtp  bool
-	began time.Time
 
 	ctx context.Context // ends when the connection is given up
 
@@ -79,7 +78,7 @@ var errClosed = errors.New("the host has closed the idle connection")
 // runSession sends the deliveries in first and then those of the feed, and closes the connection. It
 // returns the deliveries that have to be carried over to another connection.
 func (a *Agent) runSession(ctx context.Context, p *peer, feed mail.Feed, first []*delivery) ([]*delivery, error) {
-	s := &session{agent: a, peer: p, feed: feed, first: first, lmtp: p.hop.Kind == mail.HopLMTP, began: time.Now(), ctx: ctx}
+	s := &session{agent: a, peer: p, feed: feed, first: first, lmtp: p.hop.Kind == mail.HopLMTP, ctx: ctx}
 	s.changed.L = &s.mu
 	for _, d := range first {
 		d.leavesHost = false

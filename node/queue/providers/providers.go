@@ -19,6 +19,7 @@ import (
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	"github.com/postroad/postroad/store/counts"
@@ -26,12 +27,12 @@ import (
 )
 
 // Accounts has the accounts at providers with which a server sends.
-func Accounts(conf *directory.Configuration, server string) (all []schedule.Account) {
+func Accounts(conf *directory.Configuration, server string) (all []quota.Account) {
 	keepalive := directory.LinkState(conf.Organization().Spec).Keepalive
 	self, _ := conf.Server(server)
 	for _, a := range conf.ProviderAccounts(server) {
 		l := a.Limits
-		terms := schedule.Account{
+		terms := quota.Account{
 			Key: a.Key, Name: a.Name, Silence: max(time.Minute, 4*keepalive), Keepalive: keepalive,
 			Connectors: slices.Clone(a.Connectors), OtherGroups: slices.Clone(a.OtherGroups),
 			Self: self.GUID, Group: conf.GroupOf(self.GUID), Cluster: len(conf.Servers()) > 1,
@@ -88,7 +89,7 @@ func (v *Usage) Tell(peer mail.GUID) func(*linkstatev1.Keepalive) {
 	var relayed time.Time
 	var all, own int64 // stamps of what the stream has carried
 	return func(k *linkstatev1.Keepalive) {
-		var changed []schedule.Count
+		var changed []quota.Count
 		if time.Since(relayed) >= relayEvery {
 			changed, all = v.queues.Counts(all, false)
 			relayed = time.Now()
@@ -120,7 +121,7 @@ func (v *Usage) Hear(peer mail.GUID, k *linkstatev1.Keepalive) {
 		r.Usage = append(r.Usage, schedule.Usage{Account: u.GetAccount(), Minute: decodeUses(u.GetMinute(), now), Day: decodeUses(u.GetDay(), now)})
 	}
 	for _, w := range k.GetCounts() {
-		c := schedule.Count{Account: w.GetAccount(), Run: w.GetRun(), Version: w.GetVersion(), Day: decodeUses(w.GetDay(), now)}
+		c := quota.Count{Account: w.GetAccount(), Run: w.GetRun(), Version: w.GetVersion(), Day: decodeUses(w.GetDay(), now)}
 		c.Clients = decodeClients(w.GetClients(), now)
 		copy(c.Server[:], w.GetServer())
 		copy(c.Group[:], w.GetGroup())
@@ -138,7 +139,7 @@ func (v *Usage) Takers() map[mail.GUID]bool {
 	return all
 }
 
-func encodeUses(uses schedule.Uses, now int64) (wire []*linkstatev1.AccountUse) {
+func encodeUses(uses quota.Uses, now int64) (wire []*linkstatev1.AccountUse) {
 	for _, u := range uses {
 		wire = append(wire, &linkstatev1.AccountUse{
 			AgeMs: uint32(min(max(now-u.At, 0), math.MaxUint32)), Messages: uint32(u.Messages), Recipients: uint32(u.Recipients),
@@ -147,9 +148,9 @@ func encodeUses(uses schedule.Uses, now int64) (wire []*linkstatev1.AccountUse) 
 	return wire
 }
 
-func decodeUses(wire []*linkstatev1.AccountUse, now int64) (uses schedule.Uses) {
-	for _, u := range wire[max(len(wire)-schedule.MaxUses, 0):] {
-		uses = append(uses, schedule.Use{At: now - int64(u.GetAgeMs()), Messages: int(u.GetMessages()), Recipients: int(u.GetRecipients())})
+func decodeUses(wire []*linkstatev1.AccountUse, now int64) (uses quota.Uses) {
+	for _, u := range wire[max(len(wire)-quota.MaxUses, 0):] {
+		uses = append(uses, quota.Use{At: now - int64(u.GetAgeMs()), Messages: int(u.GetMessages()), Recipients: int(u.GetRecipients())})
 	}
 	return uses
 }
@@ -157,7 +158,7 @@ func decodeUses(wire []*linkstatev1.AccountUse, now int64) (uses schedule.Uses) 
 // longestClient bounds the name of a client that another server reports.
 const longestClient = 512
 
-func encodeClients(clients schedule.ClientUses, now int64) (wire []*linkstatev1.ClientCount) {
+func encodeClients(clients quota.ClientUses, now int64) (wire []*linkstatev1.ClientCount) {
 	for who, uses := range clients {
 		// A name that is not UTF-8 would keep the whole keep-alive from being sent.
 		wire = append(wire, &linkstatev1.ClientCount{Client: strings.ToValidUTF8(string(who), "?"), Day: encodeUses(uses, now)})
@@ -165,11 +166,11 @@ func encodeClients(clients schedule.ClientUses, now int64) (wire []*linkstatev1.
 	return wire
 }
 
-func decodeClients(wire []*linkstatev1.ClientCount, now int64) schedule.ClientUses {
-	clients := schedule.ClientUses{}
-	for _, c := range wire[:min(len(wire), schedule.ToldClients)] {
+func decodeClients(wire []*linkstatev1.ClientCount, now int64) quota.ClientUses {
+	clients := quota.ClientUses{}
+	for _, c := range wire[:min(len(wire), quota.ToldClients)] {
 		if len(c.GetClient()) <= longestClient {
-			clients[schedule.Identity(c.GetClient())] = decodeUses(c.GetDay(), now)
+			clients[quota.Identity(c.GetClient())] = decodeUses(c.GetDay(), now)
 		}
 	}
 	return clients

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"sort"
-	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/quota"
 )
 
 // An account at a provider acts as a second site for the links of its connectors. The site limits the connections, spaces
@@ -19,50 +19,20 @@ import (
 // their usage to each other (count.go). Those reports are seconds old, so each bridgehead assumes that every other has sent
 // as much in the last minute as it has itself. No bridgehead then takes more than its share of the remainder.
 
-// Account has the limits of an account at a provider. Zero fields set no limit.
-type Account struct {
-	// Key identifies the account on all servers. Name is shown to people.
-	Key, Name  string
-	Connectors []mail.GUID
-
-	Connections, MessagesPerMinute   int
-	MessagesPerDay, RecipientsPerDay int
-	RecipientsPerMessage             int
-	// Reserve keeps the last tenth of each daily limit from the busiest client; see reserve.go.
-	Reserve bool
-
-	// Peers are the other bridgeheads that report their usage to this server. The first Senior peers rank before this server
-	// when a limit does not divide evenly.
-	Peers  []mail.GUID
-	Senior int
-	// Silence is how long a peer keeps its share without reporting.
-	Silence time.Duration
-
-	// Self is this server, and Group its routing group. OtherGroups have their own parts of the limits.
-	Self, Group mail.GUID
-	OtherGroups []mail.GUID
-	// Members are the other servers of the routing group, and Cluster says that the organisation has
-	// any other server. They may know of mail that earlier bridgeheads have sent.
-	Members []mail.GUID
-	Cluster bool
-	// Keepalive is the time between two reports of a neighbour.
-	Keepalive time.Duration
-}
-
 // awaitPeers is how long (ms) a new account waits to hear from other servers before it sends,
 // unless two keep-alives take longer.
 const awaitPeers = 10_000
 
 type account struct {
-	Account
+	quota.Account
 	began  int64 // Unix ms
-	counts *counts
-	minute Uses // this server's attempts
+	counts *quota.Counts
+	minute quota.Uses // this server's attempts
 	others map[mail.GUID]*peerUsage
 	// flying has the transactions without an answer, and flyingOf has them by client.
-	flying     Use
-	flyingOf   map[Identity]Use
-	restraints map[Client]*restraint
+	flying     quota.Use
+	flyingOf   map[quota.Identity]quota.Use
+	restraints map[quota.Client]*restraint
 	// sharers is the number of running bridgeheads, and rank is this server's place among them.
 	sharers, rank int
 	next          int // recipients of the transaction that is waiting for the limit
@@ -73,7 +43,7 @@ type account struct {
 }
 
 type peerUsage struct {
-	minute Uses
+	minute quota.Uses
 	heard  int64 // time of its last report, Unix ms; 0 if none came since the start
 	counts bool  // it exchanges counts, unlike older versions
 }
@@ -118,11 +88,11 @@ const (
 
 // hindrance returns the limit that would stop a transaction at the given time, if no other starts before.
 func (a *account) hindrance(at int64) hindrance {
-	recent := a.minute.since(at - minute).plus(a.flying)
+	recent := a.minute.Since(at - minute).Plus(a.flying)
 	lastMinute := recent
-	lastDay := a.counts.used(&a.Account, at-day)
+	lastDay := a.counts.Used(&a.Account, at-day)
 	for _, p := range a.others {
-		lastMinute = lastMinute.plus(p.minute.since(at - minute))
+		lastMinute = lastMinute.Plus(p.minute.Since(at - minute))
 	}
 	exceeds := func(limit, used, recent, wanted int) bool {
 		return limit > 0 && used+wanted+(a.sharers-1)*(recent+wanted) > max(limit, a.sharers)
@@ -150,7 +120,7 @@ func (a *account) uninformed() bool {
 	if a.MessagesPerDay+a.RecipientsPerDay == 0 {
 		return false
 	}
-	return a.Cluster && len(a.counts.heard) == 0 || slices.ContainsFunc(a.Members, func(g mail.GUID) bool { return a.counts.heard[g] < a.began })
+	return a.Cluster && len(a.counts.Heard) == 0 || slices.ContainsFunc(a.Members, func(g mail.GUID) bool { return a.counts.Heard[g] < a.began })
 }
 
 // free returns when the next transaction may start (Unix ms). If that depends on outstanding replies, the result is a day
@@ -213,7 +183,7 @@ func (s *Scheduler) setAccounts(now int64) {
 		st := s.accountByKey(terms.Key)
 		if st == nil {
 			st = &site{account: &account{
-				began: now, next: 1, counts: &s.counts, others: map[mail.GUID]*peerUsage{}, flyingOf: map[Identity]Use{}, restraints: map[Client]*restraint{},
+				began: now, next: 1, counts: &s.counts, others: map[mail.GUID]*peerUsage{}, flyingOf: map[quota.Identity]quota.Use{}, restraints: map[quota.Client]*restraint{},
 			}}
 			st.timer = timer{index: -1, site: st}
 			st.limit.choosers = newChoosers()
@@ -272,7 +242,7 @@ func (cs *connections) Limited(id ConnID) bool {
 
 // Admit returns how many recipients a connection may send a client's message to now. If the result is 0, the caller returns the
 // entries. Otherwise it calls Spent after the reply.
-func (s *Scheduler) Admit(id ConnID, who Identity, recipients int, now int64) int {
+func (s *Scheduler) Admit(id ConnID, who quota.Identity, recipients int, now int64) int {
 	c := s.conns[id]
 	if c == nil {
 		return 0
@@ -294,10 +264,10 @@ func (s *Scheduler) Admit(id ConnID, who Identity, recipients int, now int64) in
 	if a.hindrance(now) == unhindered {
 		n = a.piece(recipients)
 		a.next = 1
-		use := Use{Messages: 1, Recipients: n}
+		use := quota.Use{Messages: 1, Recipients: n}
 		a.fly(who, use)
 		c.flights = append(c.flights, flight{who, use})
-		s.counts.add(&a.Account, who, use, Use{}, now)
+		s.counts.Add(&a.Account, who, use, quota.Use{}, now)
 	} else {
 		c.account.limit.choosers.owed = c.link
 	}
@@ -308,16 +278,16 @@ func (s *Scheduler) Admit(id ConnID, who Identity, recipients int, now int64) in
 }
 
 // Spent records a finished transaction: its number of recipients, and how many the provider may have accepted.
-func (s *Scheduler) Spent(id ConnID, who Identity, recipients, accepted int, now int64) {
+func (s *Scheduler) Spent(id ConnID, who quota.Identity, recipients, accepted int, now int64) {
 	c := s.conns[id]
 	if c == nil {
 		return
 	}
-	f := flight{who, Use{Messages: 1, Recipients: recipients}}
+	f := flight{who, quota.Use{Messages: 1, Recipients: recipients}}
 	if i := slices.Index(c.flights, f); i >= 0 {
 		c.flights = slices.Delete(c.flights, i, i+1)
 	}
-	s.book(c, f, Use{Messages: min(accepted, 1), Recipients: accepted}, now)
+	s.book(c, f, quota.Use{Messages: min(accepted, 1), Recipients: accepted}, now)
 	s.reviewRestraints(c.account, now)
 }
 
@@ -333,13 +303,13 @@ func (p *policies) pauseAsAsked(l *link, outcomes []mail.Outcome, now int64) {
 	}
 }
 
-func (p *policies) book(c *conn, tried flight, accepted Use, now int64) {
+func (p *policies) book(c *conn, tried flight, accepted quota.Use, now int64) {
 	a := c.account.account
-	landed := Use{Messages: -tried.Messages, Recipients: -tried.Recipients}
+	landed := quota.Use{Messages: -tried.Messages, Recipients: -tried.Recipients}
 	a.fly(tried.who, landed)
 	tried.At = now
-	a.minute = a.minute.with(tried.Use, minute, minuteGrain)
-	p.counts.add(&a.Account, tried.who, landed, accepted, now)
+	a.minute = a.minute.With(tried.Use, minute, quota.MinuteGrain)
+	p.counts.Add(&a.Account, tried.who, landed, accepted, now)
 	if c.account.limit.paused {
 		p.pause(c.account, now)
 	}
@@ -347,7 +317,7 @@ func (p *policies) book(c *conn, tried flight, accepted Use, now int64) {
 
 // sweepAccounts gives the shares of silent peers to the others, ends outdated slowdowns, and raises or ends the alarm of a daily limit.
 func (s *Scheduler) sweepAccounts(now int64) {
-	s.counts.sweep(now)
+	s.counts.Sweep(now)
 	for _, st := range s.accounts {
 		a := st.account
 		waiting := len(st.limit.waitList) > 0
@@ -386,7 +356,7 @@ func (st *site) alarm(now int64) Alarm {
 
 // stepAccounts keeps the age of all usage when the clock steps.
 func (p *policies) stepAccounts(by, now int64) {
-	p.counts.step(by, now)
+	p.counts.Step(by, now)
 	for _, st := range p.accounts {
 		a := st.account
 		a.began += by
@@ -394,9 +364,9 @@ func (p *policies) stepAccounts(by, now int64) {
 		for _, r := range a.restraints {
 			r.until += by
 		}
-		a.minute.shift(by, now)
+		a.minute.Shift(by, now)
 		for _, peer := range a.others {
-			peer.minute.shift(by, now)
+			peer.minute.Shift(by, now)
 			if peer.heard != 0 {
 				peer.heard += by
 			}

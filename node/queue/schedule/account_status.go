@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/quota"
 )
 
 // Allowance is a limit, and how much of it is used. A limit of 0 means none.
@@ -29,10 +30,10 @@ type AccountStatus struct {
 
 // ClientStatus is one client's use of an account.
 type ClientStatus struct {
-	Identity Identity
+	Identity quota.Identity
 	// Here is its mail of the last 24 hours through this server, and All that of the routing group.
-	Here, All Use
-	Waiting   Use
+	Here, All quota.Use
+	Waiting   quota.Use
 	// Needs is the least time that the account's limits need for the waiting mail.
 	Needs time.Duration
 	// Reached says that the client has reached its share of a daily limit, with or without a reserve.
@@ -41,7 +42,7 @@ type ClientStatus struct {
 }
 
 // Backlogs has the waiting mail by the key of its account and by client.
-type Backlogs map[string]map[Identity]Use
+type Backlogs map[string]map[quota.Identity]quota.Use
 
 // mostListed bounds the clients in an [AccountStatus].
 const mostListed = 100
@@ -51,11 +52,11 @@ const mostListed = 100
 func (p *policies) Accounts(waiting Backlogs, now int64) (all []AccountStatus) {
 	for _, st := range p.accounts {
 		a := st.account
-		lastDay := a.counts.used(&a.Account, now-day)
+		lastDay := a.counts.Used(&a.Account, now-day)
 		all = append(all, AccountStatus{
 			Name: a.Name, Connectors: a.Connectors, Divided: len(a.OtherGroups) > 0, Reserve: a.Reserve,
 			Connections:       Allowance{a.share(a.Connections), st.limit.open},
-			MessagesPerMinute: Allowance{a.share(a.MessagesPerMinute), a.minute.since(now - minute).plus(a.flying).Messages},
+			MessagesPerMinute: Allowance{a.share(a.MessagesPerMinute), a.minute.Since(now - minute).Plus(a.flying).Messages},
 			MessagesPerDay:    Allowance{a.MessagesPerDay, lastDay.Messages},
 			RecipientsPerDay:  Allowance{a.RecipientsPerDay, lastDay.Recipients},
 			Clients:           a.clientStatus(waiting[a.Key], now), WaitingUnknown: waiting == nil,
@@ -64,30 +65,30 @@ func (p *policies) Accounts(waiting Backlogs, now int64) (all []AccountStatus) {
 	return all
 }
 
-func (a *account) clientStatus(waiting map[Identity]Use, now int64) (all []ClientStatus) {
-	clients := a.counts.clients(&a.Account)
+func (a *account) clientStatus(waiting map[quota.Identity]quota.Use, now int64) (all []ClientStatus) {
+	clients := a.counts.Clients(&a.Account)
 	for who := range waiting {
 		clients[who] = true
 	}
 	for who := range clients {
 		c := ClientStatus{Identity: who, Waiting: waiting[who]}
-		if c.All, c.Here = a.counts.usedBy(&a.Account, who, now-day); c.Here.Messages+c.Waiting.Messages > 0 {
+		if c.All, c.Here = a.counts.UsedBy(&a.Account, who, now-day); c.Here.Messages+c.Waiting.Messages > 0 {
 			all = append(all, c)
 		}
 	}
 	slices.SortFunc(all, func(x, y ClientStatus) int {
-		return cmp.Or(cmp.Compare(y.Here.plus(y.Waiting).Recipients, x.Here.plus(x.Waiting).Recipients), cmp.Compare(x.Identity, y.Identity))
+		return cmp.Or(cmp.Compare(y.Here.Plus(y.Waiting).Recipients, x.Here.Plus(x.Waiting).Recipients), cmp.Compare(x.Identity, y.Identity))
 	})
 	all = all[:min(len(all), mostListed)]
-	used := a.counts.used(&a.Account, now-day)
+	used := a.counts.Used(&a.Account, now-day)
 	for i := range all {
 		c := &all[i]
-		next := Use{Messages: 1, Recipients: 1}
+		next := quota.Use{Messages: 1, Recipients: 1}
 		if r := a.restraints[c.Identity.Client()]; r != nil && r.until > now {
 			c.HeldUntil = r.until
-			next = a.atWorst(Use{}, Use{}, r.next)
+			next = a.atWorst(quota.Use{}, quota.Use{}, r.next)
 		}
-		c.Reached = a.beyondShare(c.All, used.plus(next)) != unhindered
+		c.Reached = a.beyondShare(c.All, used.Plus(next)) != unhindered
 		c.Needs = span(a.needs(c.Waiting, now))
 	}
 	return all
@@ -95,20 +96,20 @@ func (a *account) clientStatus(waiting map[Identity]Use, now int64) (all []Clien
 
 // needs returns the least time (ms) in which the limits let a backlog leave. A daily limit counts only for a backlog that
 // is larger than its reserve, so that a client is not blamed for a quota that others have used up.
-func (a *account) needs(waiting Use, now int64) (ms int64) {
+func (a *account) needs(waiting quota.Use, now int64) (ms int64) {
 	if a.MessagesPerMinute > 0 {
 		ms = int64(waiting.Messages) * minute / int64(a.share(a.MessagesPerMinute))
 	}
-	daily := func(limit int, amount func(Use) int) int64 {
+	daily := func(limit int, amount func(quota.Use) int) int64 {
 		reserve, n := limit-unreserved(limit), amount(waiting)
 		if reserve == 0 || n <= reserve {
 			return 0
 		}
 		days := (n - 1) / limit
-		fits := func(ms int) bool { return amount(a.counts.used(&a.Account, now+int64(ms)-day))+n-days*limit <= limit }
+		fits := func(ms int) bool { return amount(a.counts.Used(&a.Account, now+int64(ms)-day))+n-days*limit <= limit }
 		return int64(days)*day + int64(sort.Search(int(day), fits))
 	}
-	return max(ms, daily(a.MessagesPerDay, func(u Use) int { return u.Messages }), daily(a.RecipientsPerDay, func(u Use) int { return u.Recipients }))
+	return max(ms, daily(a.MessagesPerDay, func(u quota.Use) int { return u.Messages }), daily(a.RecipientsPerDay, func(u quota.Use) int { return u.Recipients }))
 }
 
 // AccountQueues returns the key of the account for each queue whose mail leaves with one.

@@ -32,7 +32,7 @@ type Fate struct {
 	Held Held
 	// Troubled is the new value of [Ref].Troubled.
 	Troubled bool
-	// GoesBack says that the entry returns from a backup to its own exit; see [Key.BackTo].
+	// GoesBack says that the entry returns from a backup to its own exit; see [ondisk.Key.BackTo].
 	GoesBack bool
 	// BackupRefused has the indexes of the outcomes by which a backup has refused mail that another exit may accept.
 	BackupRefused []int

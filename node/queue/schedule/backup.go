@@ -1,10 +1,9 @@
 package schedule
 
 import (
-	"slices"
-
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codes"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // A backup exit is seldom used, and may refuse our address, the sender or the size. A failover must not turn a delay into a bounce, so
@@ -18,30 +17,11 @@ func FailsOver(h *mail.Hop) bool { return !h.Around.IsZero() && h.Around != mail
 // ToBackup reports whether a hop hands mail to such an exit.
 func ToBackup(h *mail.Hop) bool { return FailsOver(h) && h.Kind != mail.HopNode }
 
-// PinnedTo returns the queue that leads to an exit even while that is degraded, because an administrator has chosen it.
-func (k Key) PinnedTo(exit mail.GUID) Key {
-	k.Destination.Connector = exit
-	return k.without(exit).with(mail.NoDetour())
-}
-
-// BackTo is like PinnedTo for mail that a backup has sent back. The exit among the visited tells the two apart.
-func (k Key) BackTo(exit mail.GUID) Key { return k.PinnedTo(exit).with(exit) }
-
-func (k Key) with(mark mail.GUID) Key {
-	k.Visited = KeyOf(k.Destination, k.Class, append(k.without(mark).Visited, mark)).Visited
-	return k
-}
-
-func (k Key) without(mark mail.GUID) Key {
-	k.Visited = slices.DeleteFunc(slices.Clone(k.Visited), func(g mail.GUID) bool { return g == mark })
-	return k
-}
-
 // nextHop asks routing for the hop of a queue.
-func (q *queue) nextHop(route func(Key) mail.Hop) mail.Hop {
+func (q *queue) nextHop(route func(ondisk.Key) mail.Hop) mail.Hop {
 	k := q.key
 	if q.retriesBackup {
-		k = k.without(mail.NoDetour())
+		k = k.Unpinned()
 	}
 	h := route(k)
 	if h.AroundIsWell && q.hasDeferred() {

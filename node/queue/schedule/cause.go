@@ -1,6 +1,10 @@
 package schedule
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/postroad/postroad/node/queue/ondisk"
+)
 
 // Wait is the kind of a [Cause].
 type Wait uint8
@@ -34,8 +38,8 @@ type Cause struct {
 	Until      int64 // the end that Text states, Unix ms; 0 if it states none
 }
 
-// Cause returns the freeze that the note describes, with the words that state it.
-func (n Note) Cause(w Wait, text string) Cause {
+// CauseOf returns the freeze that a note describes, with the words that state it.
+func CauseOf(n ondisk.Note, w Wait, text string) Cause {
 	return Cause{Wait: w, Text: text, By: n.By, Reason: n.Reason}
 }
 
@@ -59,12 +63,12 @@ func (i Info) WaitsFor(w Wait) bool {
 }
 
 // freezeOf returns the cause that a queue states if `queue thaw` with these arguments releases it.
-func freezeOf(w Wait, n Note, arguments string) Cause {
-	return n.Cause(w, "`queue thaw "+arguments+"`: "+n.Text())
+func freezeOf(w Wait, n ondisk.Note, arguments string) Cause {
+	return CauseOf(n, w, "`queue thaw "+arguments+"`: "+n.Text())
 }
 
 // FrozenByID returns the cause that a stage, or the placeholder of a kind of queue, states while it is frozen.
-func FrozenByID(id string, n Note) Cause { return freezeOf(WaitQueue, n, id) }
+func FrozenByID(id string, n ondisk.Note) Cause { return freezeOf(WaitQueue, n, id) }
 
 // wait returns WaitQueue for a pattern that names a kind, because listings show a kind as a queue.
 func (l QueuePattern) wait() Wait {
@@ -78,15 +82,15 @@ func (l QueuePattern) wait() Wait {
 const clockStands = "; it does not expire meanwhile"
 
 // FrozenMessage returns the block of a message that is frozen by itself.
-func FrozenMessage(n Note) Block {
-	return n.Cause(WaitMessage, n.Text()+"; `message thaw` lets it go").Block(BlockMessage, clockStands)
+func FrozenMessage(n ondisk.Note) Block {
+	return CauseOf(n, WaitMessage, n.Text()+"; `message thaw` lets it go").Block(BlockMessage, clockStands)
 }
 
 // FrozenQueue returns the block of a message in the frozen queue with this ID.
-func FrozenQueue(id string, n Note) Block { return queueBlock(WaitQueue, n, id) }
+func FrozenQueue(id string, n ondisk.Note) Block { return queueBlock(WaitQueue, n, id) }
 
-func queueBlock(w Wait, n Note, arguments string) Block {
-	return n.Cause(w, n.Text()+"; `queue thaw "+arguments+"` lets it go").Block(BlockQueue, "")
+func queueBlock(w Wait, n ondisk.Note, arguments string) Block {
+	return CauseOf(n, w, n.Text()+"; `queue thaw "+arguments+"` lets it go").Block(BlockQueue, "")
 }
 
 // neverOpen returns the cause for mail whose schedule never opens.

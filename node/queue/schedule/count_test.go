@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/quota"
 )
 
 const (
@@ -16,11 +17,11 @@ const (
 // keeper is a server of routing group 1, unless a test moves it.
 type keeper struct {
 	*Scheduler
-	terms Account
+	terms quota.Account
 }
 
 func newKeeper(n byte, m Memory, peers ...byte) *keeper {
-	k := &keeper{Scheduler: NewScheduler(Senders{}), terms: Account{Key: "scan", Self: mail.GUID{n}, Group: mail.GUID{1}, MessagesPerDay: dailyLimit, Silence: time.Minute}}
+	k := &keeper{Scheduler: NewScheduler(Senders{}), terms: quota.Account{Key: "scan", Self: mail.GUID{n}, Group: mail.GUID{1}, MessagesPerDay: dailyLimit, Silence: time.Minute}}
 	if len(peers) > 0 {
 		k.bridgeheads(peers...)
 	}
@@ -41,13 +42,13 @@ func (k *keeper) bridgeheads(servers ...byte) {
 		}
 	}
 	if slices.Contains(servers, terms.Self[0]) {
-		all.Accounts = []Account{terms}
+		all.Accounts = []quota.Account{terms}
 	}
 	k.SetSenders(all, countsAt)
 }
 
 func (k *keeper) sent(messages int) {
-	k.counts.add(&k.terms, script, Use{}, Use{Messages: messages, Recipients: messages}, countsAt)
+	k.counts.Add(&k.terms, script, quota.Use{}, quota.Use{Messages: messages, Recipients: messages}, countsAt)
 }
 
 func (k *keeper) tell(to *keeper) {
@@ -57,7 +58,7 @@ func (k *keeper) tell(to *keeper) {
 
 func (k *keeper) wantUsed(t *testing.T, want int) {
 	t.Helper()
-	if got := k.counts.used(&k.terms, countsAt-day).Messages; got != want {
+	if got := k.counts.Used(&k.terms, countsAt-day).Messages; got != want {
 		t.Errorf("server %d counts %d messages, want %d", k.terms.Self[0], got, want)
 	}
 }
@@ -132,7 +133,7 @@ func TestCountsBesideAnOlderVersion(t *testing.T) {
 	former.tell(first)
 	first.sent(1)
 	second.sent(2)
-	sum := []Usage{{Account: "scan", Day: Uses{{At: countsAt, Messages: 7}}}}
+	sum := []Usage{{Account: "scan", Day: quota.Uses{{At: countsAt, Messages: 7}}}}
 	for _, k := range []*keeper{first, second} {
 		k.HearUsage(Report{Server: mail.GUID{older}, Usage: sum, Older: true}, countsAt)
 	}
@@ -140,7 +141,7 @@ func TestCountsBesideAnOlderVersion(t *testing.T) {
 	second.tell(first)
 	first.wantUsed(t, 60)
 	second.wantUsed(t, 60)
-	told := func(k *keeper) int { return k.UsageFor(mail.GUID{older}, countsAt)[0].Day.since(0).Messages }
+	told := func(k *keeper) int { return k.UsageFor(mail.GUID{older}, countsAt)[0].Day.Since(0).Messages }
 	if a, b := told(first), told(second); a != 51 || b != 2 {
 		t.Errorf("the older version is told of %d and %d messages, want 51 and 2", a, b)
 	}

@@ -7,17 +7,17 @@
 // # Terms
 //
 //   - An entry ([Ref]) is one message in one queue, with some of its targets. The targets are the resolved recipients, and
-//     their stored list is the message's plan. Its [Tag] is its stored state. An entry is in flight from when a connection or
+//     their stored list is the message's plan. Its [ondisk.Tag] is its stored state. An entry is in flight from when a connection or
 //     an effect takes it until its result is written.
 //   - A routing group is a set of nodes that reach each other directly. A virtual server is an SMTP listener with its settings,
 //     which include those for sending.
-//   - A queue holds the entries of one [Key], mainly a final destination and a class (what routing may restrict, such as
+//   - A queue holds the entries of one [ondisk.Key], mainly a final destination and a class (what routing may restrict, such as
 //     priority, size and sender). The spool stores the key as the queue's name, so a restart or a routing change finds the next
 //     hop without reading a message. The key includes the routing groups already visited, because routing must not send a
 //     message back.
 //   - A link is a next hop, with the queues that are routed over it now, its connections and its retry state.
 //   - A hold freezes single messages, by hand or by a rule. Frozen messages do not age. A whole queue can be frozen too.
-//     [Key].Held is unrelated: it marks mail whose sender asked for later delivery (RFC 4865).
+//     [ondisk.Key].Held is unrelated: it marks mail whose sender asked for later delivery (RFC 4865).
 //   - An [Action] is an operation on an entry, such as freeze or delete. It waits while the entry is in flight.
 //   - A site is the links that lead to the same mail hosts, and that share limits and slow down together.
 //   - A connector is a configured route out of the routing group, and its bridgeheads are the nodes that send over it.

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/node/queue/quota"
 )
 
 type entryState uint8
@@ -117,22 +119,22 @@ type entries struct {
 // Ref stands for one entry of the spool: one message in one queue.
 type Ref struct {
 	ID       mail.ID
-	Due      int64  // its sort key on disk, Unix ms
-	Created  int64  // its age counts from here, Unix ms
-	Attempts int    // made so far
-	Notified bool   // the delay notice was sent
-	Multi    bool   // the message is in other queues too
-	Client   Client // not stored; it comes from the envelope, which a fill reads only for a limited link
-	Size     int64  // not stored either; 0 while it is not known, and then it counts as small
+	Due      int64        // its sort key on disk, Unix ms
+	Created  int64        // its age counts from here, Unix ms
+	Attempts int          // made so far
+	Notified bool         // the delay notice was sent
+	Multi    bool         // the message is in other queues too
+	Client   quota.Client // not stored; it comes from the envelope, which a fill reads only for a limited link
+	Size     int64        // not stored either; 0 while it is not known, and then it counts as small
 	Tag      []byte
-	Failed   int64 // see [Tag]
+	Failed   int64 // see [ondisk.Tag]
 
 	By     int64 // the deliver-by time, Unix ms; 0 if there is none or it was reported
 	Return bool  // the message bounces at By
 
 	Exempt   bool // no rule may hold it
-	Released bool // see [Tag]
-	Excused  bool // see [Tag]
+	Released bool // see [ondisk.Tag]
+	Excused  bool // see [ondisk.Tag]
 
 	// From is the index in the plan at which an attempt continues if it needs several transactions. It is not stored,
 	// because the targets before it were deferred and may safely be tried again.
@@ -150,15 +152,15 @@ func (r Ref) Late(now int64) bool { return r.By != 0 && now >= r.By }
 func (r Ref) Returned() bool { return r.Failed != 0 && r.Attempts == 0 }
 
 // Again returns the tag with which the entry is requeued for its remaining targets.
-func (r Ref) Again(attempts int, targets []int) Tag {
-	return Tag{
+func (r Ref) Again(attempts int, targets []int) ondisk.Tag {
+	return ondisk.Tag{
 		Created: r.Created, Attempts: attempts, Notified: r.Notified, Multi: r.Multi, Targets: targets,
 		By: r.By, ByReturn: r.Return, Exempt: r.Exempt, Released: r.Released, Excused: r.Excused, Failed: r.Failed,
 	}
 }
 
 // RefOf builds a Ref from a decoded tag t and its encoding b.
-func RefOf(id mail.ID, due int64, t Tag, b []byte) Ref {
+func RefOf(id mail.ID, due int64, t ondisk.Tag, b []byte) Ref {
 	return Ref{
 		ID: id, Due: due, Tag: b, Created: t.Created, Attempts: t.Attempts, Notified: t.Notified, Multi: t.Multi,
 		By: t.By, Return: t.ByReturn, Exempt: t.Exempt, Released: t.Released, Excused: t.Excused, Failed: t.Failed,

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // Block is one reason why a message does not leave.
@@ -52,7 +53,7 @@ type Forecast struct {
 }
 
 // Forecast describes an entry. ref is its stored form, and note says who froze it, if anybody did.
-func (s *Scheduler) Forecast(name string, ref Ref, note *Note, now int64) (p Forecast, ok bool) {
+func (s *Scheduler) Forecast(name string, ref Ref, note *ondisk.Note, now int64) (p Forecast, ok bool) {
 	q := s.queues[name]
 	if q == nil {
 		return p, false
@@ -95,7 +96,7 @@ func (e *entry) line() *window {
 }
 
 // forecastEnd fills in p.End and p.Notice.
-func (d *deadlines) forecastEnd(q *queue, ref Ref, note *Note, now int64, p *Forecast) {
+func (d *deadlines) forecastEnd(q *queue, ref Ref, note *ondisk.Note, now int64, p *Forecast) {
 	e := entry{Ref: ref, queue: q}
 	if note != nil {
 		e.Created += max(now-note.At, 0) // the time it was frozen does not count
@@ -110,12 +111,12 @@ func (d *deadlines) forecastEnd(q *queue, ref Ref, note *Note, now int64, p *For
 }
 
 // blocks adds the freezes and rule holds that apply to a queue.
-func (f *freezes) blocks(q *queue, note *Note, p *Forecast) {
-	var n Note
+func (f *freezes) blocks(q *queue, note *ondisk.Note, p *Forecast) {
+	var n ondisk.Note
 	if note != nil {
 		n = *note
 	}
-	switch rule := RuleOf(q.key.Hold); {
+	switch rule := ondisk.RuleOf(q.key.Hold); {
 	case rule != "":
 		c := Cause{Wait: WaitRule, Name: rule, Reason: n.Reason, Text: "held by rule " + rule}
 		if c.Reason != "" {
@@ -129,13 +130,13 @@ func (f *freezes) blocks(q *queue, note *Note, p *Forecast) {
 		p.Blocks = append(p.Blocks, FrozenMessage(n))
 	}
 	if n, one := f.frozenQueues[q.name]; one {
-		p.Blocks = append(p.Blocks, FrozenQueue(QueueID(q.name), n))
+		p.Blocks = append(p.Blocks, FrozenQueue(ondisk.QueueID(q.name), n))
 	}
 	if st := q.pattern; st != nil {
 		p.Blocks = append(p.Blocks, queueBlock(st.Pattern.wait(), st.Note, st.Pattern.Flags()))
 	}
 	if n := f.outbound; n != nil && remote(q.hop) {
-		c := n.Cause(WaitOutbound, "outbound mail of the server is "+n.Text()+"; `node outbound enable` lets it go")
+		c := CauseOf(*n, WaitOutbound, "outbound mail of the server is "+n.Text()+"; `node outbound enable` lets it go")
 		p.Blocks = append(p.Blocks, c.Block(BlockOutbound, ""))
 	}
 }

@@ -6,43 +6,26 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
-
-// Note says who stopped something, when, and why.
-type Note struct {
-	By     string `json:"by,omitempty"`
-	Reason string `json:"reason,omitempty"`
-	At     int64  `json:"at"` // Unix ms
-}
-
-func (n Note) Text() string {
-	s := "frozen"
-	if n.By != "" {
-		s += " by " + n.By
-	}
-	if n.Reason != "" {
-		s += ": " + n.Reason
-	}
-	return s
-}
 
 // freezes records the queues and messages that administrators and rules have stopped.
 type freezes struct {
-	frozenQueues map[string]Note // by name; these queues are kept even when empty
+	frozenQueues map[string]ondisk.Note // by name; these queues are kept even when empty
 	patterns     []FreezePattern
-	outbound     *Note            // stops all mail but local delivery
+	outbound     *ondisk.Note     // stops all mail but local delivery
 	rules        map[string]int64 // when the hold of each rule ends (Unix ms), or 0 for no end
 }
 
 // Restore sets the freezes of the previous process. It must be called before queues are added.
-func (f *freezes) Restore(frozen map[string]Note, standing []FreezePattern, outbound *Note) {
+func (f *freezes) Restore(frozen map[string]ondisk.Note, standing []FreezePattern, outbound *ondisk.Note) {
 	maps.Copy(f.frozenQueues, frozen)
 	f.patterns = standing
 	f.outbound = outbound
 }
 
 // Freeze stops a queue. New messages stay in it, and deliveries in flight are finished.
-func (s *Scheduler) Freeze(key Key, hop mail.Hop, note Note, now int64) {
+func (s *Scheduler) Freeze(key ondisk.Key, hop mail.Hop, note ondisk.Note, now int64) {
 	name := key.Name()
 	s.frozenQueues[name] = note
 	s.AddQueue(key, hop, false, now)
@@ -63,7 +46,7 @@ func (s *Scheduler) Thaw(name string, now int64) bool {
 }
 
 // SetOutbound stops all mail that leaves this server. A nil note lets the mail go again.
-func (s *Scheduler) SetOutbound(stop *Note, now int64) {
+func (s *Scheduler) SetOutbound(stop *ondisk.Note, now int64) {
 	s.outbound = stop
 	for _, q := range s.queues.sorted() {
 		s.route(q, q.hop, now)
@@ -75,7 +58,7 @@ func (s *Scheduler) SetOutbound(stop *Note, now int64) {
 func (s *Scheduler) SetRules(holds map[string]int64, now int64) {
 	s.rules = maps.Clone(holds)
 	for _, q := range s.queues.sorted() {
-		if RuleOf(q.key.Hold) != "" {
+		if ondisk.RuleOf(q.key.Hold) != "" {
 			s.refresh(q, now)
 		}
 	}
@@ -83,7 +66,7 @@ func (s *Scheduler) SetRules(holds map[string]int64, now int64) {
 
 // holds reports whether a hold is in force, and until when (0: without an end).
 func (f *freezes) holds(hold string) (until int64, ok bool) {
-	if hold == HoldByHand {
+	if hold == ondisk.HoldByHand {
 		return 0, true
 	}
 	until, ok = f.rules[hold]
@@ -108,7 +91,7 @@ func (f *freezes) stoppedWhole(q *queue) bool {
 }
 
 // stop reports whether a queue or its messages are stopped, and returns the note if the queue itself is.
-func (f *freezes) stop(q *queue) (Note, bool) {
+func (f *freezes) stop(q *queue) (ondisk.Note, bool) {
 	if n, ok := f.frozenQueues[q.name]; ok {
 		return n, true
 	}
@@ -118,7 +101,7 @@ func (f *freezes) stop(q *queue) (Note, bool) {
 	if f.outbound != nil && remote(q.hop) {
 		return *f.outbound, true
 	}
-	return Note{}, q.key.Hold != ""
+	return ondisk.Note{}, q.key.Hold != ""
 }
 
 func (f *freezes) frozen(q *queue) bool {
@@ -149,7 +132,7 @@ func (f *freezes) explainFrozen(q *queue, i *Info) {
 		i.Pattern = q.pattern.Pattern.String()
 	}
 	const clocksStand = "; messages do not expire meanwhile"
-	switch rule := RuleOf(q.key.Hold); {
+	switch rule := ondisk.RuleOf(q.key.Hold); {
 	case rule != "" && !f.stoppedWhole(q):
 		c := Cause{Wait: WaitRule, Name: rule, Text: "the end of rule " + rule, Until: f.rules[q.key.Hold]}
 		if c.Until != 0 {
@@ -160,11 +143,11 @@ func (f *freezes) explainFrozen(q *queue, i *Info) {
 	case !f.stoppedWhole(q):
 		i.WaitFor(Cause{Wait: WaitMessage, Text: "`message thaw`"}, clocksStand)
 	case one:
-		i.WaitFor(note.Cause(WaitQueue, "`queue thaw`: "+note.Text()), goesOn)
+		i.WaitFor(CauseOf(note, WaitQueue, "`queue thaw`: "+note.Text()), goesOn)
 	case q.pattern != nil:
 		i.WaitFor(freezeOf(q.pattern.Pattern.wait(), note, q.pattern.Pattern.Flags()), goesOn)
 	default:
-		i.WaitFor(note.Cause(WaitOutbound, "`node outbound enable`: "+note.Text()), goesOn)
+		i.WaitFor(CauseOf(note, WaitOutbound, "`node outbound enable`: "+note.Text()), goesOn)
 	}
 }
 
@@ -239,10 +222,10 @@ func (l QueuePattern) Match(d mail.Destination, name string, hop mail.Hop) bool 
 // again whenever its next hop changes.
 type FreezePattern struct {
 	Pattern QueuePattern `json:"like"`
-	Note    Note         `json:"note"`
+	Note    ondisk.Note  `json:"note"`
 
 	// Match is supplied by the caller, because only the caller knows the display names of destinations.
-	Match func(Key, mail.Hop) bool `json:"-"`
+	Match func(ondisk.Key, mail.Hop) bool `json:"-"`
 }
 
 // matchPattern sets the first freeze pattern that matches the queue and its next hop.

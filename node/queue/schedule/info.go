@@ -6,6 +6,7 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // State is the state of a queue. The names are those of Exchange 2000.
@@ -86,8 +87,8 @@ type Info struct {
 	NextAttempt   time.Time // zero: none planned
 	Class         string
 	Connections   int
-	Window        int  // connections that the link may have now; see concurrency
-	Frozen        Note // who froze the queue and why; zero if its messages were frozen one by one
+	Window        int         // connections that the link may have now; see concurrency
+	Frozen        ondisk.Note // who froze the queue and why; zero if its messages were frozen one by one
 
 	Whole   bool   // the queue itself is frozen, so `queue thaw` releases it
 	Pattern string // the freeze pattern that stops the queue, in words; "": none does

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 func TestOnlyThePresentHostsCountAgainstAConnector(t *testing.T) {
@@ -26,7 +27,7 @@ func TestOnlyThePresentHostsCountAgainstAConnector(t *testing.T) {
 			conn := dialOf(t, s)
 			s.Take(conn, now)
 			for _, hop := range c.changes {
-				s.Reroute(func(Key) mail.Hop { return hop }, now)
+				s.Reroute(func(ondisk.Key) mail.Hop { return hop }, now)
 				s.SetHosts(hop.Connector, hop.Hosts, now)
 			}
 			degraded, breaks := false, false

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/quota"
 )
 
 // On a limited link, the next message of every client must be in memory, however much mail of others lies before it on disk.
@@ -73,7 +74,7 @@ func endOfQueue() Position { return Position{Due: math.MaxInt64} }
 
 // lane is the mail of one client in one queue.
 type lane struct {
-	client  Client
+	client  quota.Client
 	queue   *queue
 	waiting window
 	onDisk  stretch
@@ -87,7 +88,7 @@ type lane struct {
 // lanes divides a queue by client. While a queue has lanes, its cursor stays at the start.
 type lanes struct {
 	link     *link // the link in whose rotas the lanes stand
-	of       map[Client]*lane
+	of       map[quota.Client]*lane
 	unsorted stretch
 	hungry   []*lane  // lanes that may need a fill, in turn
 	after    Position // where the running fill began
@@ -125,7 +126,7 @@ func (s *Scheduler) arrange(q *queue) {
 
 // openLanes sorts the window into lanes. If a client is unknown or mail is on disk, the queue is read from its start.
 func (m *entries) openLanes(q *queue) {
-	q.lanes = &lanes{link: q.link, of: map[Client]*lane{}}
+	q.lanes = &lanes{link: q.link, of: map[quota.Client]*lane{}}
 	for _, e := range q.window.all() {
 		m.enterLane(e)
 		q.more = q.more || e.Client == 0

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // shared is a network whose hosts take time, around a scheduler with few connections:
@@ -30,7 +31,7 @@ type shared struct {
 
 // sharedHost is the other end of a link.
 type sharedHost struct {
-	key     Key
+	key     ondisk.Key
 	hop     mail.Hop
 	endless bool // there is always more for it
 	away    bool // it refuses connections
@@ -217,7 +218,7 @@ func drawShared(t *rapid.T) *shared {
 	w.limits = drawBounds(t)
 	w.s = NewScheduler(w.limits)
 	for i := range rapid.IntRange(1, 9).Draw(t, "links") {
-		k := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: fmt.Sprint(i)}, mail.Class{}, nil)
+		k := ondisk.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: fmt.Sprint(i)}, mail.Class{}, nil)
 		h := &sharedHost{key: k, endless: rapid.IntRange(0, 2).Draw(t, "endless") > 0, away: rapid.IntRange(0, 5).Draw(t, "away") == 0}
 		h.hop = mail.Hop{Kind: mail.HopMX, Domain: fmt.Sprint("d", rapid.IntRange(0, 3).Draw(t, "domain")), Connector: mail.GUID{byte(i)}}
 		switch rapid.IntRange(0, 5).Draw(t, "kind") {
@@ -316,7 +317,7 @@ func TestSmallLinkIsNotHeldUp(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := NewScheduler(c.limits)
-			link := func(i int) (Key, mail.Hop) {
+			link := func(i int) (ondisk.Key, mail.Hop) {
 				h := mail.Hop{Kind: mail.HopMX, Domain: "d0", Connector: mail.GUID{byte(i)}, VirtualServerName: "main"}
 				if !c.same {
 					h.Domain = fmt.Sprint("d", i)
@@ -634,7 +635,7 @@ func TestProblemsGoBehindOtherQueues(t *testing.T) {
 		fresh := 0
 		n := 0
 		for d := range rapid.IntRange(2, 12).Draw(t, "queues") {
-			k := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: fmt.Sprint(d)}, mail.Class{}, nil)
+			k := ondisk.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: fmt.Sprint(d)}, mail.Class{}, nil)
 			s.AddQueue(k, mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{"relay"}}, false, epoch)
 			ill := rapid.IntRange(0, 12).Draw(t, "failed before")
 			for i := range ill + rapid.IntRange(0, 12).Draw(t, "fresh") {
@@ -671,7 +672,7 @@ func TestProblemsGoBehindOtherQueues(t *testing.T) {
 func TestProblemsKeepToTheirPriority(t *testing.T) {
 	s := NewScheduler(alone(Limits{}, testPolicy))
 	for p := mail.PriorityLow; p <= mail.PriorityHigh; p++ {
-		k := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "x"}, mail.Class{Priority: p}, nil)
+		k := ondisk.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "x"}, mail.Class{Priority: p}, nil)
 		s.AddQueue(k, mail.Hop{Kind: mail.HopMX, Domain: "x"}, false, epoch)
 		for i := range 160 {
 			ref := Ref{ID: mail.ID{byte(p + 2), byte(i)}, Due: epoch, Created: epoch}
@@ -697,7 +698,7 @@ func TestFreezeLeavesTheRetryTime(t *testing.T) {
 	put(s, keyFor(0), hop, 1, epoch)
 	failed := s.nextID
 	s.Closed(failed, Ending{Err: "refused"}, epoch)
-	s.Freeze(keyFor(0), hop, Note{}, epoch)
+	s.Freeze(keyFor(0), hop, ondisk.Note{}, epoch)
 	put(s, keyFor(1), hop, 2, epoch)
 	if s.nextID != failed {
 		t.Error("mail of another queue has the host dialled before its time")

@@ -1,10 +1,14 @@
 package schedule
 
-import "github.com/postroad/postroad/node/mail"
+import (
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/node/queue/quota"
+)
 
 // Obstacles lists the deliberate delays that new mail for a queue would meet: a freeze, a schedule, a wait for ETRN, or a
 // provider's limit or refusal. The queue need not exist, and nothing is changed. who is empty if the client is not known.
-func (s *Scheduler) Obstacles(key Key, hop mail.Hop, who Identity, now int64) (texts []string) {
+func (s *Scheduler) Obstacles(key ondisk.Key, hop mail.Hop, who quota.Identity, now int64) (texts []string) {
 	q := &queue{key: key, name: key.Name(), hop: hop}
 	s.matchPattern(q)
 	var p Forecast

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/quota"
 )
 
 // RetryPolicy says when a virtual server tries again, and when it gives up.
@@ -210,7 +211,7 @@ type Senders struct {
 	// Bandwidths has the bytes per second of each connector that is limited.
 	Bandwidths map[mail.GUID]int64
 	// Accounts have the limits of the connectors of which this server is a bridgehead.
-	Accounts []Account
+	Accounts []quota.Account
 }
 
 func (a Senders) fill() Senders {
@@ -273,7 +274,7 @@ type policies struct {
 
 	accounts  []*site
 	accountOf map[mail.GUID]*site // by connector
-	counts    counts
+	counts    quota.Counts
 	// spareUntil maps a connector's name to the time until which its mail has the lifetime heldFor (Unix ms).
 	spareUntil map[string]int64
 	// heardUntil is the same for the holds of other servers; see exit_hold.go.

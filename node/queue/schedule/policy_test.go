@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // A virtual server with few connections keeps its own links waiting, and takes no idle
@@ -66,7 +67,7 @@ func TestOtherVirtualServerIsAnotherLink(t *testing.T) {
 	s.Commit(k.Name(), Ref{ID: mail.ID{1}, Due: 1, Created: 1}, 1)
 	old := s.Effects()[0].Conn
 	hop.VirtualServer = hasty
-	if moved := s.Reroute(func(Key) mail.Hop { return hop }, 2); moved != 1 {
+	if moved := s.Reroute(func(ondisk.Key) mail.Hop { return hop }, 2); moved != 1 {
 		t.Fatalf("%d queues moved", moved)
 	}
 	next := s.Effects()

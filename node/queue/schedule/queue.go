@@ -4,12 +4,13 @@ import (
 	"slices"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // queue is one final destination and class; doc.go has the invariants of its window.
 type queue struct {
 	name    string
-	key     Key
+	key     ondisk.Key
 	hop     mail.Hop
 	link    *link
 	pattern *FreezePattern // the freeze pattern that stops it; nil: none does
@@ -55,7 +56,7 @@ type queues map[string]*queue
 
 // AddQueue creates a queue, unless it exists. onDisk means that the spool may hold entries of it. Otherwise the caller must
 // follow with Reserve, because empty queues are removed.
-func (s *Scheduler) AddQueue(key Key, hop mail.Hop, onDisk bool, now int64) {
+func (s *Scheduler) AddQueue(key ondisk.Key, hop mail.Hop, onDisk bool, now int64) {
 	name := key.Name()
 	if q := s.queues[name]; q != nil {
 		if onDisk && !q.more { // a freeze created the queue before the spool was read

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"sort"
+
+	"github.com/postroad/postroad/node/queue/quota"
 )
 
 // One program in a loop must not use up the daily quota of all other clients. The last tenth of a daily limit is therefore a
@@ -18,15 +20,15 @@ import (
 
 // restraint holds back the mail of one client. It is kept for a day after its end, because the backlog is still leaving then.
 type restraint struct {
-	who   Identity
+	who   quota.Identity
 	until int64 // Unix ms
 	next  int   // recipients of the transaction that did not fit
 }
 
 // flight is a transaction that Admit has allowed and that has no reply yet.
 type flight struct {
-	who Identity
-	Use
+	who quota.Identity
+	quota.Use
 }
 
 // unreserved is the part of a daily limit that is open to every client. A limit below ten has no reserve.
@@ -36,7 +38,7 @@ func unreserved(limit int) int { return limit - limit/10 }
 func entersReserve(limit, all int) bool { return unreserved(limit) < limit && all > unreserved(limit) }
 
 // beyondShare returns the daily limit whose reserve a client would use with these amounts of its own and of all mail.
-func (a *account) beyondShare(own, all Use) hindrance {
+func (a *account) beyondShare(own, all quota.Use) hindrance {
 	switch {
 	case entersReserve(a.MessagesPerDay, all.Messages) && 2*own.Messages > a.MessagesPerDay:
 		return messagesUsedUp
@@ -47,41 +49,41 @@ func (a *account) beyondShare(own, all Use) hindrance {
 }
 
 // atWorst returns the use after one more transaction, if every other bridgehead has just sent as much as this one.
-func (a *account) atWorst(used, recent Use, recipients int) Use {
-	next := Use{Messages: 1, Recipients: a.piece(recipients)}
-	unheard := recent.plus(next)
-	return used.plus(next).plus(Use{Messages: (a.sharers - 1) * unheard.Messages, Recipients: (a.sharers - 1) * unheard.Recipients})
+func (a *account) atWorst(used, recent quota.Use, recipients int) quota.Use {
+	next := quota.Use{Messages: 1, Recipients: a.piece(recipients)}
+	unheard := recent.Plus(next)
+	return used.Plus(next).Plus(quota.Use{Messages: (a.sharers - 1) * unheard.Messages, Recipients: (a.sharers - 1) * unheard.Recipients})
 }
 
-func (a *account) allAtWorst(recipients int, at int64) Use {
-	return a.atWorst(a.counts.used(&a.Account, at-day), a.minute.since(at-minute).plus(a.flying), recipients)
+func (a *account) allAtWorst(recipients int, at int64) quota.Use {
+	return a.atWorst(a.counts.Used(&a.Account, at-day), a.minute.Since(at-minute).Plus(a.flying), recipients)
 }
 
 // shareHindrance returns the limit whose reserve would stop a transaction of a client at that time, if no other starts before.
-func (a *account) shareHindrance(who Identity, recipients int, at int64) hindrance {
+func (a *account) shareHindrance(who quota.Identity, recipients int, at int64) hindrance {
 	if !a.Reserve {
 		return unhindered
 	}
 	flying := a.flyingOf[who]
-	used, _ := a.counts.usedBy(&a.Account, who, at-day)
-	_, recent := a.counts.usedBy(&a.Account, who, at-minute)
-	if used.plus(flying).Messages == 0 {
+	used, _ := a.counts.UsedBy(&a.Account, who, at-day)
+	_, recent := a.counts.UsedBy(&a.Account, who, at-minute)
+	if used.Plus(flying).Messages == 0 {
 		return unhindered // a client that has sent nothing is not the busiest, however many recipients it has
 	}
-	return a.beyondShare(a.atWorst(used.plus(flying), recent.plus(flying), recipients), a.allAtWorst(recipients, at))
+	return a.beyondShare(a.atWorst(used.Plus(flying), recent.Plus(flying), recipients), a.allAtWorst(recipients, at))
 }
 
 // fly adds a transaction to those without a reply, or takes it out if its amounts are negative.
-func (a *account) fly(who Identity, u Use) {
-	a.flying = a.flying.plus(u)
-	a.flyingOf[who] = a.flyingOf[who].plus(u)
+func (a *account) fly(who quota.Identity, u quota.Use) {
+	a.flying = a.flying.Plus(u)
+	a.flyingOf[who] = a.flyingOf[who].Plus(u)
 	if a.flyingOf[who].Messages == 0 {
 		delete(a.flyingOf, who)
 	}
 }
 
 // restrain records that a client's next transaction does not fit its share. reviewRestraints must follow.
-func (a *account) restrain(who Identity, recipients int) {
+func (a *account) restrain(who quota.Identity, recipients int) {
 	if a.restraints[who.Client()] == nil {
 		a.restraints[who.Client()] = &restraint{}
 	}
@@ -94,7 +96,7 @@ func (a *account) findRestraints(now int64) {
 	if all := a.allAtWorst(1, now); a.beyondShare(all, all) == unhindered {
 		return
 	}
-	for _, who := range slices.Sorted(maps.Keys(a.counts.clients(&a.Account))) {
+	for _, who := range slices.Sorted(maps.Keys(a.counts.Clients(&a.Account))) {
 		if a.restraints[who.Client()] == nil && a.shareHindrance(who, 1, now) != unhindered {
 			a.restrain(who, 1)
 		}
@@ -135,7 +137,7 @@ func (s *Scheduler) reviewRestraints(st *site, now int64) {
 }
 
 // restraintOn returns the restraint of a client in a queue, even if it has ended. The result is nil if there is none.
-func (q *queue) restraintOn(client Client) *restraint {
+func (q *queue) restraintOn(client quota.Client) *restraint {
 	if q.account == nil {
 		return nil
 	}

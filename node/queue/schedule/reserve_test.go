@@ -1,9 +1,7 @@
 package schedule
 
 import (
-	"encoding/json"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -11,25 +9,27 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/node/queue/quota"
 )
 
 const (
-	script  Identity = "h192.0.2.1"
-	monitor Identity = "amonitor"
-	printer Identity = "h192.0.2.3"
+	script  quota.Identity = "h192.0.2.1"
+	monitor quota.Identity = "amonitor"
+	printer quota.Identity = "h192.0.2.3"
 )
 
-func withReserve(t rapid.TB, a Account, window int) *limitedConnector {
+func withReserve(t rapid.TB, a quota.Account, window int) *limitedConnector {
 	a.Key, a.Name, a.Connectors, a.Reserve, a.Self = "account", "the account", []mail.GUID{worldConnector}, true, mail.GUID{1}
-	c := newLimitedConnector(t, Senders{Accounts: []Account{a}}, false, Limits{Window: window})
-	c.identities = map[Client]Identity{}
-	for _, who := range []Identity{script, monitor, printer} {
+	c := newLimitedConnector(t, Senders{Accounts: []quota.Account{a}}, false, Limits{Window: window})
+	c.identities = map[quota.Client]quota.Identity{}
+	for _, who := range []quota.Identity{script, monitor, printer} {
 		c.identities[who.Client()] = who
 	}
 	return c
 }
 
-func (c *limitedConnector) flood(who Identity, messages int) {
+func (c *limitedConnector) flood(who quota.Identity, messages int) {
 	for range messages {
 		c.add(who.Client(), 0)
 	}
@@ -45,13 +45,13 @@ func (c *limitedConnector) waiting() (n int) {
 // quotaOracle keeps every message that has left, in elapsed time, and knows all that wait.
 type quotaOracle struct {
 	limit   int
-	cost    map[Client]int
-	sent    map[Client][]int64
-	waiting map[Client]int
+	cost    map[quota.Client]int
+	sent    map[quota.Client][]int64
+	waiting map[quota.Client]int
 }
 
 // allows reports whether a client's next message fits if all mail since a time counts.
-func (o *quotaOracle) allows(client Client, from int64) bool {
+func (o *quotaOracle) allows(client quota.Client, from int64) bool {
 	own, all := o.cost[client], o.cost[client]
 	for c, times := range o.sent {
 		for _, at := range times {
@@ -68,13 +68,13 @@ func (o *quotaOracle) allows(client Client, from int64) bool {
 
 func TestReserveAgainstOracle(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		o := &quotaOracle{limit: rapid.IntRange(20, 60).Draw(t, "limit"), cost: map[Client]int{}, sent: map[Client][]int64{}, waiting: map[Client]int{}}
-		a, most := Account{MessagesPerDay: o.limit}, 1
+		o := &quotaOracle{limit: rapid.IntRange(20, 60).Draw(t, "limit"), cost: map[quota.Client]int{}, sent: map[quota.Client][]int64{}, waiting: map[quota.Client]int{}}
+		a, most := quota.Account{MessagesPerDay: o.limit}, 1
 		if rapid.Bool().Draw(t, "recipients") {
-			a, most = Account{RecipientsPerDay: o.limit}, 3
+			a, most = quota.Account{RecipientsPerDay: o.limit}, 3
 		}
 		c := withReserve(t, a, rapid.SampledFrom([]int{4, 16, 1000}).Draw(t, "window"))
-		clients := []Identity{script, monitor, printer}
+		clients := []quota.Identity{script, monitor, printer}
 		for _, who := range clients {
 			o.cost[who.Client()] = rapid.IntRange(1, most).Draw(t, "cost")
 		}
@@ -99,7 +99,7 @@ func TestReserveAgainstOracle(t *testing.T) {
 			"time": func(t *rapid.T) {
 				c.run(rapid.SampledFrom([]int64{minute, 60 * minute, day / 2, day}).Draw(t, "ms"), nil)
 				// The account serves large messages first when it is nearly full, and frees its windows up to a grain late.
-				from := c.now - stepped - day - dayGrain - minute
+				from := c.now - stepped - day - quota.DayGrain - minute
 				used := c.s.Accounts(nil, c.now)[0].RecipientsPerDay
 				for client, n := range o.waiting {
 					if full := used.Limit > 0 && used.Used+most > used.Limit; n > 0 && !full && o.allows(client, from) {
@@ -126,7 +126,7 @@ func TestReserveAgainstOracle(t *testing.T) {
 }
 
 func TestSurplusWaitsQuietly(t *testing.T) {
-	c := withReserve(t, Account{MessagesPerDay: 2000}, 50)
+	c := withReserve(t, quota.Account{MessagesPerDay: 2000}, 50)
 	c.terms.Default.Retry = RetryPolicy{Expiration: 48 * time.Hour, DelayNotice: 12 * time.Hour}
 	c.restart()
 	c.noticed = func(r Ref) { t.Errorf("%s causes a delay notice", r.ID) }
@@ -158,8 +158,8 @@ func TestSurplusWaitsQuietly(t *testing.T) {
 	if !strings.HasPrefix(q.WaitingFor, why) || q.Restrained != script.String() || len(f.Blocks) != 1 || f.Blocks[0].Text != q.WaitingFor {
 		t.Errorf("the queue waits for %q, and a message on disk for %+v", q.WaitingFor, f.Blocks)
 	}
-	for who, want := range map[Identity]int{script: 1, monitor: 0, "": 1} {
-		if got := c.s.Obstacles(Key{}, c.hop(Key{}), who, c.now); len(got) != want {
+	for who, want := range map[quota.Identity]int{script: 1, monitor: 0, "": 1} {
+		if got := c.s.Obstacles(ondisk.Key{}, c.hop(ondisk.Key{}), who, c.now); len(got) != want {
 			t.Errorf("new mail of %q meets %q", who, got)
 		}
 	}
@@ -186,7 +186,7 @@ func TestSurplusLeavesWhenTheReserveEnds(t *testing.T) {
 		"higher limit": func(c *limitedConnector) { c.terms.Accounts[0].MessagesPerDay = 200 },
 		"no limits":    func(c *limitedConnector) { c.terms.Accounts = nil },
 	} {
-		c := withReserve(t, Account{MessagesPerDay: 100}, 4)
+		c := withReserve(t, quota.Account{MessagesPerDay: 100}, 4)
 		c.flood(script, 100)
 		c.run(60*minute, nil)
 		before := c.waiting()
@@ -203,7 +203,7 @@ func TestSurplusLeavesWhenTheReserveEnds(t *testing.T) {
 func TestBridgeheadsKeepTheReserveTogether(t *testing.T) {
 	var heads [2]*limitedConnector
 	for i := range heads {
-		c := withReserve(t, Account{MessagesPerDay: 1000, Peers: []mail.GUID{{byte(2 - i)}}, Senior: i, Silence: time.Minute}, 50)
+		c := withReserve(t, quota.Account{MessagesPerDay: 1000, Peers: []mail.GUID{{byte(2 - i)}}, Senior: i, Silence: time.Minute}, 50)
 		c.terms.Accounts[0].Self = mail.GUID{byte(1 + i)}
 		c.restart()
 		c.flood(script, 1000)
@@ -237,32 +237,17 @@ func TestBridgeheadsKeepTheReserveTogether(t *testing.T) {
 	}
 }
 
-func TestManyClientsDoNotHideTheBusiest(t *testing.T) {
-	var cu ClientUses
-	for i := range 5 * maxClients {
-		cu = cu.with(Identity("h"+strconv.Itoa(i)), Use{At: day, Messages: 1, Recipients: 1})
-		if i >= 2*maxClients {
-			cu = cu.with(script, Use{At: day, Messages: 1, Recipients: 1}).with(script, Use{At: day, Messages: 1, Recipients: 1})
-		}
-	}
-	var restored Count
-	file, _ := json.Marshal(Count{Clients: cu.busiest(ToldClients, day)})
-	if err := json.Unmarshal(file, &restored); err != nil || len(cu) != maxClients || restored.Clients[script].since(0).Messages != 6*maxClients {
-		t.Errorf("%d clients are kept, and the busiest are %v; %v", len(cu), restored.Clients, err)
-	}
-}
-
 func TestTimeThatABacklogNeeds(t *testing.T) {
 	for _, row := range []struct {
-		limits        Account
+		limits        quota.Account
 		sent, waiting int
 		want          time.Duration
 	}{
-		{Account{MessagesPerMinute: 30}, 0, 19_400, 19_400 * 2 * time.Second},
-		{Account{MessagesPerDay: 100}, 0, 100, 0},
-		{Account{MessagesPerDay: 100}, 0, 250, 48 * time.Hour},
-		{Account{MessagesPerDay: 100}, 100, 10, 0}, // others have used up the quota
-		{Account{MessagesPerDay: 100}, 100, 11, 23 * time.Hour},
+		{quota.Account{MessagesPerMinute: 30}, 0, 19_400, 19_400 * 2 * time.Second},
+		{quota.Account{MessagesPerDay: 100}, 0, 100, 0},
+		{quota.Account{MessagesPerDay: 100}, 0, 250, 48 * time.Hour},
+		{quota.Account{MessagesPerDay: 100}, 100, 10, 0}, // others have used up the quota
+		{quota.Account{MessagesPerDay: 100}, 100, 11, 23 * time.Hour},
 	} {
 		c := withReserve(t, row.limits, 50)
 		c.terms.Accounts[0].Reserve = false

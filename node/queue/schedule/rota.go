@@ -3,6 +3,8 @@ package schedule
 import (
 	"cmp"
 	"container/heap"
+
+	"github.com/postroad/postroad/node/queue/quota"
 )
 
 // On a limited connector the clients take turns, one message each, so that a long batch does not delay the mail of others.
@@ -14,7 +16,7 @@ func (l *link) limited() bool { return l.account != nil || l.line != nil }
 
 // share is the mail of one client in a rota. It is a heap of the client's lanes, and the lane with the oldest entry is first.
 type share struct {
-	client     Client
+	client     quota.Client
 	rota       *rota
 	lanes      []*lane
 	prev, next *share
@@ -79,7 +81,7 @@ func (sh *share) fresh(now int64) (found *entry) {
 
 // rota is a circular list of the clients that have waiting mail.
 type rota struct {
-	of    map[Client]*share
+	of    map[quota.Client]*share
 	first *share
 	// served says that first has had its turn. It moves to the end only at the next turn, so clients that come meanwhile go before it.
 	served bool
@@ -96,7 +98,7 @@ func (ln *lane) takePlace() {
 	sh := r.of[ln.client]
 	if sh == nil {
 		if r.of == nil {
-			r.of = map[Client]*share{}
+			r.of = map[quota.Client]*share{}
 		}
 		sh = &share{client: ln.client, rota: r}
 		r.of[ln.client] = sh
@@ -161,7 +163,7 @@ func (r *rota) shares(yield func(*share) bool) {
 }
 
 // others counts the clients with mail due, apart from one.
-func (r *rota) others(than Client, now int64) (n int) {
+func (r *rota) others(than quota.Client, now int64) (n int) {
 	for client, sh := range r.of {
 		if client != than && sh.front().at <= now {
 			n++
@@ -196,7 +198,7 @@ const mostJumps = 16
 // choosers is the order in which clients choose among the links that wait for a limit of a connector.
 type choosers struct {
 	round uint64
-	of    map[Client]chooser
+	of    map[quota.Client]chooser
 	// owed is a link whose message did not fit a limit on recipients. It goes next, or smaller messages would use up the room forever.
 	owed *link
 }
@@ -264,4 +266,4 @@ func (c *choosers) choose(links []*link, eligible func(*link) bool, now int64) (
 	return best
 }
 
-func newChoosers() *choosers { return &choosers{of: map[Client]chooser{}} }
+func newChoosers() *choosers { return &choosers{of: map[quota.Client]chooser{}} }

@@ -11,6 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/node/queue/quota"
 )
 
 // limitedConnector is a scheduler with one limited connector, its disk and its connections, in virtual time.
@@ -24,8 +26,8 @@ type limitedConnector struct {
 	n     uint64
 
 	disk       map[string][]Ref
-	recipients map[Client]int // of each message of a client; the default is 1
-	identities map[Client]Identity
+	recipients map[quota.Client]int // of each message of a client; the default is 1
+	identities map[quota.Client]quota.Identity
 	refused    int // messages that Admit has sent back
 	expired    int
 	busy       map[ConnID]transfer
@@ -45,16 +47,16 @@ const transferTime = 300
 
 // kindsOfLimit has each limit of a connector. A message takes one turn of two seconds at most, until the day's limit is reached.
 func kindsOfLimit() map[string]Senders {
-	account := func(a Account) Senders {
+	account := func(a quota.Account) Senders {
 		a.Key = "account"
 		a.Connectors = []mail.GUID{worldConnector}
-		return Senders{Accounts: []Account{a}}
+		return Senders{Accounts: []quota.Account{a}}
 	}
 	return map[string]Senders{
-		"minute":      account(Account{MessagesPerMinute: 30}),
-		"connections": account(Account{Connections: 1}),
-		"messages":    account(Account{MessagesPerDay: 50}),
-		"recipients":  account(Account{RecipientsPerDay: 50}),
+		"minute":      account(quota.Account{MessagesPerMinute: 30}),
+		"connections": account(quota.Account{Connections: 1}),
+		"messages":    account(quota.Account{MessagesPerDay: 50}),
+		"recipients":  account(quota.Account{RecipientsPerDay: 50}),
 		"bandwidth":   {Bandwidths: map[mail.GUID]int64{worldConnector: 50 << 10}},
 	}
 }
@@ -80,13 +82,13 @@ func (c *limitedConnector) restart() {
 	c.s.Remember(m, c.now)
 	c.s.Start(c.now)
 	for _, name := range slices.Sorted(maps.Keys(c.disk)) {
-		k, _ := ParseName(name)
+		k, _ := ondisk.ParseName(name)
 		c.s.AddQueue(k, c.hop(k), true, c.now)
 	}
 	c.perform()
 }
 
-func (c *limitedConnector) hop(k Key) mail.Hop {
+func (c *limitedConnector) hop(k ondisk.Key) mail.Hop {
 	if c.mx {
 		return mail.Hop{Kind: mail.HopMX, Domain: k.Destination.Domain, Connector: worldConnector}
 	}
@@ -94,9 +96,9 @@ func (c *limitedConnector) hop(k Key) mail.Hop {
 }
 
 // add queues a message, but performs no effect.
-func (c *limitedConnector) add(client Client, domain int) Taken {
+func (c *limitedConnector) add(client quota.Client, domain int) Taken {
 	c.n++
-	k := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "d" + strconv.Itoa(domain)}, mail.Class{}, nil)
+	k := ondisk.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "d" + strconv.Itoa(domain)}, mail.Class{}, nil)
 	r := Ref{Due: c.now, Created: c.now, Client: client}
 	name := k.Name()
 	binary.BigEndian.PutUint64(r.ID[8:], c.n)
@@ -224,7 +226,7 @@ func (c *limitedConnector) run(ms int64, done func() bool) {
 }
 
 // wait queues a message and returns how long it waits (ms), and how many others are sent meanwhile.
-func (c *limitedConnector) wait(client Client, domain int, meanwhile func()) (ms int64, others int) {
+func (c *limitedConnector) wait(client quota.Client, domain int, meanwhile func()) (ms int64, others int) {
 	alarm := c.add(client, domain).Ref
 	began := c.now
 	left := false
@@ -247,10 +249,10 @@ func (c *limitedConnector) wait(client Client, domain int, meanwhile func()) (ms
 // turnOracle knows all waiting mail, and judges each message that leaves.
 type turnOracle struct {
 	t       rapid.TB
-	waiting map[Client][]Taken
+	waiting map[quota.Client][]Taken
 	mx      bool
 	// passed counts, for each waiting client, the messages of each other client since it came or last sent.
-	passed map[Client]map[Client]int
+	passed map[quota.Client]map[quota.Client]int
 }
 
 func (o *turnOracle) sent(queue string, r Ref) {
@@ -273,7 +275,7 @@ func (o *turnOracle) sent(queue string, r Ref) {
 			o.t.Fatalf("client %d sends %d messages while client %d waits", r.Client, most+1, other)
 		}
 		if o.passed[other] == nil {
-			o.passed[other] = map[Client]int{}
+			o.passed[other] = map[quota.Client]int{}
 		}
 		o.passed[other][r.Client]++
 	}
@@ -284,11 +286,11 @@ func TestClientsTakeTurnsAndKeepTheirOrder(t *testing.T) {
 		kind := rapid.SampledFrom(slices.Sorted(maps.Keys(kindsOfLimit()))).Draw(t, "limit")
 		mx := kind == "minute" && rapid.Bool().Draw(t, "mx") // under other limits a link sends several messages in its turn
 		c := newLimitedConnector(t, kindsOfLimit()[kind], mx, Limits{Window: rapid.SampledFrom([]int{4, 16, 1000}).Draw(t, "window")})
-		o := &turnOracle{t, map[Client][]Taken{}, mx, map[Client]map[Client]int{}}
+		o := &turnOracle{t, map[quota.Client][]Taken{}, mx, map[quota.Client]map[quota.Client]int{}}
 		c.sent = o.sent
 		t.Repeat(map[string]func(*rapid.T){
 			"mail": func(t *rapid.T) {
-				client := Client(rapid.IntRange(2, 7).Draw(t, "client"))
+				client := quota.Client(rapid.IntRange(2, 7).Draw(t, "client"))
 				domains := rapid.IntRange(1, 4).Draw(t, "domains")
 				for i := range rapid.SampledFrom([]int{1, 1, 3, 40}).Draw(t, "messages") {
 					o.waiting[client] = append(o.waiting[client], c.add(client, (i+int(client))%domains))
@@ -341,7 +343,7 @@ func TestTurnsNeedLittleMemory(t *testing.T) {
 	for _, row := range []struct{ clients, mostHeld int }{{1, 1100}, {3000, 20_000}} {
 		c := newLimitedConnector(t, kindsOfLimit()["minute"], false, Limits{})
 		for i := range waiting {
-			c.add(Client(3+i%row.clients), 0)
+			c.add(quota.Client(3+i%row.clients), 0)
 		}
 		for _, meanwhile := range []func(){func() {}, c.restart} {
 			c.read = 0
@@ -360,9 +362,9 @@ func TestMoreClientsThanLanes(t *testing.T) {
 	const held = 500
 	c := newLimitedConnector(t, kindsOfLimit()["connections"], false, Limits{Held: held})
 	for i := range 6000 {
-		c.add(Client(3+i%2000), 0)
+		c.add(quota.Client(3+i%2000), 0)
 	}
-	last := map[Client]mail.ID{}
+	last := map[quota.Client]mail.ID{}
 	c.sent = func(_ string, r Ref) {
 		if r.ID.Compare(last[r.Client]) <= 0 {
 			t.Fatalf("client %d sends %s after %s", r.Client, r.ID, last[r.Client])
@@ -379,7 +381,7 @@ func TestManyRecipientsDoNotStarve(t *testing.T) {
 	const scanner, list = 2, 3
 	for _, mx := range []bool{false, true} {
 		c := newLimitedConnector(t, kindsOfLimit()["recipients"], mx, Limits{})
-		c.recipients = map[Client]int{list: 40}
+		c.recipients = map[quota.Client]int{list: 40}
 		for range 48 { // room will come back one recipient at a time
 			c.add(scanner, 0)
 			c.run(day/50, nil)
@@ -419,7 +421,7 @@ func TestDelayNoticesBehindAShutLink(t *testing.T) {
 		c.terms.Default.Retry.DelayNotice = notice
 		c.restart()
 		for i := range clients + batch {
-			c.add(Client(2+min(i, clients)), 0)
+			c.add(quota.Client(2+min(i, clients)), 0)
 			c.run(minute, nil)
 		}
 		if row.restart {
@@ -442,7 +444,7 @@ func TestDelayNoticesBehindAShutLink(t *testing.T) {
 func TestClientsChooseOnlyLinksThatCanConnect(t *testing.T) {
 	c := newLimitedConnector(t, kindsOfLimit()["minute"], true, Limits{Connections: 1})
 	for i := range 500 {
-		c.add(Client(2+i%3), i)
+		c.add(quota.Client(2+i%3), i)
 	}
 	// The first message never ends, so it keeps the only connection of the virtual server while the account has room again.
 	c.s.Tick(c.now + minute)
@@ -477,7 +479,7 @@ func TestTurnsAfterAClockStep(t *testing.T) {
 		c.now += day
 		for range 2 {
 			for i := range 100 {
-				c.add(Client(2+i%3), 0)
+				c.add(quota.Client(2+i%3), 0)
 			}
 			c.now += by / 2
 			c.s.ClockStep(by/2, c.now)
@@ -505,7 +507,7 @@ func TestWhoIsOneClient(t *testing.T) {
 	for i, group := range groups {
 		for j, others := range groups {
 			for _, env := range group {
-				if same := ClientOf(&env) == ClientOf(&others[0]); same != (i == j) {
+				if same := quota.ClientOf(&env) == quota.ClientOf(&others[0]); same != (i == j) {
 					t.Errorf("groups %d and %d are one client: %v", i, j, same)
 				}
 			}

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/node/queue/quota"
 )
 
 // Scheduler decides which message goes over which connection and when. It is
@@ -28,10 +30,10 @@ func NewScheduler(all Senders) *Scheduler {
 	s := &Scheduler{
 		effects: out,
 		deadlines: deadlines{policies: policies{
-			effects: out, senders: all, by: map[mail.GUID]*sender{}, counts: counts{heard: map[mail.GUID]int64{}},
+			effects: out, senders: all, by: map[mail.GUID]*sender{}, counts: quota.Counts{Heard: map[mail.GUID]int64{}},
 			spareUntil: map[string]int64{}, heardUntil: map[string]int64{}, streaks: map[string]*Streak{},
 		}},
-		freezes:     freezes{frozenQueues: map[string]Note{}},
+		freezes:     freezes{frozenQueues: map[string]ondisk.Note{}},
 		connections: connections{effects: out, node: connLimit{max: all.Connections}, links: map[string]*link{}, conns: map[ConnID]*conn{}, judges: map[mail.GUID]*judged{}, traffic: map[mail.GUID]traffic{}},
 		entries:     entries{effects: out, queues: queues{}, limits: all.Default.Limits, least: leastWindow, multi: map[mail.ID][]*entry{}},
 	}
@@ -71,7 +73,7 @@ func (s *Scheduler) Tick(now int64) {
 // Reroute asks for the next hop of every queue again, and moves queues whose hop changed to
 // another link, without touching their messages. What is in flight finishes where it is. It
 // returns how many queues moved.
-func (s *Scheduler) Reroute(hop func(Key) mail.Hop, now int64) int {
+func (s *Scheduler) Reroute(hop func(ondisk.Key) mail.Hop, now int64) int {
 	moved := 0
 	for _, q := range s.queues.sorted() {
 		if s.route(q, q.nextHop(hop), now) {

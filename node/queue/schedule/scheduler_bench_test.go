@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // A change of the map asks for every queue; no message may be touched.
 func BenchmarkReroute(b *testing.B) {
 	s := NewScheduler(alone(Limits{}, RetryPolicy{}))
 	for i := range 5000 {
-		k := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: fmt.Sprintf("d%d", i)}, mail.Class{}, nil)
+		k := ondisk.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: fmt.Sprintf("d%d", i)}, mail.Class{}, nil)
 		s.AddQueue(k, mail.Hop{}, false, 1)
 		for n := range 20 {
 			ref := Ref{ID: mail.ID{byte(i >> 8), byte(i), byte(n)}, Due: 1, Created: 1}
@@ -24,7 +25,7 @@ func BenchmarkReroute(b *testing.B) {
 		if i%2 == 0 {
 			hop = mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{"relay:25"}}
 		}
-		s.Reroute(func(Key) mail.Hop { return hop }, 2)
+		s.Reroute(func(ondisk.Key) mail.Hop { return hop }, 2)
 		s.Effects()
 	}
 }

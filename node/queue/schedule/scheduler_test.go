@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // No entry is lost, none is in flight twice, none leaves that is frozen or was not asked for, no time
@@ -73,7 +74,7 @@ func TestPriorities(t *testing.T) {
 	s := NewScheduler(alone(Limits{}, testPolicy))
 	hop := mail.Hop{Kind: mail.HopMX, Domain: "x"}
 	for _, p := range []mail.Priority{mail.PriorityLow, mail.PriorityNormal, mail.PriorityHigh} {
-		k := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "x"}, mail.Class{Priority: p}, nil)
+		k := ondisk.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "x"}, mail.Class{Priority: p}, nil)
 		s.AddQueue(k, hop, false, 1)
 		for i := range 160 {
 			ref := Ref{ID: mail.ID{byte(p + 2), byte(i)}, Due: 1, Created: 1}
@@ -193,7 +194,7 @@ func TestIdleConnectionMakesRoom(t *testing.T) {
 func TestRerouteMovesWhatChanged(t *testing.T) {
 	s := NewScheduler(alone(Limits{}, RetryPolicy{}))
 	hops := map[string]string{"a": "one", "b": "one", "c": "two"}
-	hopOf := func(k Key) mail.Hop {
+	hopOf := func(k ondisk.Key) mail.Hop {
 		name := hops[k.Destination.Domain]
 		if name == "" {
 			return mail.Hop{Kind: mail.HopUnreachable}
@@ -202,7 +203,7 @@ func TestRerouteMovesWhatChanged(t *testing.T) {
 	}
 	n := byte(0)
 	for domain := range hops {
-		k := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: domain}, mail.Class{}, nil)
+		k := ondisk.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: domain}, mail.Class{}, nil)
 		s.AddQueue(k, hopOf(k), false, 1)
 		for range 100 {
 			n++

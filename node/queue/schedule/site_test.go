@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 func TestMostSpecificRule(t *testing.T) {
@@ -127,7 +128,7 @@ func TestTriggeredMailOutlastsPauses(t *testing.T) {
 	w := newInternet(t, withSites(SiteRule{MX: AnyMX, PerHour: 2}))
 	w.hop.Options.Remote = true
 	w.mail("1.a", 3)
-	w.Trigger(func(Key, mail.Hop) bool { return true }, w.now)
+	w.Trigger(func(ondisk.Key, mail.Hop) bool { return true }, w.now)
 	w.finish(61 * minute)
 }
 

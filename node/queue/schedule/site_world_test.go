@@ -10,6 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/node/queue/quota"
 )
 
 // internet runs the connections of a scheduler and notes what the hosts see. The domain
@@ -48,7 +50,7 @@ func newInternet(t rapid.TB, all Senders) *internet {
 }
 
 func (w *internet) mail(domain string, n int) (queue string) {
-	key := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: domain}, mail.Class{}, nil)
+	key := ondisk.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: domain}, mail.Class{}, nil)
 	w.hop.Kind = mail.HopMX
 	w.hop.Domain = domain
 	for range n {
@@ -56,7 +58,7 @@ func (w *internet) mail(domain string, n int) (queue string) {
 		id := mail.ID{byte(w.queued >> 16), byte(w.queued >> 8), byte(w.queued)}
 		w.AddQueue(key, w.hop, false, w.now)
 		w.Reserve(key.Name(), id)
-		w.Commit(key.Name(), Ref{ID: id, Due: w.now, Created: w.now, Client: NoClient}, w.now)
+		w.Commit(key.Name(), Ref{ID: id, Due: w.now, Created: w.now, Client: quota.NoClient}, w.now)
 	}
 	return key.Name()
 }

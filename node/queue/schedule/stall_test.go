@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 func TestAConnectionThatFailsLateHasStalled(t *testing.T) {
@@ -52,7 +53,7 @@ func TestOnlyABetterWayBreaksAStalledTransfer(t *testing.T) {
 					}
 				}
 				if verdict != mail.Sound && !c.noSpare {
-					s.Reroute(func(Key) mail.Hop { return spare }, now)
+					s.Reroute(func(ondisk.Key) mail.Hop { return spare }, now)
 				}
 			}
 			if verdict != c.want || broken != c.breaks {

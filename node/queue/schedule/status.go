@@ -9,6 +9,7 @@ import (
 
 	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // List describes all queues, by name. Messages counts only what is in memory.
@@ -32,11 +33,11 @@ func (s *Scheduler) Info(name string, now int64) (i Info, ok bool) {
 func (s *Scheduler) info(q *queue, now int64) Info {
 	l := q.link
 	i := Info{
-		Name: q.name, ID: QueueID(q.name), Kind: KindOf(q.key.Destination, q.hop), Opening: l.opening(now),
+		Name: q.name, ID: ondisk.QueueID(q.name), Kind: KindOf(q.key.Destination, q.hop), Opening: l.opening(now),
 		retries: s.retriesOf(q), More: q.more, Destination: q.key.Destination,
 		NextHop: q.hop.Name, HopKind: q.hop.Kind, Connector: q.hop.ConnectorName, VirtualServer: q.hop.VirtualServerName,
 		State: Ready, Messages: int64(len(q.refs)),
-		LastError: q.lastErr, Class: ClassText(q.key.Class), Connections: len(l.conns), Window: min(l.concurrency.window, l.perLink()),
+		LastError: q.lastErr, Class: ondisk.ClassText(q.key.Class), Connections: len(l.conns), Window: min(l.concurrency.window, l.perLink()),
 		LastAttempt: mail.TimeOf(l.lastTry), LastHost: l.lastHost, Remote: remote(q.hop),
 	}
 	if oldest := q.since(); oldest != 0 {
@@ -176,8 +177,8 @@ const StoppedText = "stopped by an administrator"
 type DelayReason struct {
 	Status mail.Status
 	Text   string
-	Tried  int64 // when its next hop was last tried, Unix ms; 0: never, or not known
-	Note   *Note // set if the queue is frozen
+	Tried  int64        // when its next hop was last tried, Unix ms; 0: never, or not known
+	Note   *ondisk.Note // set if the queue is frozen
 }
 
 // returnText says why mail waits that came back, see [ReturnDelay].

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 var testPolicy = RetryPolicy{
@@ -33,6 +34,6 @@ var pulled = mail.Hop{
 	Options: mail.HopOptions{Remote: true},
 }
 
-func forDomain(d string) func(Key, mail.Hop) bool {
-	return func(k Key, h mail.Hop) bool { return h.Options.Remote && k.Destination.Domain == d }
+func forDomain(d string) func(ondisk.Key, mail.Hop) bool {
+	return func(k ondisk.Key, h mail.Hop) bool { return h.Options.Remote && k.Destination.Domain == d }
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // A remote-triggered connector sends only when the other side asks for the mail of a domain with ETRN, ATRN or TURN. One
@@ -30,7 +31,7 @@ func (q *queue) linkKey(hop mail.Hop) string {
 }
 
 // Trigger handles ETRN (RFC 1985): it opens the links of the matching queues, and returns the names of those queues.
-func (s *Scheduler) Trigger(match func(Key, mail.Hop) bool, now int64) (names []string) {
+func (s *Scheduler) Trigger(match func(ondisk.Key, mail.Hop) bool, now int64) (names []string) {
 	// An earlier request that never got a connection is over.
 	for _, k := range slices.Sorted(maps.Keys(s.links)) {
 		if l := s.links[k]; l != nil && l.triggered && len(l.conns) == 0 && l.forcedUntil <= now {
@@ -78,7 +79,7 @@ func (s *Scheduler) endTrigger(l *link, now int64) {
 
 // Adopt sends the mail of matching queues over a connection that the other side opened. It
 // returns one EffectDial for each next hop of such queues; call Closed for each as usual.
-func (s *Scheduler) Adopt(match func(Key, mail.Hop) bool, now int64) []Effect {
+func (s *Scheduler) Adopt(match func(ondisk.Key, mail.Hop) bool, now int64) []Effect {
 	if s.closed {
 		return nil
 	}
@@ -115,7 +116,7 @@ func (s *Scheduler) Adopt(match func(Key, mail.Hop) bool, now int64) []Effect {
 }
 
 // Offers reports whether a matching queue has mail to send.
-func (s *Scheduler) Offers(match func(Key, mail.Hop) bool) bool {
+func (s *Scheduler) Offers(match func(ondisk.Key, mail.Hop) bool) bool {
 	for _, q := range s.queues {
 		stopped := s.closed || q.key.Held || s.frozen(q)
 		if !stopped && len(q.refs) > 0 && match(q.key, q.hop) {
@@ -126,7 +127,7 @@ func (s *Scheduler) Offers(match func(Key, mail.Hop) bool) bool {
 }
 
 // Withheld reports whether a matching queue with mail is stopped by an administrator.
-func (s *Scheduler) Withheld(match func(Key, mail.Hop) bool) bool {
+func (s *Scheduler) Withheld(match func(ondisk.Key, mail.Hop) bool) bool {
 	for _, q := range s.queues {
 		hasMail := len(q.refs) > 0 || q.more || q.filling
 		if hasMail && s.stoppedWhole(q) && match(q.key, q.hop) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 const epoch = int64(1_000_000)
@@ -24,7 +25,7 @@ func TestWatchdogHearsContent(t *testing.T) {
 	}
 }
 
-func put(s *Scheduler, k Key, hop mail.Hop, n byte, now int64) Ref {
+func put(s *Scheduler, k ondisk.Key, hop mail.Hop, n byte, now int64) Ref {
 	ref := Ref{ID: mail.ID{n}, Created: now, Due: now}
 	s.AddQueue(k, hop, false, now)
 	s.Reserve(k.Name(), ref.ID)
@@ -163,7 +164,7 @@ func TestWatchLeavesTheWaitingAlone(t *testing.T) {
 // and gets no more.
 func TestDoubtedHostThatAnswers(t *testing.T) {
 	s := NewScheduler(alone(Limits{PerLink: 1}, testPolicy))
-	k := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "x"}, mail.Class{}, nil)
+	k := ondisk.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "x"}, mail.Class{}, nil)
 	s.AddQueue(k, mail.Hop{Kind: mail.HopNode, Name: "n"}, false, 1)
 	for i := range 3 {
 		ref := Ref{ID: mail.ID{byte(i)}, Due: 1, Created: 1}
@@ -261,7 +262,7 @@ func TestAnswers(t *testing.T) {
 func TestLinkThatRoutingLeft(t *testing.T) {
 	for name, back := range map[string]func(*Scheduler){
 		"routing returns": func(s *Scheduler) {
-			s.Reroute(func(Key) mail.Hop { return mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{"b"}} }, epoch+1)
+			s.Reroute(func(ondisk.Key) mail.Hop { return mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{"b"}} }, epoch+1)
 		},
 		"nothing happens": func(*Scheduler) {},
 	} {

@@ -9,6 +9,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/node/queue/quota"
 )
 
 // world is a disk and a network around a scheduler, for property tests: the
@@ -81,7 +83,7 @@ func (w *world) limit() {
 		w.limited = true
 	}
 	if rapid.IntRange(0, 2).Draw(w.t, "account") == 0 {
-		all.Accounts = []Account{{Key: "account", Connectors: []mail.GUID{worldConnector}, Connections: 2, MessagesPerMinute: 30}}
+		all.Accounts = []quota.Account{{Key: "account", Connectors: []mail.GUID{worldConnector}, Connections: 2, MessagesPerMinute: 30}}
 		w.limited = true
 	}
 	w.s.SetSenders(all, w.now)
@@ -98,18 +100,18 @@ func worldHop(n int) mail.Hop {
 }
 
 // worldClient gives three messages in four to one client, so that its lanes overflow.
-func worldClient(id mail.ID) Client {
+func worldClient(id mail.ID) quota.Client {
 	if id[14]%4 != 0 {
 		return 2
 	}
-	return Client(3 + id[14]/4%3)
+	return quota.Client(3 + id[14]/4%3)
 }
 
-func keyFor(d int) Key {
-	return KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "d" + strconv.Itoa(d)}, mail.Class{Priority: mail.Priority(d%3 - 1)}, nil)
+func keyFor(d int) ondisk.Key {
+	return ondisk.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "d" + strconv.Itoa(d)}, mail.Class{Priority: mail.Priority(d%3 - 1)}, nil)
 }
 
-func (w *world) hopOf(k Key) mail.Hop {
+func (w *world) hopOf(k ondisk.Key) mail.Hop {
 	d, _ := strconv.Atoi(k.Destination.Domain[1:])
 	return w.hops[d]
 }
@@ -461,7 +463,7 @@ func (w *world) reroute() {
 func (w *world) ask() {
 	d := rapid.IntRange(0, destinations-1).Draw(w.t, "asked for")
 	w.forgetClocks()
-	for _, name := range w.s.Trigger(func(k Key, h mail.Hop) bool { return h.Options.Remote && k.Destination == keyFor(d).Destination }, w.now) {
+	for _, name := range w.s.Trigger(func(k ondisk.Key, h mail.Hop) bool { return h.Options.Remote && k.Destination == keyFor(d).Destination }, w.now) {
 		w.asked[name] = true
 		for id := range w.disk[name] {
 			w.hurried[entryName(name, id)] = true
@@ -504,10 +506,10 @@ func (w *world) advance(ms int64) {
 
 // What an administrator does in the world of the property tests.
 
-const worldRule = ruleHold + "r"
+var worldRule = ondisk.RuleHold("r")
 
-func keyNamed(t *rapid.T, name string) Key {
-	k, err := ParseName(name)
+func keyNamed(t *rapid.T, name string) ondisk.Key {
+	k, err := ondisk.ParseName(name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -552,7 +554,7 @@ func (w *world) freeze() {
 	name := w.pick()
 	k := keyNamed(w.t, name)
 	w.frozen[name] = true
-	w.s.Freeze(k, w.hopOf(k), Note{By: "test"}, w.now)
+	w.s.Freeze(k, w.hopOf(k), ondisk.Note{By: "test"}, w.now)
 	w.effects()
 }
 
@@ -572,9 +574,9 @@ func (w *world) thaw() {
 func (w *world) setOutbound() {
 	w.outbound = !w.outbound
 	w.forgetClocks()
-	var stop *Note
+	var stop *ondisk.Note
 	if w.outbound {
-		stop = &Note{By: "test"}
+		stop = &ondisk.Note{By: "test"}
 	}
 	w.s.SetOutbound(stop, w.now)
 	w.effects()
@@ -586,7 +588,7 @@ func (w *world) setLike() {
 	w.forgetClocks()
 	var list []FreezePattern
 	if w.like {
-		list = []FreezePattern{{Match: func(k Key, _ mail.Hop) bool { return k.Class.Priority == mail.PriorityHigh }}}
+		list = []FreezePattern{{Match: func(k ondisk.Key, _ mail.Hop) bool { return k.Class.Priority == mail.PriorityHigh }}}
 	}
 	w.s.SetFreezePatterns(list, w.now)
 	w.effects()
@@ -605,10 +607,10 @@ func (w *world) setRule() {
 // worldOrder is an administrator's order for one entry.
 type worldOrder struct{ verb, hold, host string }
 
-func (o *worldOrder) Revocable() bool { return o.verb == "freeze" && o.hold == HoldByHand }
+func (o *worldOrder) Revocable() bool { return o.verb == "freeze" && o.hold == ondisk.HoldByHand }
 
 // to is the queue of the entry afterwards.
-func (o *worldOrder) to(k Key) Key {
+func (o *worldOrder) to(k ondisk.Key) ondisk.Key {
 	switch o.verb {
 	case "freeze":
 		if k.Hold == "" {
@@ -631,7 +633,7 @@ func (w *world) order() {
 	id := rapid.SampledFrom(ids).Draw(w.t, "message")
 	o := &worldOrder{
 		verb: rapid.SampledFrom([]string{"freeze", "thaw", "delete", "redirect"}).Draw(w.t, "verb"),
-		hold: rapid.SampledFrom([]string{HoldByHand, worldRule}).Draw(w.t, "hold"),
+		hold: rapid.SampledFrom([]string{ondisk.HoldByHand, worldRule}).Draw(w.t, "hold"),
 	}
 	if rapid.Bool().Draw(w.t, "host") {
 		o.host = "other.example:25"
@@ -686,7 +688,7 @@ func (w *world) carryOut(i int) {
 }
 
 // move puts an entry into another queue, sometimes only a part of it.
-func (w *world) move(from string, to Key, ref Ref) {
+func (w *world) move(from string, to ondisk.Key, ref Ref) {
 	for {
 		w.s.AddQueue(to, w.hopOf(to), false, w.now)
 		if w.s.Reserve(to.Name(), ref.ID) {
@@ -738,7 +740,7 @@ func (w *world) letGo() {
 	w.effects()
 	// Those that were frozen one by one, wherever they are.
 	for _, name := range slices.Sorted(maps.Keys(w.disk)) {
-		if keyNamed(w.t, name).Hold != HoldByHand {
+		if keyNamed(w.t, name).Hold != ondisk.HoldByHand {
 			continue
 		}
 		for _, id := range slices.SortedFunc(maps.Keys(w.disk[name]), mail.ID.Compare) {
@@ -806,7 +808,7 @@ func (w *world) check() {
 	}
 }
 
-func willBeRead(q *queue, p Position, c Client) bool {
+func willBeRead(q *queue, p Position, c quota.Client) bool {
 	if q.lanes == nil {
 		return q.more && p.Compare(q.cursor) > 0
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/linkstate/sim"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/node/route"
 )
@@ -128,7 +130,7 @@ func (o *office) follow() {
 }
 
 // hop routes a queue. An old server passes the marks of a detour on, but does not read them.
-func (o *office) hop(k schedule.Key) mail.Hop {
+func (o *office) hop(k ondisk.Key) mail.Hop {
 	if o.old {
 		k.Visited = slices.DeleteFunc(slices.Clone(k.Visited), func(g mail.GUID) bool {
 			return g == mail.NoDetour() || slices.Contains(o.exits, linkstate.GUID(g))
@@ -163,15 +165,15 @@ func (o *office) accept(m stored) {
 	binary.BigEndian.PutUint64(id[:], o.copies)
 	o.spool[id] = &m
 	o.do(func(now int64) {
-		ref := schedule.Ref{ID: id, Due: now, Created: m.written.UnixMilli(), Client: schedule.NoClient, Size: m.size}
+		ref := schedule.Ref{ID: id, Due: now, Created: m.written.UnixMilli(), Client: quota.NoClient, Size: m.size}
 		if delay := schedule.ReturnDelay(returns); delay > 0 {
 			ref.Due, ref.Failed = now+delay.Milliseconds(), now
 		}
-		o.sched.Commit(o.reserve(schedule.KeyOf(to, mail.Class{Priority: m.priority}, m.visited), id, now), ref, now)
+		o.sched.Commit(o.reserve(ondisk.KeyOf(to, mail.Class{Priority: m.priority}, m.visited), id, now), ref, now)
 	})
 }
 
-func (o *office) reserve(k schedule.Key, id mail.ID, now int64) (queue string) {
+func (o *office) reserve(k ondisk.Key, id mail.ID, now int64) (queue string) {
 	o.sched.AddQueue(k, o.hop(k), false, now)
 	o.sched.Reserve(k.Name(), id)
 	return k.Name()
@@ -188,7 +190,7 @@ func (o *office) passOn(m stored, hop mail.Hop) {
 func (o *office) settle(s *session, t schedule.Taken, out mail.Outcome, measured *mail.Transfer) {
 	m, ref := o.spool[t.Ref.ID], t.Ref
 	o.w.Note("%s: message %d to %s: %s", sim.Label(o.self), m.number, s.hop.Name, out.Text)
-	key, _ := schedule.ParseName(t.Queue)
+	key, _ := ondisk.ParseName(t.Queue)
 	a := schedule.Attempt{
 		Envelope: &mail.Envelope{ID: ref.ID, From: sender}, Targets: []mail.Target{{Address: m.to}}, Outcomes: []mail.Outcome{out},
 		Parts: []schedule.Part{{Queue: t.Queue, Ref: ref, To: 1}}, Transfer: measured,

@@ -1,4 +1,4 @@
-package schedule
+package ondisk
 
 import (
 	"reflect"
@@ -117,7 +117,7 @@ func FuzzParseName(f *testing.F) {
 }
 
 func TestMarksInNames(t *testing.T) {
-	k := keyFor(1)
+	k := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "d1"}, mail.Class{}, nil)
 	plain := k.Name()
 	k.Held = true
 	k.Class.RequireTLS = true

@@ -1,4 +1,4 @@
-package schedule
+package quota
 
 import (
 	"net/netip"

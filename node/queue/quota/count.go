@@ -1,4 +1,4 @@
-package schedule
+package quota
 
 import (
 	"cmp"
@@ -41,7 +41,7 @@ type count struct {
 func (c *count) told(clients int, now int64) Count {
 	told, open := c.Count, c.flying
 	open.At = now
-	told.Day = slices.Clone(c.Day).with(open, day, dayGrain)
+	told.Day = slices.Clone(c.Day).With(open, day, DayGrain)
 	told.Clients = nil
 	if clients > 0 {
 		told.Clients = c.Clients.busiest(clients, now)
@@ -49,31 +49,31 @@ func (c *count) told(clients int, now int64) Count {
 	return told
 }
 
-// counts holds the counts of all accounts and servers.
-type counts struct {
+// Counts holds the counts of all accounts and servers.
+type Counts struct {
 	all   []*count
 	stamp int64               // numbers the changes, so that a neighbour is told only the new ones
-	heard map[mail.GUID]int64 // when each neighbour last sent a keep-alive (Unix ms)
+	Heard map[mail.GUID]int64 // when each neighbour last sent a keep-alive (Unix ms)
 }
 
-func (cs *counts) find(account string, server mail.GUID, run int64) *count {
+func (cs *Counts) find(account string, server mail.GUID, run int64) *count {
 	if i := slices.IndexFunc(cs.all, func(c *count) bool { return c.Run == run && c.Server == server && c.Account == account }); i >= 0 {
 		return cs.all[i]
 	}
 	return nil
 }
 
-func (cs *counts) touch(c *count, now int64) {
+func (cs *Counts) touch(c *count, now int64) {
 	cs.stamp++
 	c.stamp = cs.stamp
 	c.changed = now
 }
 
-// merge keeps the newer of two copies.
-func (cs *counts) merge(news Count, now int64) {
+// Merge keeps the newer of two copies.
+func (cs *Counts) Merge(news Count, now int64) {
 	c := cs.find(news.Account, news.Server, news.Run)
 	switch {
-	case c == nil && len(cs.all) < maxCounts && news.Day.since(now-day).Messages > 0:
+	case c == nil && len(cs.all) < maxCounts && news.Day.Since(now-day).Messages > 0:
 		c = &count{}
 		cs.all = append(cs.all, c)
 	case c == nil || c.own || c.Version > news.Version:
@@ -88,17 +88,17 @@ func (cs *counts) merge(news Count, now int64) {
 	cs.touch(c, now)
 }
 
-// mergeSum merges the single count of a server of an older version. That count has no Version, so the time serves as one.
-func (cs *counts) mergeSum(a *Account, server mail.GUID, sum Uses, now int64) {
+// MergeSum merges the single count of a server of an older version. That count has no Version, so the time serves as one.
+func (cs *Counts) MergeSum(a *Account, server mail.GUID, sum Uses, now int64) {
 	news := Count{Account: a.Key, Server: server, Group: a.Group, Version: now, Day: sum}
 	if c := cs.find(a.Key, server, 0); c != nil {
 		news.Version = max(now, c.Version+1)
 	}
-	cs.merge(news, now)
+	cs.Merge(news, now)
 }
 
-// add updates this process's own count with a change in the open transactions and with newly accepted mail.
-func (cs *counts) add(a *Account, who Identity, flying, accepted Use, now int64) {
+// Add updates this process's own count with a change in the open transactions and with newly accepted mail.
+func (cs *Counts) Add(a *Account, who Identity, flying, accepted Use, now int64) {
 	i := slices.IndexFunc(cs.all, func(c *count) bool { return c.own && c.Account == a.Key })
 	if i < 0 {
 		c := &count{Count: Count{Account: a.Key, Server: a.Self, Group: a.Group, Run: now}, own: true}
@@ -110,17 +110,17 @@ func (cs *counts) add(a *Account, who Identity, flying, accepted Use, now int64)
 	}
 	c := cs.all[i]
 	accepted.At = now
-	c.flying = c.flying.plus(flying)
-	c.Day = c.Day.with(accepted, day, dayGrain)
-	c.Clients = c.Clients.with(who, accepted)
+	c.flying = c.flying.Plus(flying)
+	c.Day = c.Day.With(accepted, day, DayGrain)
+	c.Clients = c.Clients.With(who, accepted)
 	c.Group = a.Group
 	c.Version = c.Version + 1
 	cs.touch(c, now)
 }
 
-// used returns the mail since a time that counts against this routing group's part of the daily limits. Another group has
+// Used returns the mail since a time that counts against this routing group's part of the daily limits. Another group has
 // its own part, so only its excess counts. Such an excess can arise when the parts change.
-func (cs *counts) used(a *Account, from int64) (sum Use) {
+func (cs *Counts) Used(a *Account, from int64) (sum Use) {
 	others := make([]Use, len(a.OtherGroups))
 	for _, c := range cs.all {
 		if c.Account != a.Key {
@@ -130,52 +130,60 @@ func (cs *counts) used(a *Account, from int64) (sum Use) {
 		if i := slices.Index(a.OtherGroups, c.Group); i >= 0 {
 			into = &others[i]
 		}
-		*into = into.plus(c.Day.since(from)).plus(c.flying)
+		*into = into.Plus(c.Day.Since(from)).Plus(c.flying)
 	}
 	for _, u := range others {
-		sum = sum.plus(Use{Messages: max(u.Messages-a.MessagesPerDay, 0), Recipients: max(u.Recipients-a.RecipientsPerDay, 0)})
+		sum = sum.Plus(Use{Messages: max(u.Messages-a.MessagesPerDay, 0), Recipients: max(u.Recipients-a.RecipientsPerDay, 0)})
 	}
 	return sum
 }
 
-// sum merges the wanted counts of an account into the single window that older versions expect.
-func (cs *counts) sum(account string, wanted func(*count) bool, now int64) (sum Uses) {
+// Sum merges the wanted counts of an account into the single window that older versions expect.
+func (cs *Counts) Sum(account string, wanted func(*Count) bool, now int64) (sum Uses) {
 	var all Uses
 	for _, c := range cs.all {
-		if c.Account == account && wanted(c) {
+		if c.Account == account && wanted(&c.Count) {
 			all = append(all, c.told(0, now).Day...)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Use) int { return cmp.Compare(a.At, b.At) })
 	for _, u := range all {
-		sum = sum.with(u, day, dayGrain)
+		sum = sum.With(u, day, DayGrain)
 	}
 	return sum
 }
 
-// sweep drops the counts that have not changed for a day. All their mail has left the window.
-func (cs *counts) sweep(now int64) {
+// Sweep drops the counts that have not changed for a day. All their mail has left the window.
+func (cs *Counts) Sweep(now int64) {
 	cs.all = slices.DeleteFunc(cs.all, func(c *count) bool { return c.changed < now-day && c.flying.Messages == 0 })
 }
 
-// step shifts all times after a clock step.
-func (cs *counts) step(by, now int64) {
+// Step shifts all times after a clock step.
+func (cs *Counts) Step(by, now int64) {
 	for _, c := range cs.all {
-		c.shift(by, now)
+		c.Shift(by, now)
 		c.changed += by
 	}
-	for g := range cs.heard {
-		cs.heard[g] += by
+	for g := range cs.Heard {
+		cs.Heard[g] += by
 	}
 }
 
-// Counts returns the counts that changed after a stamp, and the stamp for the next call. The first call passes 0. With own,
-// only the counts that this process began are returned.
-func (p *policies) Counts(after int64, own bool, now int64) (news []Count, stamp int64) {
-	for _, c := range p.counts.all {
+// News returns the counts that changed after a stamp, and the stamp for the next call. With own, it returns only those that this
+// process began.
+func (cs *Counts) News(after int64, own bool, now int64) (news []Count, stamp int64) {
+	for _, c := range cs.all {
 		if c.stamp > after && (c.own || !own) {
 			news = append(news, c.told(ToldClients, now))
 		}
 	}
-	return news, p.counts.stamp
+	return news, cs.stamp
+}
+
+// Saved returns all counts with all their clients.
+func (cs *Counts) Saved(now int64) (all []Count) {
+	for _, c := range cs.all {
+		all = append(all, c.told(maxClients, now))
+	}
+	return all
 }

@@ -1,4 +1,4 @@
-package schedule
+package quota
 
 import (
 	"cmp"
@@ -16,8 +16,8 @@ const (
 // ClientUses has the part of a count that each client has sent.
 type ClientUses map[Identity]Uses
 
-// with adds mail that a provider may have accepted.
-func (cu ClientUses) with(who Identity, u Use) ClientUses {
+// With adds mail that a provider may have accepted.
+func (cu ClientUses) With(who Identity, u Use) ClientUses {
 	if u.Messages == 0 {
 		return cu
 	}
@@ -27,7 +27,7 @@ func (cu ClientUses) with(who Identity, u Use) ClientUses {
 	if _, known := cu[who]; !known && len(cu) >= maxClients {
 		delete(cu, cu.ranked(u.At)[len(cu)-1])
 	}
-	cu[who] = cu[who].with(u, day, dayGrain)
+	cu[who] = cu[who].With(u, day, DayGrain)
 	return cu
 }
 
@@ -36,8 +36,8 @@ func (cu ClientUses) ranked(now int64) []Identity {
 	var all Use
 	of := make(map[Identity]Use, len(cu))
 	for who, uses := range cu {
-		of[who] = uses.since(now - day)
-		all = all.plus(of[who])
+		of[who] = uses.Since(now - day)
+		all = all.Plus(of[who])
 	}
 	part := func(who Identity) int64 {
 		return max(int64(of[who].Messages)*int64(all.Recipients), int64(of[who].Recipients)*int64(all.Messages))
@@ -57,16 +57,16 @@ func (cu ClientUses) busiest(most int, now int64) ClientUses {
 	return kept
 }
 
-// shift moves the times of a count by so many ms, but none beyond now.
-func (c *Count) shift(by, now int64) {
-	c.Day.shift(by, now)
+// Shift moves the times of a count by so many ms, but none beyond now.
+func (c *Count) Shift(by, now int64) {
+	c.Day.Shift(by, now)
 	for _, uses := range c.Clients {
-		uses.shift(by, now)
+		uses.Shift(by, now)
 	}
 }
 
 // ofGroup yields the counts that have used this routing group's part of an account's limits.
-func (cs *counts) ofGroup(a *Account) func(yield func(*count) bool) {
+func (cs *Counts) ofGroup(a *Account) func(yield func(*count) bool) {
 	return func(yield func(*count) bool) {
 		for _, c := range cs.all {
 			if c.Account == a.Key && !slices.Contains(a.OtherGroups, c.Group) && !yield(c) {
@@ -76,20 +76,20 @@ func (cs *counts) ofGroup(a *Account) func(yield func(*count) bool) {
 	}
 }
 
-// usedBy returns a client's mail since a time: that of the routing group, and this server's part of it.
-func (cs *counts) usedBy(a *Account, who Identity, from int64) (all, here Use) {
+// UsedBy returns a client's mail since a time: that of the routing group, and this server's part of it.
+func (cs *Counts) UsedBy(a *Account, who Identity, from int64) (all, here Use) {
 	for c := range cs.ofGroup(a) {
-		u := c.Clients[who].since(from)
-		all = all.plus(u)
+		u := c.Clients[who].Since(from)
+		all = all.Plus(u)
 		if c.Server == a.Self {
-			here = here.plus(u)
+			here = here.Plus(u)
 		}
 	}
 	return all, here
 }
 
-// clients returns the clients that are known to have used an account.
-func (cs *counts) clients(a *Account) map[Identity]bool {
+// Clients returns the clients that are known to have used an account.
+func (cs *Counts) Clients(a *Account) map[Identity]bool {
 	all := map[Identity]bool{}
 	for c := range cs.ofGroup(a) {
 		for who := range c.Clients {

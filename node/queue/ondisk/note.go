@@ -1,0 +1,19 @@
+package ondisk
+
+// Note says who stopped something, when, and why.
+type Note struct {
+	By     string `json:"by,omitempty"`
+	Reason string `json:"reason,omitempty"`
+	At     int64  `json:"at"` // Unix ms
+}
+
+func (n Note) Text() string {
+	s := "frozen"
+	if n.By != "" {
+		s += " by " + n.By
+	}
+	if n.Reason != "" {
+		s += ": " + n.Reason
+	}
+	return s
+}
