@@ -30,6 +30,10 @@ var (
 // The median delay may lie medianAbove that of the sound path, and no delay may exceed worstWanted.
 const medianAbove, worstWanted = 2 * time.Second, 10 * time.Second
 
+// A host that hangs may only be slow, so no mail may fail over before leastPatience, and no delay may exceed worstIfHung.
+// These rows send mail for that much longer, so that the median still describes the time after the failover.
+const leastPatience, worstIfHung = 35 * time.Second, 45 * time.Second
+
 // sickPath is a row of BenchmarkDetours.
 type sickPath struct {
 	name, text string
@@ -138,9 +142,13 @@ func (p sickPath) play(s *sickhost.Sites) string {
 	letters := make([][]sample, len(sites))
 	var scans sync.WaitGroup
 	var sickened time.Time
+	lasts, worst := *detourFor, worstWanted
+	if p.hangs {
+		lasts, worst = lasts+worstIfHung, worstIfHung
+	}
 	pace := time.NewTicker(*detourEvery / 2)
 	defer pace.Stop()
-	for n := range *soundMessages + max(int(*detourFor / *detourEvery), 1) {
+	for n := range *soundMessages + max(int(lasts / *detourEvery), 1) {
 		if n == *soundMessages {
 			p.sicken(s)
 			sickened = time.Now()
@@ -162,6 +170,7 @@ func (p sickPath) play(s *sickhost.Sites) string {
 	time.Sleep(worstWanted / 2) // A duplicate may be the last to arrive.
 
 	arrivals, ends := s.Arrivals(), s.Usual.Record().Ends
+	early := p.hangs && offeredBefore(s.Spare, sickened.Add(leastPatience))
 	var lines []string
 	for i, site := range sites {
 		twice := 0
@@ -174,12 +183,22 @@ func (p sickPath) play(s *sickhost.Sites) string {
 		})
 		sound, sick := delaysOf(letters[i][:*soundMessages], arrivals), delaysOf(answered, arrivals)
 		met := "NO"
-		if sick.missing == 0 && len(answered) > 0 && sick.median <= sound.median+medianAbove && sick.worst <= worstWanted {
+		if !early && sick.missing == 0 && len(answered) > 0 && sick.median <= sound.median+medianAbove && sick.worst <= worst {
 			met = "yes"
 		}
 		lines = append(lines, fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s", p.name, p.text, site, sound, sick, len(all), twice, len(all)-len(answered), met))
 	}
 	return strings.Join(lines, "\n")
+}
+
+// offeredBefore reports whether a host was offered any message before a time.
+func offeredBefore(h *sickhost.Host, limit time.Time) bool {
+	for _, offers := range h.Record().Offers {
+		if offers[0].Before(limit) {
+			return true
+		}
+	}
+	return false
 }
 
 func sendScans(s *sickhost.Sites) {

@@ -21,6 +21,8 @@ const (
 	small = 1000
 	// within ends before the first retry of a message, and long before a smart host counts as down.
 	within = 45 * time.Second
+	// toGiveUp is the deadline for the verdict on a host that hangs. Such a host may only be slow, so it first gets 36 s.
+	toGiveUp = time.Minute
 	// toReturn is the deadline for a link that rests and passes its trials first.
 	toReturn = 3 * time.Minute
 )
@@ -145,7 +147,7 @@ func changedHost(t *testing.T) {
 	w := start(t)
 	w.Usual.Change(func(b *sickhost.Behaviour) { b.Hangs = true })
 	w.send("paris", "kept")
-	w.explains("paris", within, "connector internet is degraded at paris-1")
+	w.explains("paris", toGiveUp, "connector internet is degraded at paris-1")
 	w.patch("SMTPConnector internet smartHosts=[" + w.Address("spare") + "]:25")
 	w.explains("paris", within, "internet", "!degraded")
 	w.passes(w.Spare, "after")
@@ -155,10 +157,14 @@ func changedHost(t *testing.T) {
 func hangingHost(t *testing.T) {
 	w := start(t)
 	w.Usual.Change(func(b *sickhost.Behaviour) { b.Hangs = true })
+	began := time.Now()
 	w.send("paris", "kept")
 	w.arrives(w.Usual, within, "kept")
 	for _, site := range w.Names() {
-		w.explains(site, within, "connector internet is degraded at paris-1", "no reply to the end of a message")
+		w.explains(site, toGiveUp, "connector internet is degraded at paris-1", "no reply to the end of a message")
+	}
+	if waited := time.Since(began); waited < 35*time.Second {
+		t.Errorf("the link was degraded after %v, but a slow host must get 35 s", waited)
 	}
 	w.passes(w.Spare, "later")
 	harness.Has(t, harness.OneLine(w.Ctl("paris", "message show "+sickhost.MessageID("kept")).Stdout), "the reply to")
