@@ -237,7 +237,7 @@ func collectStopped(op *operator.Operator, ch chan<- prometheus.Metric) {
 // collectDegraded reports only the node's own links, so that each has one series however many nodes are scraped.
 func collectDegraded(causes map[string]string, ch chan<- prometheus.Metric) {
 	degraded := prometheus.NewDesc("postroad_link_degraded",
-		"1 while a connector is degraded at this node. The cause is refusing, silent, lossy, deferring or hanging.", []string{"connector", "cause"}, nil)
+		"1 while a connector is degraded at this node. The cause is refusing, silent, lossy, deferring, hanging, mute or forbidden.", []string{"connector", "cause"}, nil)
 	for connector, cause := range causes {
 		ch <- prometheus.MustNewConstMetric(degraded, prometheus.GaugeValue, 1, connector, cause)
 	}

@@ -6922,7 +6922,7 @@ func (x *InboundLimits) GetMaxRefusedRecipients() int32 {
 // notice, and when the message bounces.
 type RetryClock struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The wait before the first retry.
+	// The wait before the first retry. Unless you set an interval, a smart host also gets earlier retries.
 	// Default: 10m. Example: 5m.
 	First *durationpb.Duration `protobuf:"bytes,1,opt,name=first,proto3" json:"first,omitempty"`
 	// The wait before the second retry.
@@ -7998,7 +7998,7 @@ type RoutingGroupConnector struct {
 	RemoteBridgeheads []string      `protobuf:"bytes,5,rep,name=remote_bridgeheads,json=remoteBridgeheads,proto3" json:"remote_bridgeheads,omitempty"`
 	Restrictions      *Restrictions `protobuf:"bytes,6,opt,name=restrictions,proto3" json:"restrictions,omitempty"`
 	Detection         *Detection    `protobuf:"bytes,7,opt,name=detection,proto3" json:"detection,omitempty"`
-	// What happens to waiting mail when the connector is down.
+	// What happens to queued mail when the connector is down or degraded.
 	// Default: reroute. Example: hold.
 	OnLinkDown OnLinkDown `protobuf:"varint,8,opt,name=on_link_down,json=onLinkDown,proto3,enum=postroad.directory.v1.OnLinkDown" json:"on_link_down,omitempty"`
 	// Takes the connector out of service.
@@ -8305,7 +8305,7 @@ type SMTPConnector struct {
 	ConnectedGroups []*ConnectedGroup `protobuf:"bytes,6,rep,name=connected_groups,json=connectedGroups,proto3" json:"connected_groups,omitempty"`
 	Restrictions    *Restrictions     `protobuf:"bytes,7,opt,name=restrictions,proto3" json:"restrictions,omitempty"`
 	Detection       *Detection        `protobuf:"bytes,8,opt,name=detection,proto3" json:"detection,omitempty"`
-	// What happens to waiting mail when the connector is down.
+	// What happens to queued mail when the connector is down or degraded.
 	// Default: reroute. Example: hold.
 	OnLinkDown OnLinkDown `protobuf:"varint,9,opt,name=on_link_down,json=onLinkDown,proto3,enum=postroad.directory.v1.OnLinkDown" json:"on_link_down,omitempty"`
 	// What happens to mail for the connector's address spaces when the connector is down. By default,
@@ -8375,7 +8375,7 @@ type SMTPConnector struct {
 	// to deliver a message to an outside host.
 	Milters []*Milter `protobuf:"bytes,70,rep,name=milters,proto3" json:"milters,omitempty"`
 	// The order in which the smart hosts are tried. By default they are tried as listed, so the later
-	// ones are fallbacks. Hosts that failed recently are always tried last.
+	// ones are backups. A host that is unreachable or keeps failing is tried last.
 	// Default: as listed. Example: even.
 	SmartHostOrder   SmartHostOrder     `protobuf:"varint,41,opt,name=smart_host_order,json=smartHostOrder,proto3,enum=postroad.directory.v1.SmartHostOrder" json:"smart_host_order,omitempty"`
 	SmartHostWeights []*SmartHostWeight `protobuf:"bytes,42,rep,name=smart_host_weights,json=smartHostWeights,proto3" json:"smart_host_weights,omitempty"`
@@ -9367,7 +9367,7 @@ type ForeignConnector struct {
 	// The mail filters that check outgoing mail, in the order of this list. They run at each attempt
 	// to hand a message to the gateway.
 	Milters []*Milter `protobuf:"bytes,70,rep,name=milters,proto3" json:"milters,omitempty"`
-	// What happens to waiting mail when the connector is down.
+	// What happens to queued mail when the connector is down or degraded.
 	// Default: reroute. Example: hold.
 	OnLinkDown OnLinkDown `protobuf:"varint,24,opt,name=on_link_down,json=onLinkDown,proto3,enum=postroad.directory.v1.OnLinkDown" json:"on_link_down,omitempty"`
 	// What happens to mail for the connector's address spaces when the connector is down. By default,
