@@ -19,8 +19,8 @@ const (
 	// asideFolder keeps the data that a member had before a restore, or before its volume was replaced for a while.
 	asideFolder = memberFolder + ".before"
 
-	// exitRemoved is the exit code of a member that etcd no longer counts.
-	exitRemoved = 78
+	// codeRemoved is the exit code of a member that etcd no longer counts.
+	codeRemoved = 78
 	stopWithin  = 30 * time.Second
 )
 
@@ -86,7 +86,7 @@ func (m *etcdMember) removed() bool {
 		return false
 	}
 	exit, ran := errors.AsType[*exec.ExitError](m.process.err)
-	return ran && exit.ExitCode() == exitRemoved
+	return ran && exit.ExitCode() == codeRemoved
 }
 
 // setAside lets the member begin again without data.
