@@ -36,7 +36,7 @@ func TestMentionedPagesExist(t *testing.T) {
 			return nil
 		}
 		text, err := os.ReadFile(file)
-		for _, m := range mentions(string(text)) {
+		for _, m := range pagesNamedIn(string(text)) {
 			count++
 			if err := m.find(all); err != nil {
 				t.Errorf("%s: %v", file, err)
@@ -70,7 +70,7 @@ func TestDeadMentionsAreFound(t *testing.T) {
 		`"See \"Last steps\" in " + manual + "guide.md"`:          false,
 		`"See \"Last " + "steps\" in the manual's page guide.md"`: false,
 	} {
-		found := mentions(text)
+		found := pagesNamedIn(text)
 		if len(found) != 1 {
 			t.Errorf("%s has the mentions %v, want one", text, found)
 		} else if err := found[0].find(all); (err == nil) != exists {
@@ -84,7 +84,7 @@ type mentioned struct {
 	isLink       bool
 }
 
-func mentions(text string) (all []mentioned) {
+func pagesNamedIn(text string) (all []mentioned) {
 	if !strings.Contains(text, ".md") {
 		return nil
 	}
