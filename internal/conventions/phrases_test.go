@@ -26,7 +26,7 @@ var foreignReaders = map[string]string{
 	"node/config.go":                        "encoding/json",
 	"node/inbound/smtpd/olddevices.go":      "crypto/tls",
 	"node/outbound/deliver/certificate.go":  "crypto/tls, and other mail servers",
-	"node/queue/schedule/tag_kind.go":       "the spool of version 0.3.0",
+	"node/queue/ondisk/tag_kind.go":         "the spool of version 0.3.0",
 	"store/directory/document/documents.go": "the YAML library",
 	"store/ldap/errors.go":                  "the LDAP library",
 }

@@ -82,7 +82,7 @@ func conformsAsPart(t *testing.T, text string) bool {
 var (
 	wholeObject = regexp.MustCompile(`(?m)^kind:`)
 	// otherFormat matches the examples for Prometheus and for local.yaml.
-	otherFormat = regexp.MustCompile(`^(rule_files|transports):`)
+	otherFormat = regexp.MustCompile(`^(rule_files|transports|- hosts):`)
 )
 
 // The schema and `postroadctl check` take every YAML example of the manual.
