@@ -117,8 +117,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: 'Mail for the smart host of {{ or $labels.connector $labels.instance }} is held, with the cause {{ $labels.cause }}.'
-          description: 'Run `postroadctl doctor`, which prints the cure. The mail leaves by itself when the cause is gone.'
+          summary: 'Mail for the smart host of {{ or $labels.connector $labels.instance }} is held or has failed over, with the cause {{ $labels.cause }}.'
+          description: 'Run `postroadctl doctor`, which prints the fix and names the backup connector if one carries the mail. Held mail is sent when the cause is gone.'
           manual: /usr/share/doc/postroad/providers.md#when-the-provider-refuses-mail
 
       - alert: PostroadDoctorFails

@@ -13,8 +13,8 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// askSizeWithin bounds one question for the size limit of a smart host.
-const askSizeWithin = 30 * time.Second
+// askSizeWithin bounds one question for the size limit of a smart host. It leaves room for a slow greeting, EHLO and STARTTLS.
+const askSizeWithin = 4 * mail.HostPatience
 
 // runSizes keeps the limits current, saved and published until ctx ends.
 func (p *Pipeline) runSizes(ctx context.Context) {

@@ -20,8 +20,8 @@ import (
 	"github.com/postroad/postroad/store/safefile"
 )
 
-// trialLimit bounds the test of a sign-in. Providers delay their refusals by some seconds.
-const trialLimit = time.Minute
+// trialLimit bounds the test of a sign-in. It is only a safety net, because each step has the timeout that mail has.
+const trialLimit = 15 * time.Minute
 
 // reconfigurer is one run of [Reconfigure].
 type reconfigurer struct {
@@ -216,7 +216,18 @@ func (r *reconfigurer) test(ctx context.Context, connector *directoryv1.Object, 
 	ctx, cancel := context.WithTimeout(ctx, trialLimit)
 	defer cancel()
 	name := cmp.Or(written(connector, "preset"), strings.Join(spec.GetSmartHosts(), ", "))
-	if err := node.TryConnector(ctx, conf, r.progress.Server, connectorName); err != nil {
+	tried := make(chan error, 1)
+	go func() { tried <- node.TryConnector(ctx, conf, r.progress.Server, connectorName) }()
+	select {
+	case err = <-tried:
+	case <-time.After(quietWait):
+		r.say("%s", stillWaiting)
+		err = <-tried
+	}
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("nothing was changed, because there is no answer yet from %s; run the command again", name)
+	}
+	if err != nil {
 		return fmt.Errorf("nothing was changed, because the test of %s has failed:\n%s\n"+
 			"Correct the flags or the secret, and run the command again. If the node has HTTPS_PROXY, give this command that variable too",
 			name, strings.ReplaceAll(err.Error(), r.etc("trial.secret"), "the file of --"+secretFlag))

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 
@@ -84,17 +85,41 @@ func (f *founder) finishRelay(ctx context.Context, a Answers) {
 
 func (a Answers) postmaster() string { return a.Admin + "@" + a.Domain }
 
+const (
+	// quietWait is how long a command waits for a smart host before it prints stillWaiting.
+	quietWait    = 8 * time.Second
+	stillWaiting = "There is no answer yet from the smart host. Waiting for it ..."
+	// signInWait covers the timeout of a mute host, and the two slow greetings of a test with a password.
+	signInWait = 90 * time.Second
+)
+
 // trySignIn has the node connect to its smart host as it does for mail, and reports whether that has worked.
 func (f *founder) trySignIn(ctx context.Context, a Answers) bool {
+	end := time.Now().Add(signInWait)
+	findings := f.checkSmartHost(ctx)
+	if awaitsAnswer(findings) {
+		f.say("\n%s", stillWaiting)
+	}
+	for awaitsAnswer(findings) && time.Now().Before(end) { // Each run waits some seconds for the same session.
+		findings = f.checkSmartHost(ctx)
+	}
+	text, works := f.judgeSignIn(a, findings)
+	f.say("\n%s", text)
+	return works
+}
+
+func awaitsAnswer(findings []*doctorv1.Finding) bool {
+	return slices.ContainsFunc(findings, doctor.IsPending) && doctor.Failed(findings) == nil
+}
+
+func (f *founder) checkSmartHost(ctx context.Context) []*doctorv1.Finding {
 	checks := []string{doctor.PasswordFile, doctor.SmartHostName, doctor.SmartHost, doctor.SmartHostTLS, doctor.SmartHostLogin}
 	cmd := f.ctl.command(ctx, "doctor", "--one", "--check", strings.Join(checks, ","), "--output", "json")
 	cmd.Stdout, cmd.Stderr = nil, nil
 	answer, _ := cmd.Output() // a failed check is an exit code, and any other failure leaves no findings
 	var diagnosis doctorv1.ExamineResponse
 	_ = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(answer, &diagnosis)
-	text, works := f.judgeSignIn(a, diagnosis.GetFindings())
-	f.say("\n%s", text)
-	return works
+	return diagnosis.GetFindings()
 }
 
 func isFault(f *doctorv1.Finding) bool {
@@ -116,6 +141,8 @@ func (f *founder) judgeSignIn(a Answers, findings []*doctorv1.Finding) (text str
 		return found.GetCode() == doctor.SmartHost && found.GetResult() == doctor.Pass
 	})
 	switch {
+	case awaitsAnswer(findings):
+		return fmt.Sprintf("There is no answer yet from %s. The test continues, and 'postroadctl doctor' shows its result.", name), false
 	case text != "":
 		ofSecret := a.SecretKind != "" && slices.ContainsFunc(findings, func(found *doctorv1.Finding) bool {
 			return found.GetCode() == doctor.SmartHostLogin && isFault(found)

@@ -82,12 +82,15 @@ func (f relayFacts) queuesUnknown() string {
 // providerState says that a provider takes mail only if it has taken some, and every source that could contradict has answered.
 func (f relayFacts) providerState(k *topologyv1.Connector, object string) (s state, detail string) {
 	fault := f.doctor.providerFault(object)
+	failover := slices.IndexFunc(f.doctor.faults, func(h *doctorv1.Finding) bool { return h.GetObject() == object && doctor.Failover(h) != "" })
 	lastError, failing := f.queues.Value.Failing[k.GetName()]
 	hour, day := countsOf(f.hour.Value, k.GetName()), countsOf(f.day.Value, k.GetName())
 	unknown := cmp.Or(f.queuesUnknown(), f.hour.absence(), f.day.absence(), f.doctor.Absence)
 	switch {
 	case k.GetDrain() != "":
 		return state{idle, "drained"}, "The connector gets no new mail."
+	case failover >= 0:
+		return state{bad, "fails"}, firstSentence(f.doctor.faults[failover].GetText())
 	case !k.GetUp():
 		return state{bad, "takes no mail"}, k.GetReason()
 	case fault.GetResult() == doctor.Fail:

@@ -248,7 +248,8 @@ var clusterChecks = []Check{
 		Impact: Hurts, Title: "mail for the smart host is held",
 		Explanation: "A smart host refuses mail because of your account or its quota, refuses one message after another, " +
 			"or has deferred all mail for half an hour. " +
-			"The mail is held instead of bounced. The check " +
+			"The mail is held instead of bounced. If authentication fails or a permission is missing, mail fails over " +
+			"to a backup connector if there is one, and the finding names it. The check " +
 			"only warns if a daily limit in the connector's `limits` holds the mail back, or if another bridgehead has taken the mail over."},
 	linkDegradedCheck,
 	spareRefusesCheck,

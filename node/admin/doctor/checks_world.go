@@ -142,6 +142,8 @@ var worldChecks = []Check{
 		Impact: Hurts, OfWarning: Endangers, Title: "a smart host does not work",
 		Explanation: "Each bridgehead connects to each of its smart hosts, and leaves before `MAIL FROM`. " +
 			"The check fails if no smart host of a connector works, and warns if only some do. " +
+			"The session has the timeouts of mail. If a host is slow, the check says that it has no answer yet, and a later run shows the result. " +
+			"A temporary error does not count while the host accepts mail. " +
 			"Connectors that have a schedule or wait for ETRN are left out."},
 	{Code: SmartHostTLS, Area: World, Limit: answerLimit, Causes: []string{CertUnreadable, CertExpired, ACMEFailing, SmartHostTLS},
 		Passed: "The smart hosts meet the TLS settings.",

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/node/admin/verify"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -23,16 +24,17 @@ var linkDegradedCheck = Check{Code: LinkDegraded, Area: Cluster, Limit: localLim
 	Passed: "No link is degraded.",
 	Impact: Endangers, Title: "a connector is degraded",
 	Explanation: "A connector is up, but mail makes poor progress over it at one bridgehead. The line loses packets, or the next host " +
-		"refuses connections, is silent, defers all mail or does not reply to the end of a message. The finding gives the measure. " +
+		"refuses connections, is silent, defers all mail or does not reply to the end of a message. " +
+		"It may also refuse authentication, or deny the account the permission to send. The finding gives the measure. " +
 		"Mail takes a sound way if there is one, unless the connector has `onLinkDown: hold` or `suppressStateChanges`. The bridgehead " +
 		"tests the link, and puts it back into service by itself. While the link is on trial with real mail, the check is skipped."}
 
 var spareRefusesCheck = Check{Code: SpareRefuses, Area: Cluster, Limit: localLimit, Cheap: true,
-	Passed: "No spare exit has refused mail.",
-	Impact: Endangers, Title: "a spare exit refuses mail",
-	Explanation: "Mail went round a degraded connector, and the host behind the spare connector refused it. The mail went back to the " +
-		"degraded connector and was not bounced. The same refusal would bounce mail while the usual connector is down. The warning ends " +
-		"a day after the last refusal, or when the node restarts. It also ends if the spare takes such mail an hour or more after that refusal."}
+	Passed: "No backup has refused mail.",
+	Impact: Endangers, Title: "a backup refuses mail",
+	Explanation: "Mail failed over to a backup connector or to a later entry of `smartHosts`, and that host refused it. The mail was not " +
+		"bounced. It returns to its usual connector or smart host, and stays queued while that is down. The warning ends " +
+		"a day after the last refusal, or when the node restarts. It also ends if the backup accepts such mail an hour or more after that refusal."}
 
 // DegradedLinks judges the connectors over which a node sends.
 func DegradedLinks(node string, m *topologyv1.ShowResponse) (found []Finding) {
@@ -79,15 +81,15 @@ func detour(m *topologyv1.ShowResponse, k *topologyv1.Connector, b *topologyv1.B
 // mayHaveSoundWay is false only if no other link could take the mail of a connector. Whether one does depends on the message.
 func mayHaveSoundWay(m *topologyv1.ShowResponse, k *topologyv1.Connector) bool {
 	sound := func(b *topologyv1.Bridgehead) bool { return b.GetUp() && !verify.IsDegraded(b.GetDegraded()) }
-	hangs := func(b *topologyv1.Bridgehead) bool { // Mail avoids a host that hangs at all bridgeheads.
-		return b.GetAvoided() && b.GetDegraded() == linkstatev1.Degradation_DEGRADATION_HANGING
+	ofHost := func(b *topologyv1.Bridgehead) bool { // Mail avoids such a host at all bridgeheads.
+		return b.GetAvoided() && linkstate.Degradation(b.GetDegraded()).OfAllBridgeheads()
 	}
 	return slices.ContainsFunc(m.GetConnectors(), func(other *topologyv1.Connector) bool {
 		beside := other.GetSourceGroup() == k.GetSourceGroup()
 		if k.GetTargetGroup() == "" {
 			beside = len(other.GetAddressSpaces()) > 0
 		}
-		return beside && other.GetUp() && slices.ContainsFunc(other.GetBridgeheads(), sound) && !slices.ContainsFunc(other.GetBridgeheads(), hangs)
+		return beside && other.GetUp() && slices.ContainsFunc(other.GetBridgeheads(), sound) && !slices.ContainsFunc(other.GetBridgeheads(), ofHost)
 	})
 }
 
@@ -96,7 +98,12 @@ func degradedCure(cause linkstatev1.Degradation) string {
 	case linkstatev1.Degradation_DEGRADATION_LOSSY:
 		return "Find where the line loses packets, for example with mtr from the bridgehead to the next host, and tell the operator of that line."
 	case linkstatev1.Degradation_DEGRADATION_REFUSING:
-		return "Check that the mail service of the next host runs, and that neither a firewall nor a connection limit turns the bridgehead away."
+		return "Check that the mail service of the next host runs, and that neither a firewall nor a connection limit turns the bridgehead away. " +
+			"If the host refuses authentication, correct the connector's credentials."
+	case linkstatev1.Degradation_DEGRADATION_MUTE:
+		return "The next host accepts connections, but its mail service does not reply. Check its load, its DNS and its filters, or tell its operator."
+	case linkstatev1.Degradation_DEGRADATION_FORBIDDEN:
+		return "Give the connector's account the permission to send at the provider. The refusal applies to all bridgeheads."
 	case linkstatev1.Degradation_DEGRADATION_DEFERRING:
 		return "The next host has a trouble of its own, such as a full disk or a broken filter. Read its log, or show its reply to its operator."
 	case linkstatev1.Degradation_DEGRADATION_HANGING:
@@ -105,11 +112,13 @@ func degradedCure(cause linkstatev1.Degradation) string {
 	return "Check that the next host is not overloaded, and that no firewall or tunnel on the way drops packets."
 }
 
-// RefusingSpare is an exit that has refused mail which was going round a degraded connector.
+// RefusingSpare is a backup connector, or a later entry of smartHosts, that has refused mail.
 type RefusingSpare struct {
-	// Connector is empty for mail that leaves without a connector, and Around if the degraded connector has been deleted.
+	// Connector is empty for mail that leaves without a connector, and Around if the usual connector has been deleted.
 	Connector, Around string
 	NextHop           string
+	// LaterHost says that the backup is a later entry of the smart hosts of Connector.
+	LaterHost bool
 	// Reply and At are those of the latest refusal, and Refused counts recipients.
 	Reply   string
 	At      time.Time
@@ -119,7 +128,7 @@ type RefusingSpare struct {
 // RefusingSpares judges the spare exits of a node. Their findings are no effects of the degraded link, because they need a cure of their own.
 func RefusingSpares(node string, spares []RefusingSpare, m *topologyv1.ShowResponse) (found []Finding) {
 	for _, s := range spares {
-		object, spare, usual := server(node), s.NextHop, "a degraded connector"
+		object, spare, usual := server(node), s.NextHop, "its usual connector"
 		if s.Connector != "" {
 			spare = s.Connector + " (" + s.NextHop + ")"
 		}
@@ -127,13 +136,17 @@ func RefusingSpares(node string, spares []RefusingSpare, m *topologyv1.ShowRespo
 			object = connector(m.GetConnectors()[i])
 		}
 		if s.Around != "" {
-			usual = "the degraded connector " + s.Around
+			usual = "the connector " + s.Around
+		}
+		backup := "the backup " + spare
+		if s.LaterHost {
+			backup, usual = "a later smart host of "+spare, "an earlier smart host"
 		}
 		found = append(found, Finding{Code: SpareRefuses, Result: Warn, Object: object,
-			Text: fmt.Sprintf("Mail was refused by the spare exit %s. The mail, for %s, was going round %s. It went back to that connector and was "+
-				"not bounced. The last refusal was on %s: %s", spare, syntax.Count(s.Refused, "recipient"), usual, date(s.At), sentence(s.Reply)),
-			Cure: fmt.Sprintf("Allow the IP address of %s, the sender and the size of such mail at the spare. Otherwise it bounces that mail "+
-				"when the usual connector is down.", node)})
+			Text: fmt.Sprintf("Mail was refused by %s. The mail, for %s, was not bounced. It returns to %s, and stays queued while that is down. "+
+				"The last refusal was on %s: %s", backup, syntax.Count(s.Refused, "recipient"), usual, date(s.At), sentence(s.Reply)),
+			Cure: fmt.Sprintf("Allow the IP address of %s, the sender and the size of such mail at the backup. "+
+				"Otherwise the backup cannot send that mail during an outage.", node)})
 	}
 	return found
 }

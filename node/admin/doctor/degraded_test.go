@@ -30,6 +30,8 @@ func TestADegradedLinkHasItsMeasureAndACureThatFits(t *testing.T) {
 		linkstatev1.Degradation_DEGRADATION_REFUSING:  "connection limit",
 		linkstatev1.Degradation_DEGRADATION_DEFERRING: "a trouble of its own",
 		linkstatev1.Degradation_DEGRADATION_HANGING:   "does not confirm",
+		linkstatev1.Degradation_DEGRADATION_MUTE:      "does not reply",
+		linkstatev1.Degradation_DEGRADATION_FORBIDDEN: "permission to send",
 		99: "not overloaded",
 	} {
 		out := exitAt("out", cause, "loses 30 % of packets")
@@ -66,6 +68,10 @@ func TestADegradedLinkSaysWhereItsMailGoes(t *testing.T) {
 		"a second bridgehead to a host that hangs": {func(out, spare *topologyv1.Connector) {
 			spare.Up, out.Bridgeheads = false, append(out.Bridgeheads, second)
 			out.Bridgeheads[0].Degraded = linkstatev1.Degradation_DEGRADATION_HANGING
+		}, none},
+		"a second bridgehead without the permission": {func(out, spare *topologyv1.Connector) {
+			spare.Up, out.Bridgeheads = false, append(out.Bridgeheads, second)
+			out.Bridgeheads[0].Degraded = linkstatev1.Degradation_DEGRADATION_FORBIDDEN
 		}, none},
 		"the only way out of a routing group": {func(out, spare *topologyv1.Connector) { out.TargetGroup, spare.SourceGroup = "h", "h" }, none},
 	} {
@@ -111,14 +117,21 @@ func TestADegradedLinkIsToldOnce(t *testing.T) {
 func TestASpareThatRefusesIsNamed(t *testing.T) {
 	for _, c := range []struct{ connector, around, object, begins string }{
 		{"spare", "out", "SMTPConnector/spare",
-			"Mail was refused by the spare exit spare (relay.example). The mail, for 2 recipients, was going round the degraded connector out."},
-		{"", "", "Server/a", "Mail was refused by the spare exit relay.example. The mail, for 2 recipients, was going round a degraded connector."},
+			"Mail was refused by the backup spare (relay.example). The mail, for 2 recipients, was not bounced. It returns to the connector out"},
+		{"", "", "Server/a", "Mail was refused by the backup relay.example. The mail, for 2 recipients, was not bounced. It returns to its usual connector"},
 	} {
 		s := RefusingSpare{Connector: c.connector, Around: c.around, NextHop: "relay.example", Reply: "550 5.7.1 relay denied", At: degradedAt, Refused: 2}
 		f := RefusingSpares("a", []RefusingSpare{s}, mapWith(exitAt("spare", 0, "")))[0]
-		const ends = " It went back to that connector and was not bounced. The last refusal was on 2026-03-04 at 05:06 UTC: 550 5.7.1 relay denied."
+		const ends = ", and stays queued while that is down. The last refusal was on 2026-03-04 at 05:06 UTC: 550 5.7.1 relay denied."
 		if f.Result != Warn || f.Object != c.object || f.Text != c.begins+ends || !strings.HasPrefix(f.Cure, "Allow the IP address of a,") {
 			t.Errorf("%+v", f)
 		}
+	}
+}
+
+func TestALaterSmartHostThatRefusesBlamesNoOtherConnector(t *testing.T) {
+	got := RefusingSpares("a", []RefusingSpare{{Connector: "out", LaterHost: true}}, nil)[0].Text
+	if !strings.Contains(got, "a later smart host of out") || strings.Contains(got, "connector") {
+		t.Error(got)
 	}
 }

@@ -108,7 +108,8 @@ func causes(all []*doctorv1.Finding) map[*doctorv1.Finding]*doctorv1.Finding {
 			if effect.GetResult() < Warn || cause.GetResult() < effect.GetResult() {
 				break
 			}
-			if slices.Contains(check.Causes, cause.GetCode()) && related(cause, effect) && !follows(cause, effect) {
+			explains := slices.Contains(check.Causes, cause.GetCode()) || effect.GetCode() == LinkDown && Failover(cause) != ""
+			if explains && related(cause, effect) && !follows(cause, effect) {
 				causeOf[effect] = cause
 				break
 			}

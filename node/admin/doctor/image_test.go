@@ -74,7 +74,7 @@ func TestEveryCureWorksInTheImage(t *testing.T) {
 		"../examine/member_key.go:memberKey",
 		// The judges that use these words have the advice.
 		"manualOnHost", "startMember", "ifItStops", "words.go:applyCommand", "host.go:letRead", "network.go:silenceCure",
-		"../examine/world_peers.go:answersOf",
+		"../examine/world_peers.go:answerOf",
 	}
 	for name, d := range declarations(t) {
 		texts := slices.DeleteFunc(d.texts, func(text string) bool { return !hostTool.MatchString(text) })

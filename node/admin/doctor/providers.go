@@ -1,9 +1,13 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/mail/codes"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 )
 
 // Hold is an alarm that mail to a smart host is held because of our account or its quota.
@@ -19,6 +23,8 @@ type Hold struct {
 	Messages int
 	// HandedTo is the bridgehead that has taken over refused mail; "": none has.
 	HandedTo string
+	// FailedOverTo is the connector or next hop that carries all the mail meanwhile. It is empty while mail is held.
+	FailedOverTo string
 	// Sender is set if a rewrite rule already exists for the refused mail.
 	Sender *RefusedSender
 	// Bounced counts the messages that the smart host's refusals had bounced before the hold. It is nil if that is not known.
@@ -37,9 +43,31 @@ func (h Hold) bounces(node string) string {
 	return fmt.Sprintf("%s bounced on %s before the hold began. %s", syntax.Count(*h.Bounced, "message"), node, advice)
 }
 
+// ownCure names the connector in the commands of the fix. The smart host of a virtual server cannot be drained.
+func (h Hold) ownCure() string {
+	cure, drains := strings.CutSuffix(h.Cure, codes.DrainAdvice)
+	if !drains || h.Connector == "" {
+		return cure
+	}
+	return cure + strings.ReplaceAll(codes.DrainAdvice, "CONNECTOR", shellWord(h.Connector))
+}
+
+const usesBackup = "Mail is using the backup "
+
+// Failover returns a clause that names the backup which carries the mail of a refused account. It is empty for any other finding.
+func Failover(f *doctorv1.Finding) string {
+	rest, ok := strings.CutPrefix(f.GetText(), usesBackup)
+	if !ok || f.GetCode() != ProviderHold {
+		return ""
+	}
+	names, _, _ := strings.Cut(rest, ". ")
+	return strings.ToLower(usesBackup) + names
+}
+
 // Holds judges the alarms of a node.
 func Holds(node string, holds []Hold) (found []Finding) {
 	for _, h := range holds {
+		h.Cure = h.ownCure()
 		f := Finding{Code: ProviderHold, Result: Warn, Object: server(node), Text: instruction(h.Text),
 			Cure: instruction(h.Cure) + " The mail then leaves by itself.", Paste: "postroadctl queue list", Remedy: remedy(ShowQueues)}
 		if h.Connector != "" {
@@ -50,6 +78,11 @@ func Holds(node string, holds []Hold) (found []Finding) {
 		switch {
 		case h.Reply == "":
 			f.Paste, f.Remedy = "postroadctl queue list", remedy(ShowQueues)
+		case h.FailedOverTo != "":
+			f.Result = Fail
+			f.Text = fmt.Sprintf("%s%s instead of %s. The smart host refuses mail, because %s. %s The last error was: %s",
+				usesBackup, h.FailedOverTo, cmp.Or(h.Connector, "the smart host"), h.Text, h.bounces(node), sentence(h.Reply))
+			f.Cure = instruction(h.Cure) + " Mail then returns to this connector by itself."
 		case h.HandedTo != "" && h.Messages == 0:
 			f.Text = fmt.Sprintf("The smart host refuses mail from %s, because %s. The mail was handed to %s. %s The last error was: %s",
 				node, h.Text, h.HandedTo, h.bounces(node), sentence(h.Reply))
@@ -69,7 +102,7 @@ func Holds(node string, holds []Hold) (found []Finding) {
 		if h.Sender != nil {
 			h.Sender.explain(&f, h.Connector)
 		}
-		if h.Reply != "" && h.Messages == 0 && h.HandedTo == "" { // The host has refused the connection, so a check can disprove it.
+		if h.Reply != "" && h.Messages == 0 && h.HandedTo == "" && h.FailedOverTo == "" { // A check can disprove a refused connection.
 			f.DependsOn = append([]string{f.Object}, h.VirtualServers...)
 		}
 		found = append(found, f)

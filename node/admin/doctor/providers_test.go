@@ -3,6 +3,9 @@ package doctor
 import (
 	"strings"
 	"testing"
+
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
 func TestAHoldSaysHowManyMessagesBounced(t *testing.T) {
@@ -18,5 +21,28 @@ func TestAHoldSaysHowManyMessagesBounced(t *testing.T) {
 				t.Errorf("%q lacks %q", got, want)
 			}
 		}
+	}
+}
+
+func TestAFailoverIsOneFailureThatNamesTheBackup(t *testing.T) {
+	const object = "SMTPConnector/out"
+	for _, other := range []Finding{{Code: LinkDown, Result: Fail}, {Code: LinkDegraded, Result: Warn}, {Code: SmartHostLogin, Result: Fail}} {
+		other.Object = object
+		found := append(Holds("a", []Hold{{Connector: "out", All: true, Reply: "535 no", HandedTo: "b", FailedOverTo: "ses"}}), other)
+		groups := Groups(Fold(Complete([]string{ProviderHold, other.Code}, found, "a")))
+		title := groups[0].Title()
+		if len(groups) != 1 || found[0].Result != Fail || strings.Contains(title+found[0].Text, "is held") ||
+			!strings.HasSuffix(title, "mail is using the backup ses instead of out") {
+			t.Errorf("%s: %v", title, groups)
+		}
+	}
+}
+
+func TestTheFixForAQuotaNamesTheDrain(t *testing.T) {
+	reply, _ := mail.ParseReply("550 5.7.233 Daily limit")
+	refusal, _ := codes.AboutAccount(reply)
+	found := Holds("a", []Hold{{Connector: "out", Cure: refusal.Cure}, {Cure: refusal.Cure}})
+	if !strings.Contains(found[0].Cure, "`postroadctl connector drain out --soft`") || strings.Contains(found[1].Cure, "drain") {
+		t.Errorf("%+v", found)
 	}
 }

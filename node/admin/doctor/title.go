@@ -19,6 +19,9 @@ func (g Group) Title() string {
 	if !known || f.GetUndecided() && f.GetObject() == "" {
 		title = "the check " + f.GetCode() + " needs attention"
 	}
+	if Failover(f) != "" {
+		title = "the smart host refuses mail"
+	}
 	hosts := f.GetNodes()
 	if name, isServer := strings.CutPrefix(f.GetObject(), server("")); isServer {
 		hosts = []string{name} // The nodes of such a finding may be the sound ones that have noticed it.
@@ -27,6 +30,12 @@ func (g Group) Title() string {
 	}
 	for _, effect := range g.graveEffects() {
 		title += ", and " + effect.Title
+	}
+	for _, each := range g.Findings() {
+		if backup := Failover(each); backup != "" {
+			title += ", and " + backup
+			break
+		}
 	}
 	switch {
 	case len(hosts) > mostHostsInTitle:

@@ -87,8 +87,10 @@ func (h NextHop) Works() bool {
 // HostAnswer is the end of a session with one host.
 type HostAnswer struct {
 	Host string
-	// Code is the check that fails, and is empty if the session succeeded.
+	// Code is the check that fails, and is empty if the session succeeded. It is [Pending] until the session ends.
 	Code, Reason string
+	// Temporary says that the host has replied with a temporary error.
+	Temporary bool `json:",omitempty"`
 	// Cure replaces the general cure of the check. It may be empty.
 	Cure string
 }
@@ -115,10 +117,14 @@ func JudgeNextHops(hops []NextHop) (found []Finding) {
 			}
 			// Only one host was asked for the login, and the others would refuse it too.
 			f := h.finding(code, strings.Join(reasons, "; "), works && code != SmartHostLogin)
+			if code != SmartHostLogin && len(h.pending()) > 0 { // Another host may still work.
+				f.Result = Warn
+			}
 			f.Cure = cmp.Or(instruction(own), f.Cure)
 			found = append(found, f.forEach(h.Objects)...)
 		}
 		found = append(found, h.untried()...)
+		found = append(found, h.unanswered()...)
 	}
 	return Shortened(found)
 }

@@ -93,7 +93,7 @@ func (n *Node) holds() []doctor.Finding {
 	for _, a := range n.Stages.Queues.Alarms() {
 		h := doctor.Hold{
 			Connector: a.Connector, Text: a.Text, Cure: a.Cure, Reply: a.Reply, All: a.All, Messages: a.Messages, HandedTo: a.HandedTo,
-			Sender: n.refusedSender(a), Bounced: a.Bounced,
+			Sender: n.refusedSender(a), Bounced: a.Bounced, FailedOverTo: a.FailedOverTo,
 		}
 		for _, e := range n.Stages.Table.Exits() {
 			if a.Connector == "" && e.Object.Kind == directory.KindVirtualServer {

@@ -17,9 +17,11 @@ import (
 // and without mail no queue tells of a fault, so this is all that it can know.
 type smartHostTry struct {
 	fingerprint string
-	at          time.Time
+	began, at   time.Time
 	answers     []doctor.HostAnswer
 	refused     bool
+	// slow says that a caller could not wait for the end of the session.
+	slow bool
 	// earlier counts the failed tries with the same fingerprint that came directly before this one.
 	earlier int
 }
@@ -98,7 +100,7 @@ func (w *world) standing() (found []doctor.Finding) {
 		if t.exits = w.withoutMailSince(t, last.at); len(t.exits) == 0 {
 			continue
 		}
-		for _, f := range doctor.JudgeNextHops([]doctor.NextHop{w.describe(t, last.answers)}) {
+		for _, f := range doctor.JudgeNextHops([]doctor.NextHop{w.describe(t, w.afterMail(t, last))}) {
 			if f.Result == doctor.Fail || f.Result == doctor.Warn && f.Code == doctor.SmartHostLogin {
 				found = append(found, doctor.OfLastTry(f))
 			}

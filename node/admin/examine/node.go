@@ -36,10 +36,10 @@ type Node struct {
 	// CheckSignIn is [grants.Sessions.CheckMember], or nil if the web console is off.
 	CheckSignIn func(ctx context.Context, name string) error
 
-	smartHostLogins logins[[]doctor.HostAnswer]
-	sourceLogins    logins[doctor.SourceAnswer]
-	tries           lastTries
-	refusals        refusals
+	sessions     sessions
+	sourceLogins logins[doctor.SourceAnswer]
+	tries        lastTries
+	refusals     refusals
 	// refusedUsers holds the set of addresses that the mailbox store has refused in the last run.
 	refusedUsers atomic.Value
 	// faultyDomains holds the set of objects for which the last check of the domains has found a fault.

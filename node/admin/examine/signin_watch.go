@@ -15,6 +15,8 @@ const (
 	secretsEvery = 3 * time.Second
 	// firstRetry is the pause after a test that failed without a refusal, as when the host starts before its network.
 	firstRetry = 5 * time.Second
+	// signInWait is how long one test may hold up the next round. A slower test goes on in the background.
+	signInWait = 7 * time.Second
 	// mostDoublings bounds the pause after failures: to 21 minutes, or to 21 hours after refusals.
 	mostDoublings = 8
 	// mostUnfinished is how many tests in a row a restart may break off before the node pauses as after a refusal.
@@ -46,11 +48,11 @@ func (n *Node) testSignIns(ctx context.Context, now time.Time) bool {
 	each(targets, func(_ int, t target) {
 		fingerprint := t.fingerprint()
 		before := n.refusals.recall(n.Host.Data, fingerprint, time.Now())
-		if ctx.Err() != nil || before.Unfinished >= mostUnfinished || !w.isDue(t, fingerprint, now) {
+		if ctx.Err() != nil || before.Unfinished >= mostUnfinished || n.sessions.runs(t, fingerprint) || !w.isDue(t, fingerprint, now) {
 			return
 		}
 		n.refusals.begin(n.Host.Data, fingerprint, time.Now())
-		limited, cancel := context.WithTimeout(ctx, doctor.LongestLimit)
+		limited, cancel := context.WithTimeout(ctx, signInWait)
 		defer cancel()
 		w.try(limited, ctx, t, fingerprint)
 	})

@@ -2,6 +2,7 @@ package examine
 
 import (
 	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/mail"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -10,7 +11,8 @@ func (n *Node) spares(m *topologyv1.ShowResponse) []doctor.Finding {
 	var spares []doctor.RefusingSpare
 	for _, s := range n.Stages.Queues.RefusingSpares() {
 		around, _ := n.Stages.Catalog.Config().ConnectorName(directory.GUID(s.Around))
-		spares = append(spares, doctor.RefusingSpare{Connector: s.Connector, Around: around, NextHop: s.NextHop, Reply: s.Reply, At: s.At, Refused: s.Refused})
+		spares = append(spares, doctor.RefusingSpare{Connector: s.Connector, Around: around, LaterHost: s.Around.IsZero() || s.Around == mail.NoDetour(),
+			NextHop: s.NextHop, Reply: s.Reply, At: s.At, Refused: s.Refused})
 	}
 	return doctor.RefusingSpares(n.Host.Name, spares, m)
 }

@@ -3,11 +3,9 @@ package examine
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/admin/doctor"
@@ -87,37 +85,16 @@ func (w *world) nextHops(ctx context.Context, kind mail.HopKind) []doctor.NextHo
 	targets := w.targets(kind)
 	all := make([]doctor.NextHop, len(targets))
 	each(targets, func(i int, t target) {
-		answers, remembered := w.try(ctx, context.Background(), t, t.fingerprint())
-		all[i] = w.describe(t, answers)
+		if kind == mail.HopLMTP { // A mailbox store is ours, and must answer within the time of the check.
+			all[i] = w.describe(t, nil)
+			for n, c := range w.Stages.Agent.CheckEach(ctx, t.hop) {
+				all[i].Hosts = append(all[i].Hosts, w.answerOf(ctx, t.hop, n, c))
+			}
+			return
+		}
+		try, remembered := w.try(ctx, context.Background(), t, t.fingerprint())
+		all[i] = w.weigh(t, try)
 		all[i].Remembered = remembered
 	})
 	return all
-}
-
-// try has a session with the hosts of a target, unless they have refused the same secret lately. Other runs may
-// share the session, so it outlasts a caller who hangs up. Only the end of running breaks it off.
-func (w *world) try(ctx, running context.Context, t target, fingerprint string) (_ []doctor.HostAnswer, remembered bool) {
-	if r := w.refusals.recall(w.Host.Data, fingerprint, time.Now()); r.Answers != nil {
-		w.tries.note(t, smartHostTry{fingerprint: fingerprint, at: r.At, answers: r.Answers, refused: true})
-		return r.Answers, true
-	}
-	refused := false
-	answers, remembered := w.smartHostLogins.attempt(ctx, fingerprint, "", func(ctx context.Context) (answers []doctor.HostAnswer, _ bool) {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		defer context.AfterFunc(running, cancel)()
-		answers, refused = w.answersOf(ctx, t.hop)
-		switch {
-		case running.Err() != nil: // The answers are about the node's end, not about the hosts.
-		case refused:
-			w.refusals.keep(w.Host.Data, fingerprint, refusal{At: time.Now(), Answers: answers})
-		default:
-			w.refusals.forget(w.Host.Data, fingerprint)
-		}
-		return answers, refused
-	})
-	if t.hop.Kind == mail.HopSmartHost && !errors.Is(ctx.Err(), context.Canceled) {
-		w.tries.note(t, smartHostTry{fingerprint: fingerprint, at: time.Now(), answers: answers, refused: refused || remembered})
-	}
-	return answers, remembered
 }

@@ -52,37 +52,39 @@ func (w *world) lmtpServers(ctx context.Context) []doctor.Finding {
 	return doctor.JudgeNextHops(hops)
 }
 
-func (w *world) answersOf(ctx context.Context, h mail.Hop) (answers []doctor.HostAnswer, refused bool) {
-	for i, c := range w.Stages.Agent.CheckEach(ctx, h) {
-		a := doctor.HostAnswer{
-			Host: h.Hosts[i], Code: doctor.SmartHost, Reason: withoutLocalPort(strings.TrimSuffix(c.Outcome.Text, "; "+c.Cure)), Cure: c.Cure,
-		}
-		switch {
-		case c.Failed == "":
-			a.Code = ""
-		case h.Kind == mail.HopLMTP:
-			a.Code = doctor.LMTP
-			if strings.HasPrefix(a.Host, "unix:"+hostusers.Socket) {
-				a.Cure = "Run `systemctl enable --now postroad-local` on this host. If the service does not start, `journalctl -u postroad-local` says why."
-				if a.Host != "unix:"+hostusers.Socket {
-					a.Cure += " The service opens this socket only if " + hostusers.ConfigFile + " had the transport when it started."
-				}
-			}
-		case c.Outcome.Status == mail.StatusLoopsToSelf:
-		case c.Failed == deliver.PhaseDNS:
-			a.Code = doctor.SmartHostName
-			if c.Outcome.Status == mail.StatusNoHost {
-				a.Cure = cmp.Or(w.missingHostCure(ctx, h, a.Host), a.Cure)
-			}
-		case c.Failed == deliver.PhaseTLS:
-			a.Code = doctor.SmartHostTLS
-		case c.Failed == deliver.PhaseAuth:
-			a.Code = doctor.SmartHostLogin
-			refused = c.Outcome.Reply != nil || ctx.Err() != nil // Hosts delay their refusals.
-		}
-		answers = append(answers, a)
+// answerOf describes the result of the session with h.Hosts[i].
+func (w *world) answerOf(ctx context.Context, h mail.Hop, i int, c deliver.Checked) doctor.HostAnswer {
+	a := doctor.HostAnswer{
+		Host: h.Hosts[i], Code: doctor.SmartHost, Reason: withoutLocalPort(strings.TrimSuffix(c.Outcome.Text, "; "+c.Cure)), Cure: c.Cure,
 	}
-	return answers, refused
+	switch {
+	case c.Failed == "":
+		a.Code = ""
+	case h.Kind == mail.HopLMTP:
+		a.Code = doctor.LMTP
+		if strings.HasPrefix(a.Host, "unix:"+hostusers.Socket) {
+			a.Cure = "Run `systemctl enable --now postroad-local` on this host. If the service does not start, `journalctl -u postroad-local` says why."
+			if a.Host != "unix:"+hostusers.Socket {
+				a.Cure += " The service opens this socket only if " + hostusers.ConfigFile + " had the transport when it started."
+			}
+		}
+	case c.Outcome.Status == mail.StatusLoopsToSelf:
+	case c.Failed == deliver.PhaseDNS:
+		a.Code = doctor.SmartHostName
+		if c.Outcome.Status == mail.StatusNoHost {
+			a.Cure = cmp.Or(w.missingHostCure(ctx, h, a.Host), a.Cure)
+		}
+	case c.Failed == deliver.PhaseTLS:
+		a.Code = doctor.SmartHostTLS
+	case c.Failed == deliver.PhaseAuth:
+		a.Code = doctor.SmartHostLogin
+	}
+	if r := c.Outcome.Reply; r != nil && r.Code/100 == 4 {
+		// With OAuth, other codes may be about a new token, which mail does not use yet.
+		ofHost := h.Options.OAuth == nil || r.Code == 421 || r.Code == 432
+		a.Temporary = a.Code == doctor.SmartHost || a.Code == doctor.SmartHostLogin && ofHost
+	}
+	return a
 }
 
 func (w *world) milters(ctx context.Context) []doctor.Finding {

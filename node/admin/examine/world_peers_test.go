@@ -24,6 +24,7 @@ type passwordHost struct {
 	address       string
 	tls           atomic.Pointer[tls.Config]
 	logins, other atomic.Int64
+	greetings     atomic.Pointer[chan string]
 }
 
 func startProvider(t *testing.T) *passwordHost {
@@ -43,7 +44,11 @@ func startProvider(t *testing.T) *passwordHost {
 
 func (p *passwordHost) serve(c net.Conn) {
 	defer c.Close()
-	fmt.Fprint(c, "220 provider\r\n")
+	greeting := "220 provider\r\n"
+	if held := p.greetings.Load(); held != nil {
+		greeting = <-*held
+	}
+	fmt.Fprint(c, greeting)
 	for in := bufio.NewScanner(c); in.Scan(); {
 		switch words := strings.Fields(in.Text()); words[0] {
 		case "EHLO", "LHLO":

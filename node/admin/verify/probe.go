@@ -6,6 +6,7 @@ import (
 
 	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/mail/codes"
 	probev1 "github.com/postroad/postroad/proto/postroad/probe/v1"
 )
 
@@ -46,5 +47,11 @@ func Conversed(m *probev1.DialogueResponse) error {
 	case probev1.Verdict_VERDICT_REFUSED:
 		return errors.New("mail to this address would bounce")
 	}
+	if OutOfTime(m) {
+		return errors.New("there is no answer yet from the host")
+	}
 	return errors.New("mail to this address would stay in the queue")
 }
+
+// OutOfTime reports whether the time of the command has ended a dialogue before any timeout of mail did.
+func OutOfTime(m *probev1.DialogueResponse) bool { return m.GetReason() == codes.OutOfTime }

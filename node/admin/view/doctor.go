@@ -88,7 +88,7 @@ func Findings(findings []*doctorv1.Finding, all bool) string {
 	var quiet string
 	for _, f := range findings {
 		switch {
-		case all && doctor.Unknown(f):
+		case all && doctor.Unknown(f), doctor.IsPending(f) && f.GetCode() == doctor.SmartHost:
 			quiet += "UNKNOWN  " + findingTitle(f) + "  " + OneLine(f.GetText()) + "\n"
 		case all && f.GetResult() < doctor.Warn:
 			quiet += resultWord(f) + OneLine(f.GetCode()+clause("  ", f.GetObject())+"  "+f.GetText()) + "\n"
@@ -156,6 +156,8 @@ func effects(findings []*doctorv1.Finding, all bool) (text string) {
 		text += findingIndent + "Effect: " + findingTitle(f) + "\n"
 		if all {
 			text += findingBody(f, findingIndent+"  ")
+		} else if doctor.Failover(f) != "" { // The cause does not say where the mail goes.
+			text += Wrap(findingIndent+"  ", f.GetText())
 		}
 	}
 	return text

@@ -227,6 +227,10 @@ func dialogueVerdict(m *probev1.DialogueResponse, node string) string {
 	case probev1.Verdict_VERDICT_STORED:
 		return fmt.Sprintf("OK: %s writes this mail to its own disk, so there is no SMTP dialogue to test.", node)
 	}
+	if verify.OutOfTime(m) {
+		return fmt.Sprintf("UNKNOWN: There is no answer yet%s, at the step %s. Mail waits longer than this test. Try a longer --timeout.",
+			clause(" from ", m.GetRemote()), m.GetStep())
+	}
 	verdict := "DEFERRED: Mail would stay in the queue."
 	if m.GetVerdict() == probev1.Verdict_VERDICT_REFUSED {
 		verdict = "REFUSED: Mail would bounce."

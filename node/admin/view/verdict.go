@@ -299,6 +299,8 @@ func (o Overview) Verdict() Verdict {
 		return Verdict{Warning, "Warning: " + warningHeadline(faults[0].Cause) + ".", all}
 	case untested:
 		return Verdict{Warning, "No fault was found, but " + notTested + ".", all}
+	case slices.ContainsFunc(o.Findings, doctor.IsPending):
+		return Verdict{Warning, "No fault was found, but there is no answer yet from a smart host.", all}
 	case o.Unknown > 0:
 		return Verdict{Warning, "No fault was found, but " + syntax.Count(o.Unknown, "check") + " could not be made.", all}
 	case notes > 0 && complete:
@@ -346,9 +348,12 @@ func (o Overview) failedChecks(faults []doctor.Group, leads bool) (all []Remark)
 		}
 	}
 	first := slices.IndexFunc(faults, func(g doctor.Group) bool { return g.Cause.GetResult() == doctor.Fail })
-	if leads && first >= 0 && faults[first].Cause.GetCode() != doctor.EtcdDown {
+	if leads && first >= 0 && faults[first].Cause.GetCode() != doctor.EtcdDown && doctor.Failover(faults[first].Cause) == "" {
 		f := faults[first].Cause
 		say(f, cmp.Or(headline(f.GetText()), "the check "+f.GetCode()+" has failed"))
+	}
+	if i := slices.IndexFunc(o.Findings, func(f *doctorv1.Finding) bool { return doctor.Failover(f) != "" }); i >= 0 {
+		say(o.Findings[i], doctor.Failover(o.Findings[i]))
 	}
 	lostMajority := func(f *doctorv1.Finding) bool { return f.GetCode() == doctor.EtcdDown && f.GetResult() == doctor.Fail }
 	if i := slices.IndexFunc(o.Findings, lostMajority); i >= 0 {

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
 // Phase names a part of an SMTP session.
@@ -113,7 +114,7 @@ func inTime(ctx context.Context, o mail.Outcome) mail.Outcome {
 	if ctx.Err() != nil && o.Reply == nil {
 		o.Result = mail.Deferred
 		o.Status = mail.StatusNoAnswer
-		o.Text = "no answer came before the time of the test was over"
+		o.Text = codes.OutOfTime
 	}
 	return o
 }

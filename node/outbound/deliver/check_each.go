@@ -17,11 +17,18 @@ const nextAddressAfter = 300 * time.Millisecond
 // first address that answers is given the password, because each refusal counts towards locking
 // the account.
 func (a *Agent) CheckEach(ctx context.Context, hop mail.Hop) []Checked {
+	results := make([]Checked, len(hop.Hosts))
+	a.CheckEachFunc(ctx, hop, func(i int, c Checked) { results[i] = c })
+	return results
+}
+
+// CheckEachFunc is like [Agent.CheckEach], but reports the result of hop.Hosts[i] as soon as it is known. The calls may be concurrent.
+func (a *Agent) CheckEachFunc(ctx context.Context, hop mail.Hop, report func(i int, c Checked)) {
 	if usesGraph(hop) { // which has one host
-		return []Checked{a.Check(ctx, hop, nil)}
+		report(0, a.Check(ctx, hop, nil))
+		return
 	}
 	a = a.forChecks()
-	results := make([]Checked, len(hop.Hosts))
 	var busy sync.WaitGroup
 	var login sync.Once
 	for i := range hop.Hosts {
@@ -33,14 +40,14 @@ func (a *Agent) CheckEach(ctx context.Context, hop mail.Hop) []Checked {
 			one.Options.TLS = mail.TLSRequired // A password is never sent in the clear.
 		}
 		busy.Go(func() {
-			var at endpoint
-			if at, results[i] = a.firstToAnswer(ctx, one); results[i].Failed == "" && hop.Options.Account != "" {
-				login.Do(func() { results[i], _ = a.visit(ctx, hop, at) })
+			at, c := a.firstToAnswer(ctx, one)
+			if c.Failed == "" && hop.Options.Account != "" {
+				login.Do(func() { c, _ = a.visit(ctx, hop, at) })
 			}
+			report(i, c)
 		})
 	}
 	busy.Wait()
-	return results
 }
 
 // firstToAnswer finds an address of the hop that takes part in a session. A silent address does
