@@ -56,6 +56,9 @@ func (r *refusingSpares) refused(hop mail.Hop, o *mail.Outcome, log *zap.Logger)
 	}
 	s := &r.list[i]
 	s.NextHop, s.Around, s.Reply, s.At = hop.Name, hop.Around, o.Text, o.At
+	if o.Backup != mail.NoBackup {
+		s.NextHop = o.Remote
+	}
 	s.Refused++
 }
 

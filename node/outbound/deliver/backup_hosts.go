@@ -1,9 +1,7 @@
 package deliver
 
 import (
-	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
@@ -12,57 +10,6 @@ import (
 
 // Without shares, the later entries of a connector's smart hosts are backups, which may skip a scanner or not relay for us. So one
 // error sends only that message to a backup. All mail follows only while the earlier hosts are down.
-
-// strikesToDown temporary errors in a row count like a host that does not answer.
-const strikesToDown = 3
-
-// strikes counts the errors of each smart host since it last accepted a message. The zero value is ready for use.
-type strikes struct {
-	mu sync.Mutex
-	of map[unreliableHost]strike
-}
-
-type strike struct {
-	count int
-	until time.Time // the host is tried again then, and one more error is enough
-}
-
-// add counts errors. If the host is down with them, it stays so for a time.
-func (s *strikes) add(hop mail.Hop, at endpoint, n int, lasts time.Duration, now time.Time) {
-	if hop.Kind != mail.HopSmartHost {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.of == nil || len(s.of) >= unreliableMax {
-		s.of = map[unreliableHost]strike{}
-	}
-	host := unreliableHost{hop.Name, at.address}
-	old := s.of[host]
-	s.of[host] = strike{old.count + n, now.Add(max(lasts, old.until.Sub(now)))}
-}
-
-// failed counts a connection that has not opened.
-func (s *strikes) failed(hop mail.Hop, at endpoint, err error, now time.Time) {
-	n := strikesToDown
-	if c, ok := errors.AsType[*ConnectError](err); ok && c.Outcome.Reply != nil && c.Outcome.Reply.Code/100 == 4 {
-		n = 1
-	}
-	s.add(hop, at, n, unreliableFor, now)
-}
-
-func (s *strikes) clear(hop mail.Hop, at endpoint) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.of, unreliableHost{hop.Name, at.address})
-}
-
-func (s *strikes) down(hop mail.Hop, at endpoint, now time.Time) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	k := s.of[unreliableHost{hop.Name, at.address}]
-	return k.count >= strikesToDown && now.Before(k.until)
-}
 
 // rank is the place of an endpoint's entry among the smart hosts. It is 0 for every host that is no backup.
 func rank(hop mail.Hop, at endpoint) int {
@@ -83,17 +30,22 @@ func (s *strikes) order(hop mail.Hop, list []endpoint, now time.Time) {
 	slices.SortStableFunc(list, func(a, b endpoint) int { return place(a) - place(b) })
 }
 
-// backup says whether the peer stands in for earlier smart hosts, and whether all of them are down.
+// backup says whether the peer stands in for earlier smart hosts. They count as down only if none of them can be asked at all.
 func (s *session) backup() mail.Backup {
 	p := s.peer
-	own := rank(p.hop, p.at)
-	if own == 0 {
+	switch {
+	case rank(p.hop, p.at) == 0:
 		return mail.NoBackup
-	}
-	if slices.ContainsFunc(p.others, func(e endpoint) bool { return rank(p.hop, e) < own && !s.isDown(e) }) {
+	case s.anyEarlier(func(e endpoint) bool { return !s.isDown(e) || !s.agent.strikes.get(p.hop, e).unreached }):
 		return mail.BackupOfFailing
 	}
 	return mail.BackupOfDown
+}
+
+func (s *session) anyEarlier(is func(endpoint) bool) bool {
+	p := s.peer
+	own := rank(p.hop, p.at)
+	return own > 0 && slices.ContainsFunc(p.others, func(e endpoint) bool { return rank(p.hop, e) < own && is(e) })
 }
 
 func (s *session) isDown(e endpoint) bool {
@@ -102,8 +54,7 @@ func (s *session) isDown(e endpoint) bool {
 
 // outranked reports whether the next message should try an earlier smart host.
 func (s *session) outranked() bool {
-	b := s.backup()
-	return b == mail.BackupOfFailing || b == mail.BackupOfDown && s.isDown(s.peer.at)
+	return s.anyEarlier(func(e endpoint) bool { return !s.isDown(e) || s.isDown(s.peer.at) })
 }
 
 // countStrike notes how the peer has answered a delivery. The retry of a deferred message is no error of the host. mu is held.
@@ -112,25 +63,28 @@ func (s *session) countStrike(d *delivery) {
 	if len(p.others) < 2 {
 		return
 	}
-	deferred, refused := false, false
+	deferred, refused, domain := false, false, ""
 	for i := range d.outcomes {
 		switch o := &d.outcomes[i]; {
 		case o.Remote != p.remote:
 		case o.Result == mail.Delivered:
-			s.agent.strikes.clear(p.hop, p.at)
+			s.agent.strikes.took(p.hop, p.at, o.At)
 			s.agent.unreliable.nextAddress.forget(p.hop.Name)
 			return
 		case o.Result == mail.Failed:
 			refused = refused || o.Backup != mail.NoBackup && s.culprit(o.Reply, o.Command) == codes.Unexplained
-		default:
-			deferred = deferred || s.ownTrouble(o.Reply, o.Command)
+		case s.ownTrouble(o.Reply, o.Command):
+			deferred = true
+			if o.Command == mail.CommandRcpt {
+				domain = mail.DomainKey(d.t.Targets[i].Address.Domain)
+			}
 		}
 	}
 	if refused {
 		s.agent.unreliable.troubled(p.hop.Name, p.at.address, s.agent.opts.Clock())
 	}
-	if refused || deferred && (d.t.Attempt <= 1 || d.first != nil) {
-		s.agent.strikes.add(p.hop, p.at, 1, unreliableFor, s.agent.opts.Clock())
+	if refused || deferred && (d.t.Attempt <= 1 || d.backup != mail.NoBackup) {
+		s.agent.strikes.deferred(p.hop, p.at, domain, s.agent.opts.Clock())
 	}
 }
 
@@ -144,6 +98,9 @@ func (s *session) leavesMuteHost(f *flight, p mail.TransferProgress, now time.Ti
 		return false
 	}
 	f.foundMute = true
+	if f.d.t.Attempt > 1 || s.agent.strikes.get(s.peer.hop, s.peer.at).tookAt.After(f.movedAt) {
+		return false // the message may be the cause
+	}
 	if !slices.ContainsFunc(s.peer.others, func(e endpoint) bool { return e.address != s.peer.at.address && !s.isDown(e) }) {
 		return false
 	}
@@ -151,6 +108,6 @@ func (s *session) leavesMuteHost(f *flight, p mail.TransferProgress, now time.Ti
 	if p.Ended { // the next message that tests the host may hang for ten minutes too
 		lasts = troubledFor
 	}
-	s.agent.strikes.add(s.peer.hop, s.peer.at, strikesToDown, lasts, s.agent.opts.Clock())
+	s.agent.strikes.update(s.peer.hop, s.peer.at, func(k *standing) { k.add(strikesToDown, lasts, s.agent.opts.Clock()) })
 	return !slices.ContainsFunc(s.flights, func(f *flight) bool { return f.end != 0 })
 }

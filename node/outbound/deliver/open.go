@@ -44,7 +44,12 @@ func (a *Agent) openInstead(ctx context.Context, hop mail.Hop, left *firstHost, 
 	}
 	var failed, unproven, busy error
 	prover := a.prover(hop)
+	// These are the ranks of a smart host that is busy with our other connections, and of one that may be back in a moment.
+	crowded, failing := len(hop.Hosts), len(hop.Hosts)
 	for i, at := range list {
+		if rank(hop, at) > crowded {
+			continue
+		}
 		at.hasSuccessor = i+1 < len(list) && !a.strikes.down(hop, at, a.opts.Clock())
 		if at.smart && unproven != nil {
 			continue // a smart host might deliver to the host that has just failed DANE or MTA-STS
@@ -71,8 +76,15 @@ func (a *Agent) openInstead(ctx context.Context, hop mail.Hop, left *firstHost, 
 		a.log.Log(level, "connection_failed", zap.String("next_hop", hop.Name), zap.String("virtual_server", hop.VirtualServerName),
 			zap.String("remote", at.remote()), zap.Error(err))
 		a.unreliable.failed(at.address, a.opts.Clock())
-		a.strikes.failed(hop, at, err, a.opts.Clock())
-		failed = worse(failed, err)
+		if !a.strikes.failed(hop, at, err, a.opts.Clock()) {
+			crowded = rank(hop, at)
+		}
+		if rank(hop, at) <= failing { // a backup's refusal must not stand for such a host
+			failed = worse(failed, err)
+		}
+		if !a.strikes.down(hop, at, a.opts.Clock()) {
+			failing = min(failing, rank(hop, at))
+		}
 		if ctx.Err() != nil {
 			break
 		}

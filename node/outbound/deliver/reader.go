@@ -179,6 +179,11 @@ func (s *session) shutdown(r *reply) *mail.Outcome {
 		s.retire()
 		return nil
 	}
+	if betweenTransactions {
+		o.Command = mail.CommandMail
+	} else if next == stepRcpt {
+		o.Command = mail.CommandRcpt
+	}
 	return &o
 }
 

@@ -23,8 +23,8 @@ type session struct {
 	peer  *peer
 	feed  mail.Feed
 	lmtp  bool
-
-	ctx context.Context // ends when the connection is given up
+	began time.Time
+	ctx   context.Context // ends when the connection is given up
 
 	// Only the writer uses these fields.
 	scratch  []byte
@@ -78,7 +78,7 @@ var errClosed = errors.New("the host has closed the idle connection")
 // runSession sends the deliveries in first and then those of the feed, and closes the connection. It
 // returns the deliveries that have to be carried over to another connection.
 func (a *Agent) runSession(ctx context.Context, p *peer, feed mail.Feed, first []*delivery) ([]*delivery, error) {
-	s := &session{agent: a, peer: p, feed: feed, first: first, lmtp: p.hop.Kind == mail.HopLMTP, ctx: ctx}
+	s := &session{agent: a, peer: p, feed: feed, first: first, lmtp: p.hop.Kind == mail.HopLMTP, began: a.opts.Clock(), ctx: ctx}
 	s.changed.L = &s.mu
 	for _, d := range first {
 		d.leavesHost = false
@@ -98,7 +98,9 @@ func (a *Agent) runSession(ctx context.Context, p *peer, feed mail.Feed, first [
 	written := make(chan struct{})
 	others.Go(s.read)
 	others.Go(func() { s.watch(written) })
+	a.strikes.count(p, 1)
 	s.write()
+	a.strikes.count(p, -1)
 	close(written)
 	_ = p.wire.Close()
 	others.Wait()
@@ -143,7 +145,10 @@ func (s *session) result() error {
 	}
 	if s.finished == 0 {
 		s.agent.unreliable.failed(at, o.At)
-		s.agent.strikes.failed(s.peer.hop, s.peer.at, refuse(o), o.At)
+		othersWork := s.agent.strikes.get(s.peer.hop, s.peer.at).tookAt.After(s.began)
+		if o.Reply == nil && !othersWork { // countStrike has seen any reply
+			s.agent.strikes.failed(s.peer.hop, s.peer.at, refuse(o), o.At)
+		}
 	}
 	if s.finished == 0 || s.hostInTrouble {
 		s.agent.unreliable.troubled(hop, at, o.At)

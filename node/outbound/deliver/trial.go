@@ -62,7 +62,7 @@ func (a *Agent) Try(ctx context.Context, hop mail.Hop, t mail.Trial) (r mail.Tri
 	}
 	if r.Failure != nil {
 		a.unreliable.troubled(hop.Name, p.at.address, a.opts.Clock())
-		a.strikes.add(hop, p.at, 1, unreliableFor, a.opts.Clock())
+		a.strikes.deferred(hop, p.at, "", a.opts.Clock())
 	}
 	return r
 }

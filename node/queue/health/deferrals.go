@@ -16,7 +16,7 @@ const (
 	graceAfterTwo, graceAfterMore = 6 * second, 2 * second
 	// failoverWithin shortens that grace, counted from the first message.
 	failoverWithin = 9 * second
-	// probeGap is the least time between the probes that deferrals ask for.
+	// probeGap is the least time between the probes that deferrals ask for. It grows while they pass.
 	probeGap = 4 * second
 )
 
@@ -38,7 +38,9 @@ type Deferral struct {
 // deferrals are those since the host last accepted or judged a message.
 type deferrals struct {
 	latest     Deferral
-	domains    []string // of their recipients, up to manyDomains
+	domains    []string // one of each message, up to manyDomains
+	messages   int
+	passed     int // probes that have found nothing
 	wantsProbe bool
 	// verdictAt is when late deferrals degrade the link, or 0. That waits for the mail that is under way then, until waitsUntil.
 	verdictAt, waitsUntil int64
@@ -57,11 +59,14 @@ func (j *Judge) Deferred(d Deferral, now int64) {
 	last := j.latest
 	j.firstAt = cmp.Or(j.firstAt, now)
 	j.latest, j.recipient, j.movedAt = d, d.To, now
-	if j.witnesses[0].Domain == "" { // otherwise one bad sender would fail all probes
+	if !j.hasWitness() { // otherwise one bad sender would fail all probes
 		j.from = d.From
 	}
-	if domain := mail.DomainKey(d.To.Domain); len(j.domains) < manyDomains && !slices.Contains(j.domains, domain) {
-		j.domains = append(j.domains, domain)
+	if j.messages == 0 || d.Message != last.Message {
+		j.messages++
+		if domain := mail.DomainKey(d.To.Domain); len(j.domains) < manyDomains && !slices.Contains(j.domains, domain) {
+			j.domains = append(j.domains, domain)
+		}
 	}
 	related := d.Message == last.Message || d.OfMailbox && d.To.Key() == last.To.Key()
 	switch {
@@ -86,12 +91,12 @@ func (j *Judge) probeAfterDeferral(now int64) {
 		wait = max(wait, j.LeastPause)
 	}
 	j.wantsProbe = true
-	j.look(max(now+wait, j.triedAt+max(probeGap, j.LeastPause)))
+	j.look(max(now+wait, j.tookAt+second+1, j.triedAt+max(probeGap<<min(j.passed/2, 4), j.LeastPause)))
 }
 
 // knowsGoodAddress reports whether a probe offers an address that a healthy host would not defer.
 func (j *Judge) knowsGoodAddress() bool {
-	return len(j.domains) == manyDomains || j.hasWitnessBesides(j.recipient)
+	return len(j.domains) == manyDomains || j.hasWitnessBesides(j.recipient) || j.hasWitness() && j.messages >= manyDomains
 }
 
 // hasWitnessBesides reports whether the host has accepted a recipient in another domain than that of an address.

@@ -38,6 +38,8 @@ const (
 	firstRarePause, longestRarePause = 15 * second, 10 * minute
 	// longestTrial ends a trial for which no mail has come.
 	longestTrial = 10 * minute
+	// forbiddenTrial replaces it after a missing permission, which time does not fix. Mail that a backup defers stays there so long.
+	forbiddenTrial = 240 * minute
 )
 
 // passesNeeded trials in a row must pass. After each lateTrials that run out of time, the host gets twice as long.
@@ -90,7 +92,7 @@ type Judge struct {
 	// These are addresses of real mail, for trials. The host has accepted the witnesses, whose domains differ, and then also from.
 	from, recipient mail.Address
 	witnesses       [2]mail.Address
-	muteElsewhere   int64 // when another bridgehead found the host mute, unless it has accepted a message since
+	muteAt          int64 // see MuteAt
 }
 
 // suspicion is what speaks against a sound link since mail last passed.
@@ -181,7 +183,7 @@ func (j *Judge) look(at int64) {
 	}
 }
 
-// Connection says whether the last connection for mail has failed, for whatever reason, and when one last opened.
+// Connection says whether the last connection for mail has failed, for whatever reason, and when one last opened or delivered.
 type Connection struct {
 	Failed   bool
 	OpenedAt int64
@@ -222,7 +224,8 @@ func (j *Judge) Took(from, to mail.Address, began, now int64) {
 	if !sameDomain(to, j.witnesses[0]) {
 		j.witnesses[1] = j.witnesses[0]
 	}
-	j.from, j.witnesses[0], j.tookAt, j.muteElsewhere = from, to, now, 0
+	j.from, j.witnesses[0], j.tookAt, j.muteAt = from, to, now, 0
+	j.last = Connection{OpenedAt: now}
 	j.Answered(now)
 	cause := j.verdict.Cause
 	silence := cause == mail.Silent || cause == mail.Mute || cause == mail.Hanging
@@ -266,7 +269,7 @@ func (j *Judge) Stalled(v Verdict, still, now int64) {
 // Slow records that the reply to a command, which has been missing since a time, will soon be overdue. The host may only be asking
 // that recipient's domain, so a probe gets the chance to clear it.
 func (j *Judge) Slow(since, now int64) {
-	if j.tookAt <= since && j.triedAt < since {
+	if !j.TookSince(since) && j.triedAt < since {
 		j.look(max(now, j.triedAt+j.LeastPause))
 	}
 }
@@ -274,17 +277,15 @@ func (j *Judge) Slow(since, now int64) {
 // Overdue records that such a reply is overdue. The host is at fault unless it has accepted a message or passed a probe meanwhile.
 // If a probe has no recipient to offer, only the reply to new mail counts.
 func (j *Judge) Overdue(since int64, newMail bool, now int64) {
-	untestable := j.witnesses[0].Domain == ""
-	passed := j.triedAt >= since && !j.trying && j.found.Cause == mail.Sound
-	if j.tookAt <= since && (untestable && newMail || !passed) {
-		j.degrade(Fault{Verdict: Verdict{mail.Mute, "does not answer in time"}}, untestable, now)
+	if !j.TookSince(since) && !j.passedSince(since) && (newMail || j.hasWitness()) {
+		j.degrade(Fault{Verdict: Verdict{mail.Mute, "does not answer in time"}}, !j.hasWitness(), now)
 	}
 }
 
 // Hangs records that the host has long owed the reply to the end of a message that it got at the time since. The message is to
 // blame if the host has taken another meanwhile.
 func (j *Judge) Hangs(since, now int64) {
-	if j.tookAt <= since {
+	if !j.TookSince(since) {
 		j.degrade(Fault{Verdict: Verdict{mail.Hanging, "no reply to the end of a message"}}, true, now)
 	}
 }
@@ -292,7 +293,7 @@ func (j *Judge) Hangs(since, now int64) {
 // Warned records that another bridgehead has found the connector degraded. Its mail comes here now, so a quick trial is due.
 func (j *Judge) Warned(cause mail.Degradation, now int64) {
 	if cause == mail.Mute && now-j.tookAt > mail.HostPatience.Milliseconds() {
-		j.muteElsewhere = now
+		j.muteAt = now
 	}
 	if j.verdict.Cause == mail.Sound && j.LeastPause == 0 && now-j.tookAt > second {
 		j.warned = true
@@ -300,11 +301,31 @@ func (j *Judge) Warned(cause mail.Degradation, now int64) {
 	}
 }
 
-// HadItsTime reports whether another bridgehead had just waited for the host in vain when a wait began. Otherwise each bridgehead
-// would add [mail.HostPatience] to the delay of the mail.
-func (j *Judge) HadItsTime(since int64) bool {
-	return j.muteElsewhere != 0 && since < j.muteElsewhere+minute
+// FoundMute records that a wait for one address of the host, which began at the time since, has used up [mail.HostPatience].
+func (j *Judge) FoundMute(since, now int64) {
+	if !j.TookSince(since) && !j.passedSince(since) && j.MuteAt(since) == 0 {
+		j.muteAt = now
+	}
 }
+
+// MuteAt returns when the host had used up its time, at another bridgehead or address, if that concerns a wait which began at the
+// time since. It is 0 otherwise. Without it, each bridgehead and address would add [mail.HostPatience] to the delay of the mail.
+func (j *Judge) MuteAt(since int64) int64 {
+	if since >= j.muteAt+minute {
+		return 0
+	}
+	return j.muteAt
+}
+
+// TookSince reports whether the host has accepted a message after a time.
+func (j *Judge) TookSince(at int64) bool { return j.tookAt > at }
+
+// passedSince reports whether a probe with a recipient has begun after a time, and has passed.
+func (j *Judge) passedSince(at int64) bool {
+	return j.hasWitness() && j.triedAt >= at && !j.trying && j.found.Cause == mail.Sound
+}
+
+func (j *Judge) hasWitness() bool { return j.witnesses[0].Domain != "" }
 
 // Measured records what TCP has seen on a connection with mail.
 func (j *Judge) Measured(l mail.Line, now int64) {
@@ -329,7 +350,7 @@ func (j *Judge) Hurry(now int64) {
 
 // Shift moves all times when the clock steps.
 func (j *Judge) Shift(by int64) {
-	times := []*int64{&j.movedAt, &j.tookAt, &j.failingSince, &j.firstAt, &j.verdictAt, &j.waitsUntil, &j.since, &j.muteElsewhere,
+	times := []*int64{&j.movedAt, &j.tookAt, &j.failingSince, &j.firstAt, &j.verdictAt, &j.waitsUntil, &j.since, &j.muteAt,
 		&j.restsUntil, &j.soundSince, &j.trialAt, &j.triedAt, &j.emptyLine.at, &j.last.OpenedAt}
 	for _, at := range times {
 		if *at != 0 {

@@ -211,7 +211,7 @@ func TestTrialsAreRareAndOfferRealAddresses(t *testing.T) {
 		if n := len(c.trials); n == 0 || n > most || len(c.changes) != 1 {
 			t.Fatalf("%d trials in an hour, and changes %v", n, c.changes)
 		}
-		if got := fmt.Sprint(c.trials[0].From, c.trials[0].To); got != "scan@own.example [b@good.example scan@own.example b@y]" {
+		if got := fmt.Sprint(c.trials[0].From, c.trials[0].To); got != "scan@own.example [b@good.example b@y]" {
 			t.Errorf("a trial offers %s", got)
 		}
 	}

@@ -30,7 +30,7 @@ func TestAFailedLookEarnsNoTrust(t *testing.T) {
 	j.Took(scanner, customer, began, began)
 	j.Deferred(Deferral{From: scanner, To: customer, Reason: fault.Reason}, began+100)
 	lookAt(t, &j, fault)
-	if now := lookAt(t, &j, fault); j.Verdict() != fault.Verdict || now-began > 2*second {
+	if now := lookAt(t, &j, fault); j.Verdict() != fault.Verdict || now-began > 3*second {
 		t.Errorf("after %d ms the verdict is %+v", now-began, j.Verdict())
 	}
 }

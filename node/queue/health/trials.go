@@ -57,20 +57,28 @@ func (j *Judge) Tick(t Traffic, now int64) (w Wanted, ok bool) {
 		j.restsUntil = now + min(hangingRest<<min(j.relapses-1, 10), longestRest)
 	case !j.Avoided() || !j.proven():
 		j.trying, j.trialAt, j.triedAt = true, 0, now
-		return j.trial(), true
+		return j.trial(now), true
 	case j.needsMail && !j.tookMail:
-		j.verdict = Verdict{mail.OnTrial, "on trial"}
 		j.trialAt = now + longestTrial
+		if j.verdict.Cause == mail.Forbidden {
+			j.trialAt = now + forbiddenTrial
+		}
+		j.verdict = Verdict{mail.OnTrial, "on trial"}
 	default:
 		j.clear(now)
 	}
 	return w, false
 }
 
-// trial offers a recipient of another domain first, so that one bad domain does not fail it.
-func (j *Judge) trial() Wanted {
+// trial offers a recipient of another domain first, so that one bad domain does not fail it. The sender's own address is the last
+// resort, because a host that cannot relay may still accept it.
+func (j *Judge) trial(now int64) Wanted {
 	w := Wanted{Trial: mail.Trial{From: j.from, Padded: j.packetsNeeded() > 0}, Warned: j.warned, Late: min(j.late/lateTrials, 3)}
-	for _, to := range []mail.Address{j.witnesses[0], j.witnesses[1], j.from, j.recipient} {
+	var sender mail.Address
+	if !j.hasWitnessBesides(j.recipient) || j.Avoided() && now-j.since >= longestRest {
+		sender = j.from
+	}
+	for _, to := range []mail.Address{j.witnesses[0], j.witnesses[1], sender, j.recipient} {
 		if to.Domain != "" && !slices.ContainsFunc(w.To, func(o mail.Address) bool { return sameDomain(o, to) }) {
 			w.To = append(w.To, to)
 		}
@@ -96,6 +104,7 @@ func (j *Judge) Tried(fault *Fault, l mail.Line, now int64) {
 func (j *Judge) looked(fault *Fault, now int64) {
 	if fault == nil || j.tookAt > j.triedAt {
 		j.failingSince, j.warned, j.found = 0, false, Verdict{}
+		j.passed++
 		return
 	}
 	// One temporary error may be that of one server in a pool, so a second probe must confirm it.
@@ -116,7 +125,7 @@ func (j *Judge) weighTrial(fault *Fault, l mail.Line, now int64) {
 	case good:
 	case fault.Cause == mail.Silent:
 		j.late++
-	case fault.Cause == mail.Deferring && !j.hasWitnessBesides(j.recipient) && now-j.restsUntil >= longestRest:
+	case fault.Cause == mail.Deferring && !j.hasWitnessBesides(j.recipient) && now-j.restsUntil >= fault.Kind.believedFor():
 		// The host has accepted no mail for another domain, so these addresses may be the trouble. Only other mail can tell.
 		j.verdict, j.trialAt = Verdict{mail.OnTrial, "on trial"}, now+longestTrial
 		return
@@ -145,4 +154,12 @@ func (j *Judge) weighTrial(fault *Fault, l mail.Line, now int64) {
 // gets no probes that could show nothing.
 func (j *Judge) proven() bool {
 	return j.needsMail && j.kind != OfHost || j.passes >= passesNeeded && j.clean.sent >= j.packetsNeeded()
+}
+
+// believedFor is how long (ms) beyond its rest a link stays degraded for probes that have no good address to offer.
+func (k Kind) believedFor() int64 {
+	if k == OfHost {
+		return longestRest
+	}
+	return 0
 }

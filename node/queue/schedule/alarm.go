@@ -258,8 +258,11 @@ func (a *Alarm) waitText() string { return "the smart host, which refuses mail b
 func (s *Scheduler) Alarms(now int64) (all []Alarm) {
 	for _, a := range s.alarms {
 		info := a.info()
-		if a.FailedOverTo != "" && slices.ContainsFunc(s.queues.sorted(), a.stops) {
+		if a.bypassed() && slices.ContainsFunc(s.queues.sorted(), a.stops) { // mail is held here all the same
 			info.FailedOverTo = ""
+			if a.lapses == 0 {
+				info.HandedTo = ""
+			}
 		}
 		all = append(all, info)
 	}

@@ -24,7 +24,10 @@ func (q *queue) nextHop(route func(ondisk.Key) mail.Hop) mail.Hop {
 		k = k.Unpinned()
 	}
 	h := route(k)
-	if h.AroundIsWell && q.hasDeferred() {
+	switch {
+	case h.AroundIsDown: // it need not keep to a backup that is degraded too
+		return route(k.Unpinned())
+	case h.AroundIsWell && !q.unanswered && q.hasDeferred():
 		return route(k.BackTo(h.Around))
 	}
 	return h
@@ -52,13 +55,20 @@ func (s *Scheduler) turnBack(l *link, a *Attempt, faults []fault, fates []Fate) 
 			isBackup := ToBackup(&l.hop) || o.Backup != mail.NoBackup
 			switch {
 			case !isBackup || o.Quarantine || o.Discarded || o.Result == mail.Delivered:
+			case o.Unanswered:
+				q.unanswered = true
+			case o.Backup == mail.BackupOfFailing && (f.culprit == codes.TheAccount || f.ofMessage()): // the first host has the say
+				if o.Result == mail.Failed {
+					fates[n].keep(i, o, f)
+				}
+				*f = fault{early: earlyAttempts}
 			case o.Result == mail.Deferred && !f.refusal.locksOut():
 				fates[n].GoesBack = fates[n].GoesBack || mayGoBack && o.Reply != nil && q.hop.AroundIsWell
 			case mayGoBack:
 				fates[n].GoesBack, q.retriesBackup = true, false
 				fates[n].keep(i, o, f)
 			case f.culprit == codes.TheAccount: // its hold keeps the mail
-			case f.culprit != codes.TheRecipient || o.Backup == mail.BackupOfFailing:
+			case f.culprit != codes.TheRecipient:
 				fates[n].keep(i, o, f)
 				if o.Backup != mail.NoBackup { // the first host may be back in a moment
 					f.early = earlyAttempts

@@ -39,12 +39,13 @@ type conn struct {
 	// While it opens, connectedAt is when a slow host accepted it, ackedAt when that host last had all packets, and askedAt since when
 	// it owes a reply. All are Unix ms, or 0.
 	connectedAt, ackedAt, askedAt int64
-	lookAt                        int64         // when checkStall is due (Unix ms)
-	replaced                      bool          // it was broken in favour of a new connection
-	roundTrip                     time.Duration // is measured while it opens, if the line is slow
-	carriedLong                   bool          // its node has acknowledged a part of a long transfer
-	lostEnd                       bool          // it has broken after the end of its first message
-	measured                      bool          // a transaction has told its round trip
+
+	lookAt      int64         // when checkStall is due (Unix ms)
+	replaced    bool          // a new connection follows at once, because this one has stalled or one message has ended it
+	roundTrip   time.Duration // is measured while it opens, if the line is slow
+	carriedLong bool          // its node has acknowledged a part of a long transfer
+	lostEnd     bool          // its first message may be the reason why it has ended
+	measured    bool          // a transaction has told its round trip
 
 	lookup     bool  // it is only a DNS lookup; see EffectLookUp
 	paid       bool  // its next message is already counted in its site's rate

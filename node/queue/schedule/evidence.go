@@ -22,6 +22,9 @@ func (s *Scheduler) judge(c *conn, a *Attempt, faults []fault, fates []Fate, now
 	if e == nil {
 		return
 	}
+	cameBack := a.Envelope.Returns > 0 && !a.Envelope.FromNode.IsZero()
+	retry := j.Outside && (e.tried() || cameBack)
+	passed := retry && j.Verdict().Cause == mail.Sound && j.TookSince(e.Created) // by other mail
 	for i := range a.Outcomes {
 		o := &a.Outcomes[i]
 		kind, counts := l.evidence(faults[i])
@@ -34,7 +37,7 @@ func (s *Scheduler) judge(c *conn, a *Attempt, faults []fault, fates []Fate, now
 			continue
 		case kind == health.OfCredentials:
 			sessionExpired := o.Reply.Code == 530 && c.worked // the next connection authenticates again
-			if !sessionExpired && !e.queue.hop.HasTaker && !fates[0].GoesBack {
+			if !sessionExpired && !passed && !e.queue.hop.HasTaker && !fates[0].GoesBack {
 				j.Forbidden(d.Reason, now)
 			}
 			return
@@ -42,10 +45,13 @@ func (s *Scheduler) judge(c *conn, a *Attempt, faults []fault, fates []Fate, now
 			j.Answered(now)
 			return
 		default:
-			d.Late = l.hop.Kind == mail.HopNode || !isTemporary(o) || o.Command == 0 && o.Reply.Code != 421
+			d.Late = l.hop.Kind == mail.HopNode || !isTemporary(o) || o.Command == 0
+			if j.Outside && o.Reply.Code == 421 && o.Command != mail.CommandMail {
+				c.lostEnd, c.replaced = true, passed && j.TookSince(now-minute)
+			}
 		}
 		// Mail that another exit has deferred is new to a backup, and may ask for a probe there.
-		if !e.tried() || !j.Outside || !d.Late && ToBackup(&l.hop) {
+		if !retry || !d.Late && ToBackup(&l.hop) {
 			j.Deferred(d, now)
 		}
 		if o.Command != mail.CommandRcpt { // one reply stands for all recipients

@@ -20,6 +20,9 @@ func (p *policies) followHeld(from string, to *queue, ref Ref) {
 			delete(a.held, heldEntry{from, ref.ID})
 			a.held[heldEntry{to.name, ref.ID}] = struct{}{}
 			to.lastErr = a.Reply
+			if FailsOver(&to.hop) && to.hop.Around == a.exit { // the wait was meant for the smart host
+				to.recheckAt = max(to.recheckAt, ref.Failed+1)
+			}
 		}
 	}
 }

@@ -49,6 +49,8 @@ type queue struct {
 	early bool
 	// retriesBackup is set by a forced retry of mail that a backup has sent back. The mail may fail over again until the next refusal.
 	retriesBackup bool
+	// unanswered says that a backup may have some of its mail already, so that an early return could double it.
+	unanswered bool
 }
 
 // queues holds all queues by name.

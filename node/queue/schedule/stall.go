@@ -26,7 +26,7 @@ const (
 	scannedPerSecond = 256 << 10
 	// slowestStandard is the longest reply that still counts as a habit of the host, and not as a fault.
 	slowestStandard = 20 * time.Second
-	// lookAhead is how long (ms) before the limit of a reply a trial begins. It is enough for a slow greeting.
+	// lookAhead is how long (ms) before the limit of a reply a trial begins. A slow greeting adds to it.
 	lookAhead = 23_000
 	// leastGrace is how long a host may still take for a command, after its link was degraded.
 	leastGrace = time.Second
@@ -41,10 +41,11 @@ func (l *link) outside() bool { return l.estimate.outside(l.hop) }
 
 // hostLimit is how long a host outside the cluster may take for a greeting or a command, in a wait that began at the time since.
 func (l *link) hostLimit(since int64) time.Duration {
-	if l.judged != nil && l.judged.HadItsTime(since) {
-		return min(warnedLimit+max(l.estimate.opening.Duration, l.estimate.slowest)*3/2, muteLimit)
+	if l.judged == nil || l.judged.MuteAt(since) == 0 {
+		return muteLimit
 	}
-	return muteLimit
+	usual := max(l.estimate.opening.Duration, l.estimate.slowest)
+	return min(span(max(l.judged.MuteAt(since)-since, 0))+leastLineLimit+usual*3/2, muteLimit)
 }
 
 // openingLimit is how long a connection may take to open.
@@ -171,11 +172,16 @@ func (cs *connections) checkStall(c *conn, now int64) {
 	}
 	cs.timers.set(&c.timer, c.lookAt)
 	j := c.link.judged
+	mute := what == forGreeting && c.link.backlog > 0 || what == forHost && c.link.outside() && c.carriesNewMail()
+	if mute && span(now-since) >= mail.HostPatience-time.Second { // the agent is about to try the next address
+		j.FoundMute(since, now)
+	}
+	probeAt := since + limit - lookAhead - min(c.link.estimate.opening.Milliseconds(), lookAhead/3)
 	switch {
 	case what == forNothing || ourFault:
 	case now >= since+limit:
 		cs.stalled(c, what, since, now)
-	case what == forHost && c.link.hop.Kind != mail.HopNode && now >= since+limit-lookAhead && c.suspected != since:
+	case what == forHost && c.link.hop.Kind != mail.HopNode && now >= probeAt && c.suspected != since:
 		c.suspected = since
 		j.Slow(since, now)
 		cs.publish(j)
