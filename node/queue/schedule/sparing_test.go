@@ -1,0 +1,108 @@
+package schedule
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/postroad/postroad/node/mail"
+)
+
+// holdForAnHour lets a smart host refuse a message in a way that forbids frequent attempts.
+func (o *outbox) holdForAnHour(wholeAccount bool) Ref {
+	o.hop.Kind = mail.HopSmartHost
+	r := o.begin(Ref{})
+	o.refused(o.conn(), o.name(), r.ID, Refusal{Cause: "blocked", Sparing: true, All: wholeAccount}, &mail.Outcome{}, o.now)
+	r.Attempts, r.Failed, r.Due = 1, o.now, o.now+sixtyMinutes
+	o.Requeued(o.name(), r, "", o.now)
+	return r
+}
+
+func (o *outbox) accept(r Ref) {
+	o.pass(1)
+	o.accepted(o.conn(), o.Serial(), o.name(), r.ID, &mail.Outcome{}, o.now)
+}
+
+func (o *outbox) switchConnector() {
+	o.key.Part++
+	o.hop.Connector, o.hop.ConnectorName = mail.GUID{5}, "other"
+}
+
+func TestMailUnderARestingAlarm(t *testing.T) {
+	outboxCases{
+		"any accepted message frees a blocked account, once in each interval": func(o *outbox) {
+			r := o.holdForAnHour(true)
+			o.accept(Ref{})
+			o.wantBlocks(r)
+			o.alarms[0].rest(time.Minute, o.now)
+			o.pass(2)
+			r = o.add(o.deferred())
+			o.accept(Ref{})
+			o.wantBlocks(r, BlockRetry)
+		},
+		"only held mail frees a blocked sender": func(o *outbox) {
+			r := o.holdForAnHour(false)
+			o.accept(Ref{})
+			o.wantBlocks(r, BlockRetry)
+			o.accept(r)
+			o.wantBlocks(r)
+		},
+		"the usual intervals apply after the rest": func(o *outbox) {
+			o.holdForAnHour(true)
+			o.accept(Ref{})
+			o.pass(minute)
+			r := o.add(Ref{Attempts: 1, Failed: o.now, Due: o.now + day})
+			o.accept(Ref{})
+			o.want(o.forecast(r).Leaves, r.Failed+minute)
+		},
+		"another connector proves nothing": func(o *outbox) {
+			r := o.holdForAnHour(true)
+			held := o.key
+			o.switchConnector()
+			o.accept(o.begin(Ref{}))
+			o.key = held
+			o.wantBlocks(r, BlockRetry)
+		},
+		"mail of another connector keeps its interval": func(o *outbox) {
+			o.holdForAnHour(true)
+			o.switchConnector()
+			r := o.add(Ref{Attempts: 1, Failed: o.now, Due: o.now + day})
+			o.accept(Ref{})
+			o.want(o.forecast(r).Leaves, r.Failed+minute)
+		},
+		"the oldest held message is the probe": func(o *outbox) {
+			o.hop.Kind = mail.HopSmartHost
+			o.add(Ref{Attempts: 4, Failed: o.now - 1})
+			first := o.holdForAnHour(false)
+			o.pass(1)
+			second := o.holdForAnHour(false)
+			o.Watch(false, o.now)
+			o.wantBlocks(first, BlockRetry)
+			o.pass(minute)
+			o.Watch(false, o.now)
+			o.wantBlocks(first)
+			o.wantBlocks(second, BlockRetry)
+		},
+		"a frozen queue is neither probed nor blamed on the host": func(o *outbox) {
+			r := o.holdForAnHour(true)
+			o.freeze()
+			o.pass(minute)
+			o.Watch(false, o.now)
+			o.wantBlocks(r, BlockQueue, BlockRetry)
+			o.want(strings.Contains(o.status().WaitingFor, "smart host"), false)
+		},
+		"an active queue waits for nothing": func(o *outbox) {
+			o.holdForAnHour(false)
+			o.add(Ref{})
+			o.want(o.status().WaitingFor, "")
+		},
+		"only another connector ends the long wait": func(o *outbox) {
+			r := o.holdForAnHour(true)
+			o.reroute()
+			o.wantBlocks(r, BlockRetry)
+			o.hop.ConnectorName = "other"
+			o.reroute()
+			o.wantBlocks(r)
+		},
+	}.run(t)
+}
