@@ -261,7 +261,8 @@ var clusterChecks = []Check{
 		Impact: Hurts, Title: "mail has stalled",
 		Explanation: "Mail waits, and the finding gives the reason of its queue. For your own nodes, mailbox stores and smart hosts, the " +
 			"check warns after a minute and fails after 15 minutes. For other people's mail hosts it warns after an hour and never fails, " +
-			"because greylisting and dead domains are normal. A transfer that stalls on large packets (MTU) fails at once. The check " +
+			"because greylisting and dead domains are normal. The same holds for single messages that a healthy smart host defers. " +
+			"A transfer that stalls on large packets (MTU) fails at once. The check " +
 			"also warns, after the same times, if nothing has failed but mail waits for a reply, a connection or its turn. A transfer " +
 			"that moves does not count, and neither does mail that waits for a schedule or for a limit that you have set."},
 

@@ -29,7 +29,8 @@ const OutsideQueues = "outside queues"
 // Queue is a queue with what the node knows of its kind.
 type Queue struct {
 	*queuev1.Queue
-	// Outside says that the next hop is somebody else's mail host, not a node, a store or a smart host.
+	// Outside says that the next hop is somebody else's mail host, not a node, a store or a smart host. It is also set if a
+	// healthy smart host has deferred single messages, as it does for a mistyped domain.
 	Outside bool
 	// Quarantine says that the messages cannot be read or have caused a crash.
 	Quarantine bool

@@ -35,7 +35,8 @@ func (qs *mailQueues) Queues() []*queuev1.Queue {
 func (qs *mailQueues) WaitingQueues() (all []doctor.Queue) {
 	for _, q := range qs.runner.List() {
 		all = append(all, doctor.Queue{
-			Queue: qs.describe(q), Outside: q.HopKind == mail.HopMX, Unrouted: q.WaitsFor(schedule.WaitRoute), OutboundDisabled: q.WaitsFor(schedule.WaitOutbound),
+			Queue: qs.describe(q), Outside: q.HopKind == mail.HopMX || q.HostIsHealthy,
+			Unrouted: q.WaitsFor(schedule.WaitRoute), OutboundDisabled: q.WaitsFor(schedule.WaitOutbound),
 			Quarantine: q.Kind == schedule.KindQuarantine || q.Kind == schedule.KindPoison && q.State == schedule.Frozen,
 			HeldUp:     q.HeldUp.For, HeldUpBy: q.HeldUp.By, Restrained: q.Restrained,
 		})

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
 // Attempt is a transaction that has ended. Outcomes[i] belongs to Targets[i].
@@ -66,6 +67,9 @@ func (s *Scheduler) learnFrom(c *conn, a *Attempt, fates []Fate, lost bool, now 
 	s.holdRefused(c, a, faults, fates, now)
 	for n, p := range a.Parts {
 		fates[n].Troubled = fates[n].Held.Why == "" && c.link.troubled(p.Ref, a.Outcomes[p.From:p.To], faults[p.From:p.To])
+		if q := s.queues[p.Queue]; q != nil {
+			q.atRecipient = a.Outcomes[p.From].Command == mail.CommandRcpt && faults[p.From].culprit != codes.OurRate
+		}
 	}
 	if lost {
 		return

@@ -74,3 +74,13 @@ func (s *Scheduler) took(c *conn, a *Attempt, target int, now int64) {
 		s.report(l, true, "", now)
 	}
 }
+
+// hostIsHealthy reports whether there is evidence that a smart host is not to blame for the deferred mail of a queue. Its judge
+// probes after a reply to RCPT. After any other reply, only accepted mail can tell.
+func (q *queue) hostIsHealthy() bool {
+	j := q.link.judged
+	if j == nil || !q.link.toSmartHost() || j.blamed || j.Avoided() {
+		return false
+	}
+	return q.atRecipient || j.TookSince(q.window.back().Created)
+}

@@ -81,6 +81,8 @@ type Info struct {
 	Causes        []Cause       // the parts of that reason that other packages need as values
 	Restrained    string        // the client whose share of a daily limit is the only reason, or ""
 	HeldUp        HeldUp
+	// HostIsHealthy says that a smart host has deferred these messages for reasons of their own.
+	HostIsHealthy bool
 	LastError     string
 	LastHost      string    // the host of the next hop that answered last
 	LastAttempt   time.Time // zero: none

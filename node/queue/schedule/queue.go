@@ -51,6 +51,8 @@ type queue struct {
 	retriesBackup bool
 	// unanswered says that a backup may have some of its mail already, so that an early return could double it.
 	unanswered bool
+	// atRecipient says that its latest attempt has ended at RCPT, for another reason than throttling.
+	atRecipient bool
 }
 
 // queues holds all queues by name.
