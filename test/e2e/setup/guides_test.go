@@ -23,7 +23,7 @@ func TestChangesOfTheGuides(t *testing.T) {
 	h.env = []string{harness.Editor}
 	h.write("/run/secrets/scanner", "q7Zr+Lw0/xUe5tKp2Nbd\n")
 	for _, page := range []string{"internet-mail", "configuration", "recipients", "smtp-auth", "tls", "virtual-servers", "refusing", "scanners", "programs",
-		"providers#Sending limits", "dkim", "rules", "queues", "tracking", "monitoring#Test mail flow with probes", "second-copy"} {
+		"providers#Sending limits", "dkim", "rules", "queues", "tracking", "monitoring#Test mail flow with probes", "second-copy#Turn it on"} {
 		if h.follow(page) == 0 {
 			t.Errorf("%s has no example that this test understands", page)
 		}
