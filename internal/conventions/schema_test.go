@@ -81,7 +81,7 @@ func conformsAsPart(t *testing.T, text string) bool {
 
 var (
 	wholeObject = regexp.MustCompile(`(?m)^kind:`)
-	// otherFormat matches the examples for Prometheus and for local.yaml.
+	// otherFormat matches the examples for Prometheus, local.yaml and Ansible.
 	otherFormat = regexp.MustCompile(`^(rule_files|transports|- hosts):`)
 )
 
