@@ -112,5 +112,10 @@ func TestAccountLimitsAreReported(t *testing.T) {
 			o.Closed(o.conn(), Ending{Verdict: &mail.Outcome{Result: mail.Failed}}, o.now)
 			o.want(o.Limited(o.conn()), false)
 		},
+		"usage from a server that is no bridgehead is ignored": func(o *outbox) {
+			o.limit(quota.Account{MessagesPerMinute: 4})
+			o.HearUsage(Report{Server: mail.GUID{2}, Usage: []Usage{{Account: "plan", Minute: quota.Uses{{At: o.now, Messages: 4}}}}}, o.now)
+			o.begin(Ref{})
+		},
 	}.run(t)
 }

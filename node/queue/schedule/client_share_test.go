@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/quota"
 )
 
@@ -59,6 +60,45 @@ func TestClientsOfAnAccount(t *testing.T) {
 				o.Gone(sent.Queue, sent.Ref.ID, o.now)
 				o.disconnect()
 			}
+		},
+		"a host that is down is blamed before the share": func(o *outbox) {
+			o.limit(quota.Account{})
+			o.hop.Options.Glitch = -1
+			o.add(Ref{})
+			o.failDial()
+			o.useUpShare()
+			o.pass(sixtyMinutes)
+			o.want(o.last(EffectDelay).Delay.Text, "refused")
+		},
+		"the copies of a message leave in the order of their queues": func(o *outbox) {
+			o.limitBandwidth()
+			o.key = keyFor(4)
+			r := o.add(Ref{})
+			o.key = keyFor(1)
+			o.add(r)
+			o.want(o.take()[0].Queue, o.name())
+		},
+		"the oldest fresh message passes a retry": func(o *outbox) {
+			o.limitBandwidth()
+			o.add(Ref{Attempts: 1})
+			r := o.add(Ref{})
+			o.key.Part++
+			o.add(Ref{Attempts: 1, ID: mail.ID{0, 1}})
+			o.add(Ref{})
+			o.want(o.take()[0].Ref.ID, r.ID)
+		},
+		"a frozen queue loses the turn that it was owed": func(o *outbox) {
+			o.limit(quota.Account{RecipientsPerDay: 10, Connections: 1})
+			o.spend(5)
+			r := o.begin(Ref{})
+			o.want(o.Admit(o.conn(), ledgerApp, 8, o.now), 0)
+			o.Return(o.name(), r.ID, false, o.now)
+			o.freeze()
+			o.disconnect()
+			o.switchDomain("example.org")
+			o.add(Ref{Notified: true})
+			o.pass(2 * day)
+			o.want(o.last(EffectDial).Hop.Domain, "example.org")
 		},
 	}.run(t)
 }

@@ -101,5 +101,31 @@ func TestWhatLanesKeepInMemory(t *testing.T) {
 			o.want(o.forecast(o.add(Ref{Client: 9})).InMemory, false)
 			o.wantEffects(EffectFill, 0)
 		},
+		"a drained lane and the unread mail are read alternately": func(o *outbox) {
+			o.limitBandwidth()
+			o.foundOnDisk()
+			var refs []Ref
+			for range leastDepth + 2 {
+				refs = append(refs, o.ref(Ref{}))
+			}
+			o.page(refs...)
+			for range leastDepth {
+				o.Gone(o.name(), o.take()[0].Ref.ID, o.now)
+			}
+			o.FillFailed(o.name(), o.now, 1)
+			o.pass(1)
+			first := o.last(EffectFill)
+			o.FillFailed(o.name(), o.now, 1)
+			o.pass(1)
+			o.want(o.last(EffectFill).After == first.After, false)
+		},
+		"reading a message again does not cost its client the turn": func(o *outbox) {
+			o.limitBandwidth()
+			o.foundOnDisk()
+			r := o.ref(Ref{})
+			o.page(r, o.ref(Ref{Client: 7}))
+			o.lastPage(r)
+			o.want(o.take()[0].Ref.ID, r.ID)
+		},
 	}.run(t)
 }

@@ -104,6 +104,15 @@ func TestExpiryOfUntriedMail(t *testing.T) {
 			o.readExpired(Ref{})
 			o.wantEffects(EffectExpire, 1)
 		},
+		"deferred delivery gets no grace yet": func(o *outbox) {
+			o.deferDelivery()
+			o.want(o.forecast(o.add(Ref{Created: o.now - day, Due: o.now + day})).End < o.now, true)
+		},
+		"a schedule that never opens leaves the expiry time unchanged": func(o *outbox) {
+			o.hop.Options.Timetable = &mail.Timetable{}
+			r := o.readExpired(Ref{})
+			o.want(o.last(EffectExpire).End, r.Created+4*sixtyMinutes)
+		},
 	}.run(t)
 }
 

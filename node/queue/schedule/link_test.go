@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/quota"
 )
 
 func TestWhichConnectionsAreReportedAndCounted(t *testing.T) {
@@ -85,6 +86,58 @@ func TestLinksAndTheirLimits(t *testing.T) {
 			o.resolve()
 			o.want(o.Paced(o.conn()), false)
 			o.want(o.Sites()[0].Connections, 100)
+		},
+		"a link with its fair share keeps its connections": func(o *outbox) {
+			o.terms.Connections = 6
+			o.configure()
+			for range 4 {
+				o.begin(Ref{Size: bulkySize})
+			}
+			o.switchDomain("example.org")
+			o.begin(Ref{Size: bulkySize})
+			o.begin(Ref{Size: bulkySize})
+			o.switchDomain("example.net")
+			o.add(Ref{})
+			o.pass(turn)
+			o.want(o.Idle(o.conn(), o.now), RestSleep)
+		},
+		"a link counts in a limit that was added beside its open connection": func(o *outbox) {
+			o.begin(Ref{Size: bulkySize})
+			o.limit(quota.Account{})
+			o.add(Ref{})
+			o.want(o.accounts[0].limit.links, 1)
+		},
+		"a link without a connection comes before a client's turn": func(o *outbox) {
+			o.limit(quota.Account{Connections: 2})
+			o.begin(Ref{})
+			first := o.conn()
+			o.switchDomain("example.org")
+			o.begin(Ref{Size: bulkySize})
+			o.add(Ref{})
+			o.switchDomain("example.net")
+			o.add(Ref{})
+			o.Closed(first, Ending{}, o.now)
+			o.want(o.last(EffectDial).Hop.Domain, "example.net")
+		},
+		"the longest wait wins across two limits": func(o *outbox) {
+			o.terms.Connections, o.terms.Default.Limits.Connections = 1, 1
+			o.configure()
+			o.deliver()
+			o.hop.VirtualServer = hasty
+			o.switchDomain("example.org")
+			o.add(Ref{})
+			o.hop.VirtualServer = mail.GUID{}
+			o.switchDomain("example.net")
+			o.add(Ref{})
+			o.disconnect()
+			o.want(o.last(EffectDial).Hop.Domain, "example.org")
+		},
+		"a host that answers keeps the timer of its schedule": func(o *outbox) {
+			o.openAt(2)
+			o.add(Ref{Notified: true})
+			o.Answers(func(mail.Hop) bool { return true }, o.now)
+			o.pass(2 * sixtyMinutes)
+			o.wantEffects(EffectDial, 1)
 		},
 	}.run(t)
 }

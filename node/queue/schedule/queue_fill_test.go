@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
@@ -88,6 +89,38 @@ func TestFillsFromTheSpool(t *testing.T) {
 			o.wantEffects(EffectFill, 3)
 			o.page(o.ref(Ref{}))
 			o.wantEffects(EffectFill, 3)
+		},
+		"a full window continues after its last entry": func(o *outbox) {
+			var refs []Ref
+			o.limits.Window = 30
+			for range 31 {
+				refs = append(refs, o.add(Ref{}))
+			}
+			o.want(o.queues[o.name()].cursor, refs[29].Position())
+		},
+		"a full window does not skip unread mail": func(o *outbox) {
+			o.begin(Ref{Due: o.now + minute})
+			o.foundOnDisk()
+			o.page(o.ref(Ref{}), o.ref(Ref{}), o.ref(Ref{}), o.ref(Ref{}))
+			o.want(o.forecast(o.add(Ref{})).InMemory, false)
+		},
+		"a closed link reads only its oldest mail at the start": func(o *outbox) {
+			o.limits.Window = 100
+			o.Start(o.now)
+			o.openAt(2)
+			o.foundOnDisk()
+			o.page(o.ref(Ref{}))
+			o.wantEffects(EffectFill, 1)
+		},
+		"an action on unread mail leaves the queue its age": func(o *outbox) {
+			o.foundOnDisk()
+			o.page(o.ref(Ref{Created: o.now - minute}))
+			o.Act(o.name(), Ref{ID: mail.ID{99}}, &worldOrder{}, o.now)
+			o.want(o.status().OldestAge, time.Minute)
+			for range 100 {
+				o.Learn(o.name(), Ref{ID: mail.ID{99}})
+				o.want(o.status().OldestAge, time.Minute)
+			}
 		},
 	}.run(t)
 }

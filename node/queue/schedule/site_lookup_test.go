@@ -93,5 +93,27 @@ func TestSitesOfALink(t *testing.T) {
 			o.add(Ref{})
 			o.wantText(o.status().WaitingFor, "a free connection")
 		},
+		"idle connections get their turns in the order of their mail": func(o *outbox) {
+			o.limitSites(SiteRule{PerHour: 3600})
+			conns := map[string]ConnID{}
+			for _, domain := range []string{"a", "b", "c", "d"} {
+				o.switchDomain(domain)
+				r := o.add(Ref{})
+				o.resolve()
+				o.take()
+				o.Gone(o.name(), r.ID, o.now)
+				o.Idle(o.conn(), o.now)
+				conns[domain] = o.conn()
+				o.pass(1000)
+			}
+			for _, domain := range []string{"d", "c", "b", "a"} {
+				o.switchDomain(domain)
+				o.add(Ref{})
+			}
+			for _, domain := range []string{"d", "c", "b", "a"} {
+				o.want(o.last(EffectWake).Conn, conns[domain])
+				o.pass(1000)
+			}
+		},
 	}.run(t)
 }

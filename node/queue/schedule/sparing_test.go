@@ -104,5 +104,36 @@ func TestMailUnderARestingAlarm(t *testing.T) {
 			o.reroute()
 			o.wantBlocks(r)
 		},
+		"the probes take turns whatever their due times": func(o *outbox) {
+			first := o.holdForAnHour(false)
+			o.pass(1)
+			second := o.holdForAnHour(false)
+			o.queues[o.name()].refs[second.ID].reset(first.Due - 1)
+			o.pass(minute)
+			o.Watch(false, o.now)
+			o.wantBlocks(first)
+		},
+		"an alarm that does not rest sends no probe": func(o *outbox) {
+			r := o.holdForAnHour(false)
+			o.alarms[0].resting = false
+			o.pass(minute)
+			o.Watch(false, o.now)
+			o.wantBlocks(r, BlockRetry)
+		},
+		"a probe that is due keeps its place": func(o *outbox) {
+			r := o.holdForAnHour(false)
+			o.pass(sixtyMinutes + 1)
+			o.add(Ref{})
+			o.pass(1)
+			o.Watch(false, o.now)
+			o.want(o.forecast(r).Ahead, 0)
+		},
+		"deferred delivery is not released with held mail": func(o *outbox) {
+			o.holdForAnHour(true)
+			o.key.Held = true
+			o.add(Ref{Due: o.now + day})
+			o.accept(Ref{})
+			o.wantEffects(EffectRelease, 0)
+		},
 	}.run(t)
 }

@@ -61,5 +61,11 @@ func TestStreaksOfRefusals(t *testing.T) {
 			o.rejectBy("a", 550, Ref{Failed: held + 1})
 			o.want(o.Memory(o.now).Streaks["out"].Ended.Bounces, 1)
 		},
+		"an ended hold is no obstacle to new mail": func(o *outbox) {
+			o.startStreak("a")
+			o.want(len(o.Obstacles(o.key, o.hop, "", o.now)), 1)
+			o.acceptBy("a")
+			o.want(len(o.Obstacles(o.key, o.hop, "", o.now)), 0)
+		},
 	}.run(t)
 }

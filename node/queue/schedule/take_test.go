@@ -123,5 +123,23 @@ func TestTakingAndSettlingMail(t *testing.T) {
 			o.Return(o.name(), r.ID, false, o.now)
 			o.wantEffects(EffectAction, 1)
 		},
+		"mail is not sent early when the clock slips back": func(o *outbox) {
+			o.add(o.deferred())
+			o.pass(minute)
+			o.now--
+			o.want(len(o.take()), 0)
+		},
+		"a delay notice after a new route is no retry": func(o *outbox) {
+			o.add(Ref{})
+			o.hop.Name = "second"
+			o.reroute()
+			o.pass(sixtyMinutes)
+			r := o.last(EffectDelay).Ref
+			r.Notified = true
+			o.Requeued(o.name(), r, "", o.now)
+			o.wantBlocks(o.add(o.deferred()), BlockRetry)
+			o.pass(1)
+			o.want(o.forecast(o.add(Ref{Attempts: 1, Failed: o.now - 1})).Leaves, o.now-1+minute)
+		},
 	}.run(t)
 }

@@ -60,6 +60,7 @@ func TestWhatTheWatchdogWaitsFor(t *testing.T) {
 			o.foundOnDisk()
 			o.wantStalls(4*minute, 0)
 			o.page(o.ref(Ref{}))
+			o.take()
 			o.wantStalls(4*minute, 0)
 		},
 		"mail that stays unread is a stall": func(o *outbox) {
@@ -75,6 +76,15 @@ func TestWhatTheWatchdogWaitsFor(t *testing.T) {
 			o.Reserve(o.name(), mail.ID{99})
 			o.wantStalls(1, 1)
 			o.want(o.status().Messages, 2)
+		},
+		"a connection that the other side has opened may stay idle": func(o *outbox) {
+			r := o.add(o.deferred())
+			o.turn()
+			o.take()
+			o.Gone(o.name(), r.ID, o.now)
+			o.Idle(o.conn(), o.now)
+			o.add(Ref{})
+			o.wantStalls(5*minute, 0)
 		},
 	}.run(t)
 }
