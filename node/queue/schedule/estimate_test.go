@@ -46,7 +46,8 @@ func TestOnlyANewConnectionRaisesTheRoundTrip(t *testing.T) {
 func TestIdleAndLossyLinesTellNoDelay(t *testing.T) {
 	var e estimate
 	for _, l := range []mail.Line{{Sent: 9, Delay: time.Millisecond}, {}, {Sent: 9, Lost: 1, Delay: time.Second}} {
-		if e.noteDelay(l); e.delay != time.Millisecond {
+		e.noteDelay(l)
+		if e.delay != time.Millisecond {
 			t.Errorf("after %+v the delay is %v", l, e.delay)
 		}
 	}
