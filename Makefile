@@ -289,7 +289,7 @@ REPEATS ?= 3
 YEAR_NEEDS := man $(PACKERS) $(BIN)/$(PREVIOUS).deb
 
 # Each part is a target, so that a failed one can be repeated alone. Long ones come early, for `make -j`.
-NIGHTLY := $(addprefix nightly-,year upgrade repeats kills notices accidents properties worlds healthy-hosts explain movein renewal secondcopy transfers refusals moves certificates faults setup-cuts full-lines compose)
+NIGHTLY := $(addprefix nightly-,year slow-hosts upgrade repeats kills notices accidents properties worlds healthy-hosts explain movein renewal secondcopy transfers refusals moves certificates faults setup-cuts full-lines compose)
 LONG = $(TEST) $(TAGS) -count 1 -timeout 0
 .PHONY: $(NIGHTLY)
 
@@ -323,6 +323,8 @@ nightly-worlds:
 	$(LONG) ./linkstate/sim ./node/cluster/topo/mailsim ./node/secondcopy/custody -seeds $(SEEDS)
 nightly-healthy-hosts:
 	$(LONG) ./test/stories -run TestHealthyHosts -seeds $$(($(SEEDS) / 100 + 1)) -days 2
+nightly-slow-hosts:
+	$(LONG) ./test/e2e/slowhosts -v -long
 nightly-notices:
 	$(LONG) ./node/notice -seeds $$(($(SEEDS) / 100 + 1))
 	$(LONG) ./test/e2e/doctor -run TestNotices -v -parallel 5 -notice-speed 10

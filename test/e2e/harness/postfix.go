@@ -230,8 +230,15 @@ alias_maps =
 	if slices.Contains(settings, UsualQueueScans) {
 		services = strings.Replace(services, "qmgr unix n - n 1 ", "qmgr unix n - n 300 ", 1)
 	}
-	p.file("master.cf", fmt.Sprintf("%d inet n - n - - smtpd\n", p.Port)+services)
+	listener := "%d inet n - n - - smtpd\n"
+	if slices.Contains(settings, Postscreen) {
+		listener = "%d inet n - n - 1 postscreen\nsmtpd pass - - n - - smtpd\n"
+	}
+	p.file("master.cf", fmt.Sprintf(listener, p.Port)+services)
 }
+
+// Postscreen is the setting that puts postscreen in front of smtpd. It has no cache, so it tests a client at each connection.
+const Postscreen = "postscreen_cache_map ="
 
 // UsualQueueScans is the setting with which Postfix scans its queues as seldom as it does by default, and not each second.
 const UsualQueueScans = "queue_run_delay = 300s"

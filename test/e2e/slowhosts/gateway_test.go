@@ -1,0 +1,70 @@
+//go:build integration
+
+package slowhosts
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"github.com/postroad/postroad/test/e2e/harness"
+)
+
+const goodDomain = "partner.test"
+
+// gateway is Postfix with postscreen and a before-queue filter. The filter keeps the mail.
+type gateway struct {
+	*harness.Postfix
+	machine *harness.Machine
+	filter  *harness.Outside
+	delay   atomic.Int64
+}
+
+// greetsAfter returns the settings with which postscreen delays the end of each greeting. Without them it lets the relay pass.
+func greetsAfter(seconds int) []string {
+	// Postfix counts whole seconds, so a wait can end almost a second early.
+	return []string{"postscreen_access_list =", fmt.Sprintf("postscreen_greet_wait = %ds", seconds+1)}
+}
+
+func startGateway(t *testing.T, m *harness.Machine, settings []string) *gateway {
+	t.Helper()
+	g := &gateway{machine: m}
+	g.filter = (&harness.Outside{Data: g.scan}).Serve(t, listen(t, m, "127.0.0.1:10025"))
+	questions, err := m.ListenPacket(t.Context(), "udp", "127.0.0.1:53")
+	harness.Must(t, err)
+	t.Cleanup(func() { questions.Close() })
+	go dns.ActivateAndServe(nil, questions, dns.HandlerFunc(resolve))
+
+	settings = append([]string{harness.Postscreen, harness.UsualQueueScans, "inet_interfaces = all", "mynetworks = static:all",
+		"smtpd_peername_lookup = no", "smtpd_proxy_filter = 127.0.0.1:10025",
+		"smtpd_recipient_restrictions = reject_unknown_recipient_domain"}, settings...)
+	m.Visit(t, func() { g.Postfix = harness.StartPostfixAt(t, 25, "gateway.test", nil, settings...) })
+	return g
+}
+
+// delayNext makes the filter take so long for the next message.
+func (g *gateway) delayNext(d time.Duration) { g.delay.Store(int64(d)) }
+
+func (g *gateway) scan(_ []string, read func() error) error {
+	time.Sleep(time.Duration(g.delay.Swap(0)))
+	return read()
+}
+
+// resolve is the gateway's name server. It knows only the good domain, and fails for names that begin with "broken".
+func resolve(w dns.ResponseWriter, question *dns.Msg) {
+	answer := new(dns.Msg).SetReply(question)
+	answer.RecursionAvailable = true
+	switch name := question.Question[0].Name; {
+	case name == goodDomain+".":
+		answer.Answer = []dns.RR{&dns.MX{Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeMX, Class: dns.ClassINET}, Mx: "mx." + name}}
+	case strings.HasPrefix(name, "broken"):
+		answer.Rcode = dns.RcodeServerFailure
+	default:
+		answer.Rcode = dns.RcodeNameError
+	}
+	_ = w.WriteMsg(answer) // Postfix asks again.
+}
