@@ -54,7 +54,10 @@ func (r *relay) conditions() map[string]condition {
 	}
 	for _, a := range r.Queues.Alarms() {
 		c := condition{"holds some mail", "ends"}
-		if a.All {
+		switch {
+		case a.FailedOverTo != "":
+			c.is = "has failed over to " + a.FailedOverTo
+		case a.All:
 			c.is = "holds all mail"
 		}
 		all["alert "+a.Cause+" of "+a.Connector+node] = c
