@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/emersion/go-smtp"
 	"github.com/miekg/dns"
 
 	"github.com/postroad/postroad/test/e2e/harness"
@@ -33,7 +34,7 @@ func greetsAfter(seconds int) []string {
 func startGateway(t *testing.T, m *harness.Machine, settings []string) *gateway {
 	t.Helper()
 	g := &gateway{machine: m}
-	g.filter = (&harness.Outside{Data: g.scan}).Serve(t, listen(t, m, "127.0.0.1:10025"))
+	g.filter = (&harness.Outside{Rcpt: lookUp, Data: g.scan}).Serve(t, listen(t, m, "127.0.0.1:10025"))
 	questions, err := m.ListenPacket(t.Context(), "udp", "127.0.0.1:53")
 	harness.Must(t, err)
 	t.Cleanup(func() { questions.Close() })
@@ -54,12 +55,20 @@ func (g *gateway) scan(_ []string, read func() error) error {
 	return read()
 }
 
-// resolve is the gateway's name server. It knows only the good domain, and fails for names that begin with "broken".
+// lookUp is the filter's check of a recipient. Unlike the reply of Postfix, its reply does not say that the address is at fault.
+func lookUp(to string) error {
+	if strings.Contains(to, "@broken") {
+		return &smtp.SMTPError{Code: 451, EnhancedCode: smtp.EnhancedCode{4, 3, 0}, Message: "Temporary lookup failure"}
+	}
+	return nil
+}
+
+// resolve is the gateway's name server. It knows the good domain with its subdomains, and fails for other names that begin with "broken".
 func resolve(w dns.ResponseWriter, question *dns.Msg) {
 	answer := new(dns.Msg).SetReply(question)
 	answer.RecursionAvailable = true
 	switch name := question.Question[0].Name; {
-	case name == goodDomain+".":
+	case dns.IsSubDomain(goodDomain+".", name):
 		answer.Answer = []dns.RR{&dns.MX{Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeMX, Class: dns.ClassINET}, Mx: "mx." + name}}
 	case strings.HasPrefix(name, "broken"):
 		answer.Rcode = dns.RcodeServerFailure

@@ -95,7 +95,7 @@ func slowReplies(t *testing.T, toBackup wan.Path) {
 	s.neverBlamed()
 }
 
-// Two deferred messages in a row do not count against the host, and neither do their retries.
+// Postfix defers two messages, and its filter two more. Neither they nor their retries count against the host.
 func brokenDNS(t *testing.T) {
 	s := start(t)
 	s.addBackupConnector()
@@ -103,6 +103,8 @@ func brokenDNS(t *testing.T) {
 	s.allArrive(within)
 	s.isDeferred("ann@broken1.test")
 	s.isDeferred("bob@broken2.test")
+	s.submit("cat@broken3." + goodDomain)
+	s.submit("dan@broken4." + goodDomain)
 	for range size(2, 9) {
 		time.Sleep(10 * time.Second) // A host that defers all mail would have failed over by now.
 		s.send(10, 500*time.Millisecond)
