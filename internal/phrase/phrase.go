@@ -29,6 +29,10 @@ const (
 	DiskHangs            = "the disk does not answer"
 )
 
+// DrainAdvice ends the fix for a quota, which does not fail over by itself. A hard drain would stop mail that has no backup.
+const DrainAdvice = ". To use a backup connector meanwhile, run `postroadctl connector drain CONNECTOR --soft`, " +
+	"and later `postroadctl connector undrain CONNECTOR`"
+
 // Phrases in the answers of nodes, in tracking events and in messages.
 const (
 	ByMX            Phrase = " (MX)"                        // ends the name of a next hop that DNS names
@@ -47,6 +51,12 @@ const (
 	NoAnswerWithin Phrase = "no answer within "
 	// RetryOfMessages begins what a queue waits for if its next hop works, but has deferred single messages.
 	RetryOfMessages Phrase = "retry of deferred messages"
+	// OutOfTime stands for the reply in a test that has ended before the host's timeout.
+	OutOfTime Phrase = "no answer came before the time of the test was over"
+	// NoAnswerYet begins the finding of a check that is still waiting for a smart host.
+	NoAnswerYet Phrase = "There is no answer yet from the smart host "
+	// UsesBackup begins the finding of a refused account whose mail has failed over.
+	UsesBackup Phrase = "Mail is using the backup "
 	// HelpDeskMayNot begins the refusal of a change that is beyond the role helpdesk.
 	HelpDeskMayNot Phrase = "the help desk may not"
 	// SessionMayNot begins a member's refusal of a change that only postroadctl may make.

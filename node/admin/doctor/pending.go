@@ -3,13 +3,12 @@ package doctor
 import (
 	"strings"
 
+	"github.com/postroad/postroad/internal/phrase"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 )
 
 // Pending is the code of a [HostAnswer] whose session is still running.
 const Pending = "pending"
-
-const noAnswerYet = "There is no answer yet from the smart host "
 
 func (h NextHop) pending() (hosts []string) {
 	for _, a := range h.Hosts {
@@ -26,7 +25,7 @@ func (h NextHop) unanswered() (found []Finding) {
 	if len(hosts) == 0 {
 		return nil
 	}
-	text := noAnswerYet + strings.Join(hosts, ", ") + ". The check continues in the background. Run it again in a minute."
+	text := string(phrase.NoAnswerYet) + strings.Join(hosts, ", ") + ". The check continues in the background. Run it again in a minute."
 	for _, code := range []string{SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin} {
 		for _, object := range h.Objects {
 			found = append(found, Finding{Code: code, Result: Skip, Undecided: true, Object: object, Text: text})
@@ -37,5 +36,5 @@ func (h NextHop) unanswered() (found []Finding) {
 
 // IsPending says whether a finding is about a session with a smart host that is still running.
 func IsPending(f *doctorv1.Finding) bool {
-	return Unknown(f) && strings.HasPrefix(f.GetText(), noAnswerYet)
+	return Unknown(f) && phrase.NoAnswerYet.Begins(f.GetText())
 }

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/internal/syntax"
-	"github.com/postroad/postroad/node/mail/codes"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 )
 
@@ -45,23 +45,20 @@ func (h Hold) bounces(node string) string {
 
 // ownCure names the connector in the commands of the fix. The smart host of a virtual server cannot be drained.
 func (h Hold) ownCure() string {
-	cure, drains := strings.CutSuffix(h.Cure, codes.DrainAdvice)
+	cure, drains := strings.CutSuffix(h.Cure, phrase.DrainAdvice)
 	if !drains || h.Connector == "" {
 		return cure
 	}
-	return cure + strings.ReplaceAll(codes.DrainAdvice, "CONNECTOR", shellWord(h.Connector))
+	return cure + strings.ReplaceAll(phrase.DrainAdvice, "CONNECTOR", shellWord(h.Connector))
 }
-
-const usesBackup = "Mail is using the backup "
 
 // Failover returns a clause that names the backup which carries the mail of a refused account. It is empty for any other finding.
 func Failover(f *doctorv1.Finding) string {
-	rest, ok := strings.CutPrefix(f.GetText(), usesBackup)
-	if !ok || f.GetCode() != ProviderHold {
+	if f.GetCode() != ProviderHold || !phrase.UsesBackup.Begins(f.GetText()) {
 		return ""
 	}
-	names, _, _ := strings.Cut(rest, ". ")
-	return strings.ToLower(usesBackup) + names
+	clause, _, _ := strings.Cut(f.GetText(), ". ")
+	return strings.ToLower(clause[:1]) + clause[1:]
 }
 
 // Holds judges the alarms of a node.
@@ -81,7 +78,7 @@ func Holds(node string, holds []Hold) (found []Finding) {
 		case h.FailedOverTo != "":
 			f.Result = Fail
 			f.Text = fmt.Sprintf("%s%s instead of %s. The smart host refuses mail, because %s. %s The last error was: %s",
-				usesBackup, h.FailedOverTo, cmp.Or(h.Connector, "the smart host"), h.Text, h.bounces(node), sentence(h.Reply))
+				string(phrase.UsesBackup), h.FailedOverTo, cmp.Or(h.Connector, "the smart host"), h.Text, h.bounces(node), sentence(h.Reply))
 			f.Cure = instruction(h.Cure) + " Mail then returns to this connector by itself."
 		case h.HandedTo != "" && h.Messages == 0:
 			f.Text = fmt.Sprintf("The smart host refuses mail from %s, because %s. The mail was handed to %s. %s The last error was: %s",

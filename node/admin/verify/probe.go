@@ -6,7 +6,6 @@ import (
 
 	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/internal/syntax"
-	"github.com/postroad/postroad/node/mail/codes"
 	probev1 "github.com/postroad/postroad/proto/postroad/probe/v1"
 )
 
@@ -54,4 +53,4 @@ func Conversed(m *probev1.DialogueResponse) error {
 }
 
 // OutOfTime reports whether the time of the command has ended a dialogue before any timeout of mail did.
-func OutOfTime(m *probev1.DialogueResponse) bool { return m.GetReason() == codes.OutOfTime }
+func OutOfTime(m *probev1.DialogueResponse) bool { return phrase.OutOfTime.Begins(m.GetReason()) }

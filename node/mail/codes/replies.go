@@ -1,6 +1,9 @@
 package codes
 
-import "github.com/postroad/postroad/node/mail"
+import (
+	"github.com/postroad/postroad/internal/phrase"
+	"github.com/postroad/postroad/node/mail"
+)
 
 // knownReplies is the one table of what other hosts mean by their refusals. It is never written.
 //
@@ -14,19 +17,19 @@ var knownReplies = []knownReply{
 			"remove the cause that the reply names, in every program that uses the mailbox; then wait until Microsoft ends the block, or use another mailbox",
 			true, true}},
 	{meaning: OurAccount, statuses: []string{"5.1.90"}, phrases: []string{"submissionquotaexceeded", "submission quota exceeded"},
-		refusal: Refusal{causeQuota, "the mailbox has reached Microsoft's daily limit of recipients", waitOrSpread + DrainAdvice, true, false}},
+		refusal: Refusal{causeQuota, "the mailbox has reached Microsoft's daily limit of recipients", waitOrSpread + phrase.DrainAdvice, true, false}},
 	{meaning: OurAccount, statuses: []string{"5.7.232", "5.7.233"},
 		refusal: Refusal{causeQuota, "the tenant has reached Microsoft's daily limit of outside recipients",
-			"wait until the last 24 hours have room again, and send bulk mail through another provider" + DrainAdvice, false, false}},
+			"wait until the last 24 hours have room again, and send bulk mail through another provider" + phrase.DrainAdvice, false, false}},
 	{meaning: OurAccount, statuses: []string{"5.7.236"},
 		refusal: Refusal{causeQuota, "the tenant has reached Microsoft's daily limit for senders at onmicrosoft.com",
 			"rewrite the sender and From to an address in a domain of your own with a MailRule at departure, " +
-				"or wait until the last 24 hours have room again" + DrainAdvice, false, false}},
+				"or wait until the last 24 hours have room again" + phrase.DrainAdvice, false, false}},
 	{meaning: OurAccount, phrases: []string{"daily user sending limit exceeded", "daily user sending quota exceeded",
 		"daily sending quota exceeded", "daily message quota exceeded"},
-		refusal: Refusal{causeQuota, "the account has reached its daily limit", waitOrSpread + DrainAdvice, true, false}},
+		refusal: Refusal{causeQuota, "the account has reached its daily limit", waitOrSpread + phrase.DrainAdvice, true, false}},
 	{meaning: OurAccount, phrases: []string{"daily smtp relay limit exceeded", "daily smtp relay sending limit exceeded"},
-		refusal: Refusal{causeQuota, "the sender or the organisation has reached the daily limit of Google's relay", waitOrSpread + DrainAdvice, false, false}},
+		refusal: Refusal{causeQuota, "the sender or the organisation has reached the daily limit of Google's relay", waitOrSpread + phrase.DrainAdvice, false, false}},
 	// Without "submission", the full mailbox would be that of the recipient.
 	{meaning: OurAccount, phrases: []string{"storedrv.submission.exception:quotaexceeded"},
 		refusal: Refusal{causeMailboxFull, "the mailbox that sends is full", emptySentItems, true, true}},
@@ -49,7 +52,7 @@ var knownReplies = []knownReply{
 	{meaning: OurAccount, phrases: []string{"errorquotaexceeded"},
 		refusal: Refusal{causeMailboxFull, "the mailbox that sends is full", emptySentItems, true, true}},
 	{meaning: OurAccount, phrases: []string{"errorexceededmessagelimit"},
-		refusal: Refusal{causeQuota, "the mailbox has reached Microsoft's limit of messages", waitOrSpread + DrainAdvice, true, false}},
+		refusal: Refusal{causeQuota, "the mailbox has reached Microsoft's limit of messages", waitOrSpread + phrase.DrainAdvice, true, false}},
 	{meaning: Throttled, phrases: []string{"graph http 429"}},
 
 	// These four rows are for Microsoft's High Volume Email.
@@ -185,10 +188,3 @@ const (
 )
 
 func temporary(r Reading) bool { return r.code/100 == 4 }
-
-// DrainAdvice ends the fix for a quota, which does not fail over by itself. A hard drain would stop mail that has no backup.
-const DrainAdvice = ". To use a backup connector meanwhile, run `postroadctl connector drain CONNECTOR --soft`, " +
-	"and later `postroadctl connector undrain CONNECTOR`"
-
-// OutOfTime stands for the reply in a test that has ended before the host's timeout. Clients recognise the text, also from older nodes.
-const OutOfTime = "no answer came before the time of the test was over"

@@ -8,8 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/mail/codes"
 )
 
 // Phase names a part of an SMTP session.
@@ -114,7 +114,7 @@ func inTime(ctx context.Context, o mail.Outcome) mail.Outcome {
 	if ctx.Err() != nil && o.Reply == nil {
 		o.Result = mail.Deferred
 		o.Status = mail.StatusNoAnswer
-		o.Text = codes.OutOfTime
+		o.Text = string(phrase.OutOfTime)
 	}
 	return o
 }
