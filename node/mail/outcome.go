@@ -157,6 +157,8 @@ type Transaction struct {
 	Content  Content
 	// Attempt counts from 1.
 	Attempt int
+	// Retry says that the message has failed before. A broken connection counts, although it is no attempt.
+	Retry bool
 	// Pacer keeps the connection to a bandwidth; nil: there is none.
 	Pacer Pacer
 	// Watcher is told how the transfer goes. It may be nil.

@@ -389,6 +389,7 @@ func (se *settler) assemble(taken []schedule.Taken) (*delivery, error) {
 		}
 		p.to = len(d.Targets)
 		d.Attempt = max(d.Attempt, t.Ref.Attempts+1)
+		d.Retry = d.Retry || t.Tried
 		d.parts = append(d.parts, p)
 	}
 	return d, nil

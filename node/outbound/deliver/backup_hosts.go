@@ -83,7 +83,7 @@ func (s *session) countStrike(d *delivery) {
 	if refused {
 		s.agent.unreliable.troubled(p.hop.Name, p.at.address, s.agent.opts.Clock())
 	}
-	if refused || deferred && (d.t.Attempt <= 1 || d.backup != mail.NoBackup) {
+	if refused || deferred && (!d.t.Retry || d.backup != mail.NoBackup) {
 		s.agent.strikes.deferred(p.hop, p.at, domain, s.agent.opts.Clock())
 	}
 }
@@ -98,7 +98,7 @@ func (s *session) leavesMuteHost(f *flight, p mail.TransferProgress, now time.Ti
 		return false
 	}
 	f.foundMute = true
-	if f.d.t.Attempt > 1 || s.agent.strikes.get(s.peer.hop, s.peer.at).tookAt.After(f.movedAt) {
+	if f.d.t.Retry || s.agent.strikes.get(s.peer.hop, s.peer.at).tookAt.After(f.movedAt) {
 		return false // the message may be the cause
 	}
 	if !slices.ContainsFunc(s.peer.others, func(e endpoint) bool { return e.address != s.peer.at.address && !s.isDown(e) }) {

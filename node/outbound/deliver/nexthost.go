@@ -73,7 +73,7 @@ func (s *session) offerNextHost(d *delivery) {
 		if d.first == nil {
 			tried, now := s.agent.unreliable.nextAddress, s.agent.opts.Clock()
 			first := &firstHost{at: s.peer.at, outcomes: map[int]mail.Outcome{}}
-			first.sameName = s.peer.at.smart && d.t.Attempt <= 1 && !tried.holds(s.peer.hop.Name, now)
+			first.sameName = s.peer.at.smart && !d.t.Retry && !tried.holds(s.peer.hop.Name, now)
 			if len(s.agent.standIns(s.peer.hop, s.peer.others, first)) == 0 {
 				return
 			}

@@ -3,6 +3,7 @@ package deliver
 import (
 	"errors"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,7 +23,7 @@ type standing struct {
 	errors    int       // since it last accepted a message
 	until     time.Time // the host is tried again then, and one more error is enough
 	unreached bool      // the last error was that of a connection
-	domain    string    // of the recipient whose deferral was the last error
+	domains   []string  // of the deferred recipients among the first errors
 	tookAt    time.Time
 	sessions  int // that are open
 }
@@ -58,10 +59,14 @@ func (s *strikes) update(hop mail.Hop, at endpoint, change func(*standing)) {
 // deferred counts a message or a probe that the host has not accepted. domain is set if only that domain may be the cause.
 func (s *strikes) deferred(hop mail.Hop, at endpoint, domain string, now time.Time) {
 	s.update(hop, at, func(k *standing) {
-		if domain == "" || domain != k.domain {
-			k.add(1, unreliableFor, now)
+		k.unreached = false
+		if slices.Contains(k.domains, domain) {
+			return
 		}
-		k.domain, k.unreached = domain, false
+		if domain != "" && len(k.domains) < strikesToDown {
+			k.domains = append(k.domains, domain)
+		}
+		k.add(1, unreliableFor, now)
 	})
 }
 

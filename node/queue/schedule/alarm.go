@@ -54,6 +54,7 @@ type alarm struct {
 	// exit is the connector, and refusedUntil is how long (Unix ms) a refused connection counts without mail; see alarm_failover.go.
 	exit         mail.GUID
 	refusedUntil int64
+	around       mail.GUID // the exit for which the connector was a backup itself, if any
 	// resting is set while the held mail waits longer than the retry interval; see sparing.go. One message will be tried at
 	// probeAt, and all were last retried at retriedAt (Unix ms).
 	resting            bool
@@ -121,7 +122,7 @@ func (s *Scheduler) raise(h mail.Hop, queue string, message mail.ID, r Refusal, 
 		s.alarms = append(s.alarms, a)
 	}
 	a.Alarm = Alarm{Refusal: r, Connector: connector, Reply: reply, HandedTo: a.HandedTo, FailedOverTo: a.FailedOverTo, Bounced: a.Bounced}
-	a.exit, a.refusedUntil = h.Connector, s.sender(h).Retry.quietAt(now)
+	a.exit, a.around, a.refusedUntil = h.Connector, h.Around, s.sender(h).Retry.quietAt(now)
 	if queue != "" {
 		a.held[heldEntry{queue, message}] = struct{}{}
 		a.lapses = s.sender(h).Retry.quietAt(now)

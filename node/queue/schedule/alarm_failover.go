@@ -14,7 +14,7 @@ func (p *policies) noteFailover(h mail.Hop) {
 	for _, a := range p.alarms {
 		switch {
 		case !a.locksOut():
-		case FailsOver(&h) && h.Around == a.exit:
+		case FailsOver(&h) && h.Exit != a.Connector && (h.Around == a.exit || h.Around == a.around):
 			a.FailedOverTo = cmp.Or(h.Exit, h.Name)
 		case a.lapses == 0 && h.Kind == mail.HopNode && h.Exit == a.Connector:
 			a.HandedTo = h.Name

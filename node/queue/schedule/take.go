@@ -12,6 +12,7 @@ type Taken struct {
 	Ref   Ref
 	// Connecting is how long (ms) the entry has waited for its connection to open.
 	Connecting int64
+	Tried      bool // it has been deferred, or has broken a connection
 }
 
 // turns is the order in which a link serves priorities: of sixteen messages, ten are high, five normal and one low. An
@@ -66,7 +67,7 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 // carry gives an entry in flight to a connection.
 func (c *conn) carry(e *entry) Taken {
 	e.conn, e.hop = c.id, e.queue.hops
-	t := Taken{Queue: e.queue.name, Ref: e.Ref}
+	t := Taken{Queue: e.queue.name, Ref: e.Ref, Tried: e.tried()}
 	if !c.worked && !c.handedOver {
 		t.Connecting = max(c.began-max(c.dialledAt, e.at), 0)
 	}
