@@ -12,7 +12,7 @@ import (
 // Nobody sends mail or runs doctor, until the last step.
 func TestStatusFollowsTheSecretWithoutMail(t *testing.T) {
 	provider, settings, passwordFile := startMicrosoft(t, 0)
-	c := harness.Up(t, oneRelay)
+	c := harness.Up(t, oneRelay, "--no-restart")
 	c.Apply(connector(settings)).OK(t)
 	shows(t, c, "status", "!not tested yet", "!smart-host")
 
