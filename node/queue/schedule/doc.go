@@ -73,14 +73,17 @@
 // are the events that change several.
 //
 //   - entries has the queues and their entries: entry.go, queue.go, take.go, action.go; lane.go and rota.go for the turns of
-//     clients. key.go and tag*.go are the stored formats.
+//     clients. Package ondisk has the stored formats.
 //   - connections has the links, connections and limits: connection.go, rest.go, limits.go, concurrency.go, link.go,
 //     opening.go, trigger.go; estimate.go, demand.go and underway.go for the times.
-//   - policies has the retry policies, sites, accounts and alarms: policy.go, recheck.go; site.go, slowdown.go, bandwidth.go;
-//     account*.go, usage.go, count*.go, reserve.go; alarm*.go, streak.go, sparing.go, handover.go, exit_hold.go.
+//   - policies has the retry policies, sites, accounts and alarms: policy.go, backoff.go, recheck.go; site.go, slowdown.go, bandwidth.go;
+//     account*.go, usage.go, reserve.go and package quota; alarm*.go, streak.go, sparing.go, handover.go, exit_hold.go.
 //   - ages corrects ages for clock steps (clockstep.go). The part deadlines embeds ages and policies, and computes when an
 //     entry causes a delay notice or expires (late.go).
 //   - freezes has the freezes and holds (freeze.go), and effects has the output and the timers (effect.go, timers.go).
+//
+// [Scheduler.Finished] takes the result of every transaction (attempt.go), and fault.go has the table of who is to blame.
+// evidence.go, stall.go and judged.go feed package health, and backup.go handles mail that has failed over.
 //
 // status.go, info.go, heldup.go, forecast.go and obstacles.go explain why mail waits. To follow a message, read entry.go, take.go,
 // link.go and connection.go.
