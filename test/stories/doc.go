@@ -15,7 +15,7 @@
 //
 //	mail [N every TIME] [from ADDRESS] [to ADDRESS,...]    the messages are m1, m2 and so on, by default to m1@example.net and so on
 //	wait TIME
-//	host HOST at STAGE [for TEXT] [once | every N] waits TIME | hangs | replies REPLY
+//	host HOST at STAGE [for TEXT] [once | every N] waits TIME | hangs | disconnects | replies REPLY
 //	host HOST stops          it closes its connections and refuses new ones
 //	host HOST recovers       it forgets its rules and sends the replies that hang
 //	graph replies STATUS CODE [and sends]                  for one call

@@ -26,9 +26,10 @@ var stages = []stage{atConnect, atGreeting, atHello, atAuth, atMail, atRcpt, atD
 
 // reaction is what a host does at a stage. With the zero value it agrees at once.
 type reaction struct {
-	wait  time.Duration
-	until <-chan struct{}
-	reply string
+	wait        time.Duration
+	until       <-chan struct{}
+	reply       string
+	disconnects bool
 }
 
 // rule chooses a reaction. about has the name of the node and the addresses in question. Calls for one host do not overlap.

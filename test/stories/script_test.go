@@ -180,6 +180,7 @@ func ruleOf(h *host, c *command) rule {
 	} else if c.has("hangs") {
 		r.until = h.recovered
 	}
+	r.disconnects = c.has("disconnects")
 	if c.has("replies") {
 		r.reply = c.rest()
 	}

@@ -162,7 +162,7 @@ func (s *session) finish() {
 	name := subjectOf(s.content.String())
 	r := s.host.react(atDot, s.node+s.from+strings.Join(s.to, ","))
 	heard := s.pause(atDot, r)
-	if r.reply == "" && (heard || r.until == nil) {
+	if r.reply == "" && !r.disconnects && (heard || r.until == nil) {
 		s.journal.accepted(time.Now(), s.label(), name, s.to)
 	}
 	if heard {
@@ -193,6 +193,11 @@ func (s *session) reply(at stage, subject string, r reaction, agreement string) 
 
 // pause reports whether the relay has waited for a reaction.
 func (s *session) pause(at stage, r reaction) bool {
+	if r.disconnects {
+		s.note("disconnects at "+string(at), "")
+		s.over, s.eventful = true, true
+		return false
+	}
 	if r.wait == 0 && r.until == nil {
 		return true
 	}

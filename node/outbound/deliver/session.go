@@ -146,7 +146,11 @@ func (s *session) result() error {
 	if s.finished == 0 {
 		s.agent.unreliable.failed(at, o.At)
 		othersWork := s.agent.strikes.get(s.peer.hop, s.peer.at).tookAt.After(s.began)
-		if o.Reply == nil && !othersWork { // countStrike has seen any reply
+		switch {
+		case o.Reply != nil || othersWork: // countStrike has seen any reply
+		case s.admitted:
+			s.agent.strikes.brokeOff(s.peer.hop, s.peer.at, o.At)
+		default:
 			s.agent.strikes.failed(s.peer.hop, s.peer.at, refuse(o), o.At)
 		}
 	}

@@ -90,6 +90,14 @@ func (s *strikes) failed(hop mail.Hop, at endpoint, err error, now time.Time) (c
 	return true
 }
 
+// brokeOff counts a connection that broke in its first transaction. The message may be the cause, so later hosts may bounce nothing.
+func (s *strikes) brokeOff(hop mail.Hop, at endpoint, now time.Time) {
+	s.update(hop, at, func(k *standing) {
+		k.add(strikesToDown, unreliableFor, now)
+		k.unreached = false
+	})
+}
+
 func (s *strikes) took(hop mail.Hop, at endpoint, now time.Time) {
 	s.update(hop, at, func(k *standing) { *k = standing{tookAt: now, sessions: k.sessions} })
 }
