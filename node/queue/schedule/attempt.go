@@ -68,7 +68,7 @@ func (s *Scheduler) learnFrom(c *conn, a *Attempt, fates []Fate, lost bool, now 
 	for n, p := range a.Parts {
 		fates[n].Troubled = fates[n].Held.Why == "" && c.link.troubled(p.Ref, a.Outcomes[p.From:p.To], faults[p.From:p.To])
 		if q := s.queues[p.Queue]; q != nil {
-			q.atRecipient = a.Outcomes[p.From].Command == mail.CommandRcpt && faults[p.From].culprit != codes.OurRate
+			q.noteDeferrals(c.link, a.Outcomes[p.From:p.To], faults[p.From:p.To])
 		}
 	}
 	if lost {
@@ -86,6 +86,16 @@ func (s *Scheduler) learnFrom(c *conn, a *Attempt, fates []Fate, lost bool, now 
 		measured = a.Transfer
 	}
 	s.ended(a.Parts[0].Queue, a.Parts[0].Ref.ID, measured, now)
+}
+
+// noteDeferrals records why mail stays in the queue, and whether a backup may have it already.
+func (q *queue) noteDeferrals(l *link, outcomes []mail.Outcome, faults []fault) {
+	for i := range outcomes {
+		if o := &outcomes[i]; o.Result == mail.Deferred {
+			q.atRecipient = o.Command == mail.CommandRcpt && faults[i].culprit != codes.OurRate
+			q.unanswered = q.unanswered || o.Unanswered && l.fromBackup(o)
+		}
+	}
 }
 
 // keepFailed defers the failures of a connection that was abandoned meanwhile. Its host may have been a backup, or have refused our account.

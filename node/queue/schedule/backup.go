@@ -42,6 +42,8 @@ func (q *queue) hasDeferred() bool {
 	return false
 }
 
+func (l *link) fromBackup(o *mail.Outcome) bool { return ToBackup(&l.hop) || o.Backup != mail.NoBackup }
+
 // turnBack defers the recipients that a backup has refused, and marks the parts that go back to their own exit.
 func (s *Scheduler) turnBack(l *link, a *Attempt, faults []fault, fates []Fate) {
 	for n, p := range a.Parts {
@@ -52,11 +54,8 @@ func (s *Scheduler) turnBack(l *link, a *Attempt, faults []fault, fates []Fate) 
 		mayGoBack := ToBackup(&l.hop) && !q.hop.AroundIsDown
 		for i := p.From; i < p.To; i++ {
 			o, f := &a.Outcomes[i], &faults[i]
-			isBackup := ToBackup(&l.hop) || o.Backup != mail.NoBackup
 			switch {
-			case !isBackup || o.Quarantine || o.Discarded || o.Result == mail.Delivered:
-			case o.Unanswered:
-				q.unanswered = true
+			case !l.fromBackup(o) || o.Unanswered || o.Quarantine || o.Discarded || o.Result == mail.Delivered:
 			case o.Backup == mail.BackupOfFailing && (f.culprit == codes.TheAccount || f.ofMessage()): // the first host has the say
 				if o.Result == mail.Failed {
 					fates[n].keep(i, o, f)

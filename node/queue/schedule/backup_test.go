@@ -65,6 +65,11 @@ func TestMailReturnsFromABackup(t *testing.T) {
 			g.want(returns(g, false), false)
 			g.want(returns(g, true), true)
 		},
+		"not after a break at its end": func(g *gateway) {
+			g.asBackup()
+			g.resend(afterTheEnd(mail.Defer(mail.StatusDropped, "connection lost")))
+			g.want(returns(g, true), false)
+		},
 		"not new mail":                         func(g *gateway) { g.asBackup(); g.add(Ref{}); g.want(returns(g, true), false) },
 		"not mail that the backup may have":    func(g *gateway) { g.asBackup(); g.resend(afterTheEnd(saysLater)); g.want(returns(g, true), false) },
 		"a message with one refused recipient": func(g *gateway) { g.asBackup(); g.want(g.send(saysNoUser, saysGreylisted).GoesBack, true) },

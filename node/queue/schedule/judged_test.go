@@ -109,6 +109,12 @@ func TestWhenDeferredMailIsNotTheHostsFault(t *testing.T) {
 		"not throttling":         func(g *gateway) { g.want(cleared(g, atRcpt(saysSlowDown)), false) },
 		"not at a node":          func(g *gateway) { g.toNode(); g.want(cleared(g, saysNoDomain), false) },
 		"not while degraded":     func(g *gateway) { g.probeFinds(noAnswer); g.want(cleared(g, saysNoDomain), false) },
+		"not after a bounce of other mail": func(g *gateway) {
+			g.park(saysSlowDown)
+			g.send(saysNoUser)
+			g.remove()
+			g.want(g.status().HostIsHealthy, false)
+		},
 		"not after a verdict of deferrals": func(g *gateway) {
 			g.probeFinds(atRcpt(saysError))
 			g.DropVerdict(g.hop.Connector, g.now)
