@@ -91,6 +91,8 @@ type HostAnswer struct {
 	Code, Reason string
 	// Temporary says that the host has replied with a temporary error.
 	Temporary bool `json:",omitempty"`
+	// Overruled says that the session has failed before authentication, while real mail got through.
+	Overruled bool `json:",omitempty"`
 	// Cure replaces the general cure of the check. It may be empty.
 	Cure string
 }
@@ -131,6 +133,10 @@ func JudgeNextHops(hops []NextHop) (found []Finding) {
 
 // untried marks the phases of the session that no smart host has reached.
 func (h NextHop) untried() (found []Finding) {
+	if slices.ContainsFunc(h.Hosts, func(a HostAnswer) bool { return a.Overruled }) {
+		const text = "The smart host accepts mail, but the test session ended early. A changed secret has not been tested."
+		return Finding{Code: SmartHostLogin, Result: Skip, Text: text}.forEach(h.Objects)
+	}
 	phases := []string{SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin}
 	for _, code := range slices.Backward(phases) {
 		if slices.ContainsFunc(h.Hosts, func(a HostAnswer) bool { return a.Code == code || !slices.Contains(phases, a.Code) }) {

@@ -51,7 +51,7 @@ func (t smartHostTry) overruled(workedSince func(time.Time) bool) []doctor.HostA
 	for i, a := range answers {
 		onlyHostFails := len(answers) == 1 && a.Code == doctor.SmartHost
 		if a.Temporary && workedSince(t.began.Add(-recentMail)) || onlyHostFails && workedSince(t.began) {
-			answers[i] = doctor.HostAnswer{Host: a.Host}
+			answers[i] = doctor.HostAnswer{Host: a.Host, Overruled: true}
 		}
 	}
 	return answers

@@ -29,3 +29,12 @@ func TestMailOverrulesAFailedCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestMailDoesNotVouchForAnUntestedPassword(t *testing.T) {
+	try := smartHostTry{answers: []doctor.HostAnswer{{Code: doctor.SmartHost, Temporary: true}}}
+	hop := doctor.NextHop{Objects: []string{"SMTPConnector/internet"}, Hosts: try.overruled(func(time.Time) bool { return true })}
+	found := doctor.JudgeNextHops([]doctor.NextHop{hop})
+	if len(found) != 1 || found[0].Code != doctor.SmartHostLogin || found[0].Result != doctor.Skip {
+		t.Errorf("want only a skipped authentication test, got %+v", found)
+	}
+}
