@@ -128,6 +128,7 @@ func mistypedDomain(t *testing.T) {
 	s.isDeferred("pat@partnre.test")
 	time.Sleep(size(15*time.Second, 31*time.Minute))
 	s.neverBlamed()
+	s.ctl("doctor --check mail-stalled").OK(t)
 	s.send(1, 0)
 	s.allArrive(within)
 }
