@@ -55,7 +55,8 @@ func (s *Scheduler) turnBack(l *link, a *Attempt, faults []fault, fates []Fate) 
 		for i := p.From; i < p.To; i++ {
 			o, f := &a.Outcomes[i], &faults[i]
 			switch {
-			case !l.fromBackup(o) || o.Unanswered || o.Quarantine || o.Discarded || o.Result == mail.Delivered:
+			case !l.fromBackup(o) || o.Quarantine || o.Discarded || o.Result == mail.Delivered:
+			case o.Unanswered: // the backup may have it
 			case o.Backup == mail.BackupOfFailing && (f.culprit == codes.TheAccount || f.ofMessage()): // the first host has the say
 				if o.Result == mail.Failed {
 					fates[n].keep(i, o, f)
