@@ -42,7 +42,8 @@ PACKERS := $(TOOLS)/nfpm $(TOOLS)/notices
 # These tests read the source, simulate in one goroutine, or only drive other programs. The race detector would
 # make them several times slower and could find nothing.
 SERIAL := ./internal/conventions ./docs/reference ./linkstate/sim ./node/cluster/topo/mailsim ./node/queue/schedule ./test/verdict ./test/sandbox ./test/smoke
-RACE = $(filter-out $(shell $(GO) list $(TAGS) $(SERIAL)),$(UNIT))
+# The race detector shuffles goroutines, and the transcripts of the stories depend on the order of simultaneous events.
+RACE = $(filter-out $(shell $(GO) list $(TAGS) $(SERIAL) ./test/stories),$(UNIT))
 
 # Integration and end-to-end tests mostly wait for timers, so more packages run at once than there are cores.
 JOBS ?= $(shell echo $$(($$(nproc) + 2)))

@@ -47,6 +47,9 @@ func lineOf(group []event) string {
 	if delay >= time.Second {
 		line += ", delayed by up to " + seconds(delay)
 	}
+	if len(times) > 2 && len(times) <= listedTimes+1 && group[0].kind != delivery {
+		times = slices.Compact(times) // After `queue retry`, a message may or may not be tried once more before it is rerouted.
+	}
 	switch again := times[1:]; {
 	case len(again) == 0:
 	case group[0].kind == delivery:
