@@ -44,7 +44,7 @@ func (d *directoryService) applyWarnings(ctx context.Context, warnings []directo
 		resets = directory.Resets(changes)
 	}
 	return slices.Concat(d.s.takenAway(changes), warnings, resets, directory.Stranded(changes, d.s.server),
-		directory.Weakenings(changes), directory.PublicDevices(changes), d.strictWarnings(ctx, changes), d.s.unknownSettings(ctx, changes))
+		directory.Weakenings(changes), d.strictWarnings(ctx, changes), d.s.unknownSettings(ctx, changes))
 }
 
 // takenAway warns of the addresses that changes take away from the provider.

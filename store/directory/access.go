@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"go4.org/netipx"
 	"google.golang.org/protobuf/proto"
@@ -15,13 +16,13 @@ import (
 
 // AccessWarnings says where changes close a listener, or give more clients or senders a right. The lines of
 // a diff do not show that, because defaults, presets and shared ports take part. The stored objects may be those
-// before or after the changes. A server that comes or leaves gets no warning.
+// before or after the changes. A new server gets a warning only for addresses that could relay nowhere before.
 func AccessWarnings(stored []*Object, changes []Change) []Problem {
 	var emptied []Problem
 	var relevant []Change
 	for _, ch := range changes {
 		emptied = append(emptied, emptiedLists(ch)...)
-		if kind := ch.Key().Kind; (kind == KindServer || kind == KindVirtualServer) && ch.Before != ch.After {
+		if slices.Contains([]string{KindServer, KindVirtualServer, KindDevice}, ch.Key().Kind) && ch.Before != ch.After {
 			relevant = append(relevant, ch)
 		}
 	}
@@ -45,13 +46,30 @@ func listenerWarnings(stored []*Object, changes []Change) (warnings []Problem) {
 	after := afterChanges(before, changes)
 	was, is := portsByServer(afterChanges(before, nil)), portsByServer(after)
 	servers := map[accessChange][]string{}
+	anywhere := sync.OnceValue(func() trust {
+		var all []trust
+		for _, p := range was {
+			all = append(all, p.trusted()...)
+		}
+		return sumTrust(all)
+	})
+	// A Server decides whether its virtual servers take devices.
+	devicesChange := slices.ContainsFunc(changes, func(ch Change) bool {
+		return ch.Key().Kind == KindDevice || Exposed(ch.Before.GetServer()) != Exposed(ch.After.GetServer())
+	})
 	for _, o := range after {
 		key := KeyOf(o)
-		stays := o.GetServer() != nil && before[key] != nil && !Leaves(o.GetServer())
-		if !stays || was[key.Name].equal(is[key.Name]) {
-			continue
+		old, next := was[key.Name], is[key.Name]
+		var all []accessChange
+		switch {
+		case o.GetServer() == nil || Leaves(o.GetServer()):
+		case before[key] == nil && len(was) == 0: // the first configuration has nothing to compare with
+		case before[key] == nil:
+			all = relayOpenings(anywhere(), next)
+		case devicesChange || !old.equal(next):
+			all = slices.Concat(closings(old, next), openings(old, next), relayOpenings(sumTrust(old.trusted()), next))
 		}
-		for _, found := range slices.Concat(closings(was[key.Name], is[key.Name]), openings(was[key.Name], is[key.Name])) {
+		for _, found := range all {
 			servers[found] = append(servers[found], key.Name)
 		}
 	}
@@ -66,10 +84,23 @@ func listenerWarnings(stored []*Object, changes []Change) (warnings []Problem) {
 type ports []VirtualServer
 
 func portsByServer(objs []*Object) map[string]ports {
+	var devices []Device
+	servers := map[string]*directoryv1.Server{}
+	for _, o := range objs {
+		if d := o.GetDevice(); d != nil {
+			devices = append(devices, entry(GUID{}, o, d))
+		} else if s := o.GetServer(); s != nil {
+			servers[KeyOf(o).Name] = s
+		}
+	}
 	byServer := map[string]ports{}
 	for _, o := range Listeners(objs) {
 		v := WithPreset(o.GetVirtualServer())
 		byServer[v.GetServer()] = append(byServer[v.GetServer()], VirtualServer{Name: KeyOf(o).Name, Spec: v})
+	}
+	index := newDeviceIndex(devices)
+	for _, list := range byServer {
+		grantDevices(list, index, func(name string) *directoryv1.Server { return servers[name] })
 	}
 	return byServer
 }
@@ -134,11 +165,7 @@ func grantOf(v *directoryv1.VirtualServer, chosen *netipx.IPSet) grant {
 	if v.GetAuthentication().GetRequired() {
 		return g
 	}
-	listed := setOf(v.GetRelay().GetNetworks()...)
-	g.relay = common(g.connect, listed)
-	if v.GetRelay().GetAllExcept() {
-		g.relay = without(g.connect, listed)
-	}
+	g.relay = relayClients(VirtualServer{Spec: v}, g.connect)
 	g.send = g.connect
 	if v.GetRelay().GetOnly() {
 		g.send = g.relay
@@ -205,33 +232,21 @@ func (p ports) servesAPI(binding string) bool {
 	})
 }
 
-// openings finds the clients that gain a right. The right to relay counts for the whole server, so that one
-// more port for the same clients does not look like more clients.
+// openings finds the clients that gain a right, apart from those of [relayOpenings].
 func openings(before, after ports) (found []accessChange) {
-	var everywhere []grant
-	for _, v := range before {
-		for _, b := range Bindings(v.Spec) {
-			everywhere = append(everywhere, before.grants(b)...)
-		}
-	}
-	relayed := sum(everywhere).relay
 	for i, v := range after {
 		say := func(gained, all *netipx.IPSet, right string) {
 			if len(gained.Ranges()) > 0 {
 				found = append(found, accessChange{v.Name, "lets " + clientsText(gained, all) + " " + right})
 			}
 		}
-		var own []grant
 		for _, b := range Bindings(v.Spec) {
 			was, is := sum(before.grants(b)), after.grants(b)[i]
-			own = append(own, is)
 			if was.listens || before.named(v.Name) != nil { // that a new virtual server opens its port surprises nobody
 				say(without(is.connect, was.connect), is.connect, "connect to "+b)
 			}
 			say(common(without(without(is.send, was.send), is.relay), was.connect), is.send, "send mail to "+b+" without signing in")
 		}
-		relay := sum(own).relay
-		say(without(relay, relayed), relay, "relay without signing in")
 		found = append(found, namedOpenings(before, v)...)
 	}
 	return found

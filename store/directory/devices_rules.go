@@ -134,22 +134,3 @@ func (c *checker) devicesExposure() {
 		}
 	}
 }
-
-// PublicDevices warns of the public addresses that changes give to devices. A slip in one digit makes
-// a private address public.
-func PublicDevices(changes []Change) (warnings []Problem) {
-	for _, ch := range changes {
-		for i, text := range ch.After.GetDevice().GetAddresses() {
-			r, err := ParseClientRange(text)
-			if err == nil && !r.inSite() && !slices.Contains(ch.Before.GetDevice().GetAddresses(), text) {
-				warnings = append(warnings, Problem{KindDevice, ch.Key().Name, item("addresses", i),
-					"is public, so everybody who shares the address, or gets it later, can relay too; check that it is yours"})
-			}
-		}
-	}
-	return Summarize(warnings)
-}
-
-func (r ClientRange) inSite() bool {
-	return !slices.ContainsFunc(r.Networks(), func(p netip.Prefix) bool { return !IsSiteAddress(p.Addr()) || !IsSiteAddress(netipx.PrefixLastIP(p)) })
-}

@@ -60,13 +60,3 @@ func TestWhereADeviceMayRelay(t *testing.T) {
 		}
 	}
 }
-
-func TestNewPublicAddressesOfADeviceAreWarnedOf(t *testing.T) {
-	before := decodeAll(t, fmt.Sprintf(deviceText, "addresses: [203.0.113.9]"))[0]
-	for address, want := range map[string]int{"10.1.0.0/24": 0, "fd00::7": 0, "192.186.0.7": 1, "192.168.0.0/15": 1, "10.1.0.1-127.0.0.1": 1} {
-		after := decodeAll(t, fmt.Sprintf(deviceText, "addresses: [203.0.113.9, '"+address+"']"))[0]
-		if got := directory.PublicDevices([]directory.Change{{Before: before, After: after}, {Before: before}}); len(got) != want {
-			t.Errorf("%s: got %v", address, got)
-		}
-	}
-}
