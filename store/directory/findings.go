@@ -19,6 +19,7 @@ const (
 	CodeLoginWithoutHost   = "login-without-smart-host"
 	CodeNoSecondCopy       = "no-second-copy"
 	CodeOldDevices         = "old-devices"
+	CodeOpenRelay          = "open-relay"
 	CodeOutsideRecipients  = "outside-recipients"
 	CodePasswordEnding     = "password-ending"
 	CodeRateLimitGap       = "rate-limit-gap"

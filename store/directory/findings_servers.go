@@ -17,7 +17,7 @@ func (c *Configuration) judgeVirtualServer(v VirtualServer) []Finding {
 	siblings := slices.DeleteFunc(slices.Clone(c.VirtualServersOf(server)), func(other VirtualServer) bool { return !runs(other) })
 	found := slices.Concat(keysSharedWithOldTLS(v, siblings), rateLimitGap(v, siblings))
 	if slices.ContainsFunc(Bindings(v.Spec), func(binding string) bool { return !IsLoopback(binding) }) {
-		found = slices.Concat(found, wideTrust(v.Spec), cleartextSignIn(v.Spec), c.internalCertificate(v))
+		found = slices.Concat(found, wideTrust(v.Spec), c.perimeterRelay(v, siblings), cleartextSignIn(v.Spec), c.internalCertificate(v))
 	}
 	for i := range found {
 		found[i].Object = Key{KindVirtualServer, v.Name}

@@ -25,7 +25,7 @@ const (
 	SmartHost          = "smart-host"
 	SmartHostTLS       = "smart-host-tls"
 	SmartHostLogin     = "smart-host-login"
-	OpenRelay          = "open-relay"
+	OpenRelay          = directory.CodeOpenRelay
 	ForwardedClients   = "forwarded-clients"
 	WideNetworks       = directory.CodeWideNetworks
 	SharedPort         = directory.CodeSharedPort
@@ -166,6 +166,7 @@ var worldChecks = []Check{
 		Explanation: "The node applies its relay rules to addresses from all over the Internet, without opening a connection. " +
 			"It tries a foreign domain, and sender-specified routing with `%`, `!` and a quoted `@` at your own, shared and relayed domains. " +
 			"An open relay is a failure on a public address. On a private address it is a warning, because a firewall may protect it. " +
+			"On a perimeter server, the check warns of private networks that may relay, because NAT or a load balancer can put Internet clients there. " +
 			"In a container, the check also warns if the [default gateway](../containers.md#avoid-an-open-relay) may relay. " +
 			"It warns too if clients have come from the [container's own address](../containers.md#avoid-an-open-relay) " +
 			"in the last seven days, and a network lets that address relay."},

@@ -57,3 +57,17 @@ func TestANewServerSendsOnlyOverConnectorsLikeItsModel(t *testing.T) {
 		t.Errorf("both virtual servers need connectorsOnly: %s", said)
 	}
 }
+
+func TestThePerimeterInheritsNoRelayClients(t *testing.T) {
+	l := read(t, `[{kind: Organization, name: example}, {kind: RoutingGroup, name: office},
+		{kind: Server, name: relay, spec: {routingGroup: office, fqdn: relay.example.test}},
+		{kind: VirtualServer, name: mx, spec: {server: relay, relay: {networks: [10.0.0.0/8, 127.0.0.1], domains: [corp.test]}}}]`)
+	for _, perimeter := range []bool{false, true} {
+		e, _, err := l.AddServer(NewServer{Name: "second", Group: "office", Perimeter: perimeter})
+		said := outcome(t, l, e, err)
+		copied := strings.Contains(said, "networks:") || strings.Contains(said, "domains:")
+		if copied == perimeter || strings.Contains(said, "does not relay for 10.0.0.0/8") != perimeter {
+			t.Errorf("perimeter %t: %s", perimeter, said)
+		}
+	}
+}

@@ -96,7 +96,7 @@ func (l Layout) copyVirtualServers(e *Edit, model, server *directory.Object) {
 	inbound := cmp.Or(l.inboundOf(model), &directory.Object{Metadata: metadata(directory.KindVirtualServer, "smtp")})
 	add := func(from *directory.Object, ports []string) *directoryv1.VirtualServer {
 		name, place := l.placeCopy(*e, from, model, server)
-		v := portable(e, name, from.GetVirtualServer())
+		v := portable(e, name, from.GetVirtualServer(), server.GetServer())
 		v.Server, v.RoutingGroup = place.Server, place.RoutingGroup
 		var bindings []string
 		for _, p := range ports {
@@ -168,7 +168,7 @@ func (l Layout) withSending(server, o *directory.Object) *directory.Object {
 
 // portable copies a virtual server without the names, addresses and certificates of its host. A
 // protection that needs something on the host is kept, so that the copy fails safely without it.
-func portable(e *Edit, name string, from *directoryv1.VirtualServer) *directoryv1.VirtualServer {
+func portable(e *Edit, name string, from *directoryv1.VirtualServer, to *directoryv1.Server) *directoryv1.VirtualServer {
 	if from == nil {
 		return &directoryv1.VirtualServer{}
 	}
@@ -196,12 +196,16 @@ func portable(e *Edit, name string, from *directoryv1.VirtualServer) *directoryv
 			v.Tls = nil
 		}
 	}
-	switch r := v.GetRelay(); {
+	r := v.GetRelay()
+	switch clients := strings.Join(slices.Concat(r.GetNetworks(), r.GetDomains()), ", "); {
 	case r.GetForce() || r.GetAllExcept():
 		v.Relay = &directoryv1.RelayPolicy{AuthenticatedMayNot: r.GetAuthenticatedMayNot()}
 		e.notef("%s does not relay for clients without a password, because the original may be an open relay.", name)
-	case len(r.GetNetworks())+len(r.GetDomains()) > 0:
-		e.notef("%s relays for %s.", name, strings.Join(slices.Concat(r.GetNetworks(), r.GetDomains()), ", "))
+	case clients != "" && directory.Exposed(to):
+		v.Relay = &directoryv1.RelayPolicy{AuthenticatedMayNot: r.GetAuthenticatedMayNot(), Only: r.GetOnly()}
+		e.notef("%s does not relay for %s, because NAT or a load balancer could give Internet clients such an address.", name, clients)
+	case clients != "":
+		e.notef("%s relays for %s.", name, clients)
 	}
 	noteNeeds(e, name, v)
 	return v

@@ -1,0 +1,38 @@
+package directory
+
+import (
+	"slices"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+)
+
+// perimeterRelay finds the private networks that may relay at an exposed server's port for Internet mail.
+// A single address is a host that somebody has chosen, whereas a network includes its load balancers unnoticed.
+func (c *Configuration) perimeterRelay(v VirtualServer, siblings []VirtualServer) []Finding {
+	server, _ := c.Server(v.Spec.GetServer())
+	onPublicPort := slices.ContainsFunc(siblings, func(other VirtualServer) bool {
+		isGeneral := other.Spec.GetPreset() == directoryv1.Preset_PRESET_UNSPECIFIED && len(other.Spec.GetClients()) == 0
+		return isGeneral && SharedBinding(Bindings(v.Spec), Bindings(other.Spec)) != ""
+	})
+	if !Exposed(server.Spec) || !onPublicPort || v.Spec.GetRelay().GetAllExcept() {
+		return nil
+	}
+	private := relayClients(v, privateAddresses())
+	networks := slices.DeleteFunc(slices.Clone(v.Spec.GetRelay().GetNetworks()), func(text string) bool {
+		p, err := ParseNetwork(text)
+		return err != nil || p.IsSingleIP() || !private.OverlapsPrefix(p.Masked())
+	})
+	if len(networks) == 0 {
+		return nil
+	}
+	f := Finding{Code: CodeOpenRelay, Field: "relay.networks",
+		Text: "The server is in the perimeter, and relays for " + firstFew(networks) + ". It is an open relay if source NAT, " +
+			"or a load balancer without the PROXY protocol, gives Internet clients such an address.",
+		Cure: "Remove these networks. Your own nodes do not need them. If other hosts must relay here, list their single addresses first."}
+	if v.Spec.GetPreset() == directoryv1.Preset_PRESET_UNSPECIFIED { // the preset relay may have its networks from clients
+		for _, network := range networks {
+			f.Patch = append(f.Patch, "relay.networks-="+network)
+		}
+	}
+	return []Finding{f}
+}
