@@ -55,7 +55,7 @@ The exit code is 0 if the files are valid, even with warnings, and 2 if they are
 
 func checkFiles(paths []string, in io.Reader) checked {
 	var stdin bytes.Buffer
-	objs, _, err := document.DecodeFiles(paths, io.TeeReader(in, &stdin))
+	objs, folds, err := document.ReadFiles(paths, io.TeeReader(in, &stdin))
 	r := checked{Errors: []string{}, Warnings: []string{}}
 	if err != nil {
 		r.Errors = strings.Split(strings.ReplaceAll(err.Error(), "\n  ", " "), "\n") // the YAML library indents its details
@@ -64,6 +64,9 @@ func checkFiles(paths []string, in io.Reader) checked {
 			return r
 		}
 		objs = m.Guessed
+	}
+	for _, fold := range folds { // without a cluster, no range is known to be stored
+		r.Errors = append(r.Errors, fold.Error())
 	}
 	problems, warnings := directory.CheckOffline(objs)
 	texts := document.Locate(slices.Concat(problems, warnings), paths, stdin.Bytes())

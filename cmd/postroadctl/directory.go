@@ -60,7 +60,7 @@ after five minutes unless you run 'postroadctl directory confirm' first. It does
 change has cut off your own access.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: c.run(func(_ context.Context, more []string) error {
-			req, err := document.ApplyRequest(append(files, more...), c.cmd.InOrStdin())
+			req, err := c.applyRequest(append(files, more...))
 			if err != nil {
 				return withRefusals(c, err, label)
 			}
@@ -109,6 +109,23 @@ change has cut off your own access.`,
 	cmd.MarkFlagsMutuallyExclusive("confirm", "label")
 	cmd.MarkFlagsMutuallyExclusive("confirm", "prune")
 	return cmd
+}
+
+// applyRequest reads the files of a change, and refuses new ranges that are folded over two lines.
+func (c *cli) applyRequest(paths []string) (*directoryv1.ApplyRequest, error) {
+	req, folds, err := document.ApplyRequest(paths, c.cmd.InOrStdin())
+	if err != nil {
+		return nil, err
+	}
+	warnings, err := folds.Review(func(key directory.Key) (*directoryv1.Object, error) {
+		resp, err := client.Get(c.cmd.Context(), c.timeout, c.conn, &directoryv1.GetRequest{Kind: key.Kind, Name: key.Name})
+		if status.Code(err) == codes.NotFound {
+			return nil, nil
+		}
+		return cmp.Or(resp.GetObjects()...), err
+	})
+	c.warn(warnings)
+	return req, err
 }
 
 // withRefusals adds to the mistakes that reading the files has found those that only a node can
@@ -275,7 +292,7 @@ form as the output of 'topology whatif -o json', or is null if no change concern
 			if !replays && c.cmd.Flags().Changed("since") {
 				return &failure{errors.New("--since counts only with --replay"), exitUsage}
 			}
-			req, err := document.ApplyRequest(append(files, more...), c.cmd.InOrStdin())
+			req, err := c.applyRequest(append(files, more...))
 			if err != nil {
 				return &failure{withRefusals(c, err, label), exitUsage}
 			}

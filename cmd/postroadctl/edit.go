@@ -212,7 +212,7 @@ func (e *objectEdit) untilValid(ctx context.Context) (applied bool, err error) {
 
 // decode reads the edited object from the draft.
 func (e *objectEdit) decode() (*directoryv1.Object, error) {
-	objects, _, err := document.DecodeFiles([]string{e.draft.path}, nil)
+	objects, folds, err := document.ReadFiles([]string{e.draft.path}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -220,6 +220,11 @@ func (e *objectEdit) decode() (*directoryv1.Object, error) {
 	if len(objects) != 1 || directory.KeyOf(objects[0]) != key {
 		return nil, fmt.Errorf("the file must hold %s and no other object; to create or rename objects, use 'postroadctl apply'", key)
 	}
+	warnings, err := folds.ReviewEdit(e.original)
+	if err != nil {
+		return nil, err
+	}
+	e.c.warn(warnings)
 	if meta := objects[0].GetMetadata(); meta.GetRevision() == 0 {
 		meta.Revision = e.original.GetMetadata().GetRevision() // without it, the change of another would be overwritten unseen
 	}

@@ -44,8 +44,23 @@ func Canonical(fd protoreflect.FieldDescriptor, text string) (string, error) {
 // CanonicalEntries turns an entry of a list of clients into the entries that are stored. It returns nil for any other
 // field, for an entry that can be stored as it is, and for one that it does not know, which is judged by Validate.
 func CanonicalEntries(fd protoreflect.FieldDescriptor, text string) (entries []string, err error) {
-	var isStorable func(string) bool
-	var split func(string) ([]string, error)
+	split, isStorable := clientSyntax(fd)
+	if split == nil || isStorable(text) {
+		return nil, nil
+	}
+	if entries, err = split(text); err != nil || slices.ContainsFunc(entries, func(e string) bool { return !isStorable(e) }) {
+		return nil, err
+	}
+	return entries, nil
+}
+
+// ListsClients reports whether a field is a list of IP addresses that may be written with ranges.
+func ListsClients(fd protoreflect.FieldDescriptor) bool {
+	split, _ := clientSyntax(fd)
+	return split != nil
+}
+
+func clientSyntax(fd protoreflect.FieldDescriptor) (split func(string) ([]string, error), isStorable func(string) bool) {
 	switch strings.TrimPrefix(string(fd.FullName()), "postroad.directory.v1.") {
 	case "VirtualServer.clients", "Device.addresses":
 		split = SplitClients
@@ -56,13 +71,7 @@ func CanonicalEntries(fd protoreflect.FieldDescriptor, text string) (entries []s
 		split = SplitNetworks
 		isStorable = func(s string) bool { _, err := ParseNetwork(s); return err == nil }
 	}
-	if split == nil || isStorable(text) {
-		return nil, nil
-	}
-	if entries, err = split(text); err != nil || slices.ContainsFunc(entries, func(e string) bool { return !isStorable(e) }) {
-		return nil, err
-	}
-	return entries, nil
+	return split, isStorable
 }
 
 // readable gives the short form of an address if it is one. With a character that nobody sees it

@@ -144,7 +144,7 @@ func (c *cluster) wanted() (objs []*directoryv1.Object, fresh bool, err error) {
 	saved, err := os.ReadFile(c.at.organization())
 	switch {
 	case len(c.opt.Files) > 0:
-		objs, err = readOrganizationFiles(c.opt.Files, c.opt.Stdin)
+		objs, err = readOrganizationFiles(c.opt.Files, c.opt.Stdin, c.say)
 		return objs, true, err
 	case err == nil:
 		objs, err = readOrganization(c.at.organization(), saved)

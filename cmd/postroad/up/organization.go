@@ -44,11 +44,14 @@ func readOrganization(name string, text []byte) ([]*directoryv1.Object, error) {
 	return objs, checkOrganization(name, objs)
 }
 
-// readOrganizationFiles reads --file.
-func readOrganizationFiles(paths []string, in io.Reader) ([]*directoryv1.Object, error) {
-	objs, _, err := document.DecodeFiles(paths, in)
+// readOrganizationFiles reads --file. It only warns of folded ranges, because the same file must start the cluster again.
+func readOrganizationFiles(paths []string, in io.Reader, say func(string, ...any)) ([]*directoryv1.Object, error) {
+	objs, folds, err := document.ReadFiles(paths, in)
 	if err != nil {
 		return nil, fmt.Errorf("--file: %w", err)
+	}
+	for _, fold := range folds {
+		say("warning: %v", fold)
 	}
 	given := len(objs)
 	if objs = directory.WithOrganization(objs); len(objs) > given { // a converted configuration has none

@@ -160,7 +160,7 @@ func TestReadOrganizationNamesEveryProblem(t *testing.T) {
 			t.Errorf("error %v, want one with %q", err, want)
 		}
 	}
-	if _, err := readOrganizationFiles([]string{"missing.yaml"}, nil); err == nil || !strings.Contains(err.Error(), "--file") {
+	if _, err := readOrganizationFiles([]string{"missing.yaml"}, nil, t.Logf); err == nil || !strings.Contains(err.Error(), "--file") {
 		t.Errorf("error %v, want one that names --file", err)
 	}
 }
@@ -249,7 +249,7 @@ func TestRecounted(t *testing.T) {
 }
 
 func TestAnOrganizationThatUpAddsKeepsFailedMail(t *testing.T) {
-	objs, _ := readOrganizationFiles([]string{"-"}, strings.NewReader("{kind: RoutingGroup, name: paris}"))
+	objs, _ := readOrganizationFiles([]string{"-"}, strings.NewReader("{kind: RoutingGroup, name: paris}"), t.Logf)
 	if len(objs) != 2 || !objs[1].GetOrganization().GetFailedMail().GetKeep() {
 		t.Errorf("%v", objs)
 	}

@@ -140,7 +140,7 @@ func originalOf(r *request, encoded string) (*directoryv1.Object, error) {
 }
 
 func (e *objectEditor) apply(r *request, dryRun bool, reason string) (*directoryv1.ApplyResponse, error) {
-	objs, err := document.DecodeYAML(strings.NewReader(e.text), "YAML")
+	objs, folds, err := document.ReadYAML(strings.NewReader(e.text), "YAML")
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
@@ -153,11 +153,19 @@ func (e *objectEditor) apply(r *request, dryRun bool, reason string) (*directory
 		return nil, status.Errorf(codes.InvalidArgument, "The text must describe %s. To rename an object, create a new one and delete the old one.",
 			directory.KeyOf(e.original))
 	}
+	warnings, err := folds.ReviewEdit(e.original)
+	if err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
 	// With the revision, the node refuses to overwrite a change that the person has not seen.
 	objs[0].Metadata.Revision = e.original.GetMetadata().GetRevision()
 	resp, err := client.Apply(r.Context(), changeTimeout, r.conn, &directoryv1.ApplyRequest{Objects: objs, DryRun: dryRun, Reason: reason, Edited: true})
-	if err != nil || !dryRun || e.original != nil {
+	if err != nil {
 		return resp, err
+	}
+	resp.Warnings = append(warnings, resp.Warnings...)
+	if !dryRun || e.original != nil {
+		return resp, nil
 	}
 	for _, ch := range resp.GetChanges() {
 		if ch.GetBefore() != nil && directory.KeyOf(ch.GetBefore()) == key {

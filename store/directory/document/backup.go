@@ -54,17 +54,23 @@ func (b *BackupWriter) End() error {
 // DecodeBackup reads a whole backup; name is usually the file's. Origin is nil if it is
 // a file of objects that is no backup.
 func DecodeBackup(r io.Reader, name string) (objs []*directoryv1.Object, origin *directoryv1.BackupOrigin, err error) {
+	objs, b, err := readWhole(r, name)
+	return objs, b.origin, err
+}
+
+// readWhole refuses a backup that is cut off.
+func readWhole(r io.Reader, name string) ([]*directoryv1.Object, fileMarks, error) {
 	objs, b, err := readFile(r, name)
 	switch {
 	case err != nil && b.origin != nil:
-		return nil, nil, errors.Join(err, fmt.Errorf("%s: if a newer version of Postroad has written this backup, upgrade this program to read it", name))
+		return nil, fileMarks{}, errors.Join(err, fmt.Errorf("%s: if a newer version of Postroad has written this backup, upgrade this program to read it", name))
 	case err != nil:
-		return nil, nil, err
+		return nil, fileMarks{}, err
 	case b.origin != nil && !b.complete:
-		return nil, nil, fmt.Errorf("%s: is cut off: the last line of a backup is %q; take a complete copy", name, strings.TrimSpace(endMarker))
+		return nil, fileMarks{}, fmt.Errorf("%s: is cut off: the last line of a backup is %q; take a complete copy", name, strings.TrimSpace(endMarker))
 	}
 	objs, err = directory.Supplemented(b.origin, objs)
-	return objs, b.origin, err
+	return objs, b, err
 }
 
 // Encrypted says whether a file is in the format of age. It takes nothing out of the reader.
@@ -73,20 +79,24 @@ func Encrypted(file *bufio.Reader) bool {
 	return string(head) == "age-encryption.org/" || string(head) == "-----BEGIN AGE ENCR"
 }
 
-// backupMarks holds the header of a backup, and whether its end marker was read.
-type backupMarks struct {
+// fileMarks holds what a file has beside its objects: a backup's header and end marker, or folded ranges.
+type fileMarks struct {
 	origin   *directoryv1.BackupOrigin
 	complete bool
+	folds    Folds
 }
 
 // decode reads an object, or notes the origin and returns nil.
-func (b *backupMarks) decode(e rawObject) (*directoryv1.Object, error) {
+func (b *fileMarks) decode(e rawObject, file string) (*directoryv1.Object, error) {
 	if e.value == nil {
 		return nil, nil
 	}
 	m, _ := e.value.(map[string]any)
 	if m["kind"] != kindBackup || e.document > 1 {
-		return decodeObject(e.value, b.origin != nil)
+		d := decoder{verbatim: b.origin != nil}
+		o, err := d.object(e.value)
+		b.folds = append(b.folds, e.source.folded(d.ranges, file)...)
+		return o, err
 	}
 	spec, _ := m["spec"].(map[string]any)
 	if version := fmt.Sprint(spec["format"]); version != fmt.Sprint(backupFormat) {

@@ -41,13 +41,22 @@ func DecodeYAML(r io.Reader, name string) ([]*directoryv1.Object, error) {
 	return objs, err
 }
 
+// ReadYAML is [DecodeYAML] for a change, whose caller must review the folds.
+func ReadYAML(r io.Reader, name string) ([]*directoryv1.Object, Folds, error) {
+	objs, b, err := readFile(r, name)
+	return objs, b.folds, err
+}
+
 // decodeObject returns its best guess of the object beside any mistakes, or nil if it has none.
 func decodeObject(v any, verbatim bool) (*directoryv1.Object, error) {
+	return (&decoder{verbatim: verbatim}).object(v)
+}
+
+func (d *decoder) object(v any) (*directoryv1.Object, error) {
 	m, ok := v.(map[string]any)
 	if !ok {
 		return nil, errors.New("must have the fields kind, name and spec")
 	}
-	d := decoder{verbatim: verbatim}
 	respell(m)
 	d.kind, _ = m["kind"].(string)
 	d.name, _ = m["name"].(string)
@@ -81,7 +90,7 @@ func decodeObject(v any, verbatim bool) (*directoryv1.Object, error) {
 		return nil, errors.Join(d.errs...)
 	}
 	directory.SplitBridgeheads(o)
-	if !verbatim {
+	if !d.verbatim {
 		directory.PrimaryFirst(o.GetRecipient())
 	}
 	return o, errors.Join(d.errs...)
@@ -148,6 +157,9 @@ func (d *decoder) header(m map[string]any, meta *directoryv1.Metadata) {
 // decoder fills one object from a tree of JSON values and collects what is
 // wrong with it. It walks the schema, so a new field needs no code here.
 type decoder struct {
+	// ranges are the address ranges with white space, which may stand for a line break.
+	ranges Folds
+
 	kind, name string
 	verbatim   bool // set for a backup, whose values must come back exactly as they were stored
 	errs       []error
@@ -238,6 +250,7 @@ func (d *decoder) field(path string, msg protoreflect.Message, fd protoreflect.F
 // entries converts one written entry of a list. In a list of clients, it may stand for several.
 func (d *decoder) entries(path string, fd protoreflect.FieldDescriptor, v any, empty func() protoreflect.Value) (all []protoreflect.Value) {
 	if text, isText := v.(string); isText && !d.verbatim {
+		d.noteRanges(path, fd, text)
 		entries, err := directory.CanonicalEntries(fd, text)
 		if err != nil {
 			d.fail(path, "%s", err)

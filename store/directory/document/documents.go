@@ -25,7 +25,7 @@ import (
 
 // readFile reads one document after the other, so that no more than one is in memory
 // beside the objects. The origin is that of a backup.
-func readFile(r io.Reader, name string) (objs []*directoryv1.Object, b backupMarks, err error) {
+func readFile(r io.Reader, name string) (objs []*directoryv1.Object, b fileMarks, err error) {
 	var errs []error
 	allGuessed := true
 	file := bufio.NewReader(r)
@@ -36,7 +36,7 @@ func readFile(r io.Reader, name string) (objs []*directoryv1.Object, b backupMar
 	for e, err := range docs.entries() {
 		var o *directoryv1.Object
 		if err == nil {
-			o, err = b.decode(e)
+			o, err = b.decode(e, name)
 		}
 		if err != nil {
 			allGuessed = allGuessed && o != nil

@@ -21,11 +21,17 @@ var inFolder = lazyregexp.New(`(?i)\.(ya?ml|json|jsonl|ndjson)(\.txt)?$`)
 // DecodeFiles reads all objects of files, of all files with YAML or JSON below folders, and of
 // in for [Stdin]. Origin is that of a backup, which is read alone. The error has the mistakes of all files.
 func DecodeFiles(paths []string, in io.Reader) (objs []*directoryv1.Object, origin *directoryv1.BackupOrigin, err error) {
-	return decodeFiles(paths, in, func(string, int) {})
+	return decodeFiles(paths, in, func(string, int, Folds) {})
 }
 
-// decodeFiles tells read how many objects each file has.
-func decodeFiles(paths []string, in io.Reader, read func(file string, objects int)) (objs []*directoryv1.Object, origin *directoryv1.BackupOrigin, err error) {
+// ReadFiles is [DecodeFiles] for a change, whose caller must review the folds.
+func ReadFiles(paths []string, in io.Reader) (objs []*directoryv1.Object, folds Folds, err error) {
+	objs, _, err = decodeFiles(paths, in, func(_ string, _ int, more Folds) { folds = append(folds, more...) })
+	return objs, folds, err
+}
+
+// decodeFiles tells read how many objects each file has, and its folds.
+func decodeFiles(paths []string, in io.Reader, read func(string, int, Folds)) (objs []*directoryv1.Object, origin *directoryv1.BackupOrigin, err error) {
 	files, err := filesOf(paths)
 	if err != nil {
 		return nil, nil, err
@@ -33,7 +39,7 @@ func decodeFiles(paths []string, in io.Reader, read func(file string, objects in
 	var errs []error
 	allGuessed := true
 	for _, file := range files {
-		more, from, err := decodeFile(file, in)
+		more, marks, err := decodeFile(file, in)
 		if err != nil {
 			errs = append(errs, err)
 			if m, ok := err.(*Mistakes); ok {
@@ -43,12 +49,12 @@ func decodeFiles(paths []string, in io.Reader, read func(file string, objects in
 			}
 		}
 		anchorSecretFiles(more, file)
-		if from != nil && len(files) > 1 {
+		if marks.origin != nil && len(files) > 1 {
 			return nil, nil, fmt.Errorf("%s: is a backup, which cannot be read together with other files; name it alone", file)
 		}
 		objs = append(objs, more...)
-		origin = from
-		read(file, len(more))
+		origin = marks.origin
+		read(file, len(more), marks.folds)
 	}
 	if len(errs) > 0 {
 		return nil, nil, mistakes(errs, objs, allGuessed)
@@ -56,16 +62,16 @@ func decodeFiles(paths []string, in io.Reader, read func(file string, objects in
 	return objs, origin, nil
 }
 
-func decodeFile(file string, in io.Reader) ([]*directoryv1.Object, *directoryv1.BackupOrigin, error) {
+func decodeFile(file string, in io.Reader) ([]*directoryv1.Object, fileMarks, error) {
 	if file == Stdin {
-		return DecodeBackup(in, "standard input")
+		return readWhole(in, "standard input")
 	}
 	f, err := os.Open(file)
 	if err != nil {
-		return nil, nil, err
+		return nil, fileMarks{}, err
 	}
 	defer f.Close()
-	return DecodeBackup(f, file)
+	return readWhole(f, file)
 }
 
 func filesOf(paths []string) (files []string, err error) {

@@ -102,6 +102,8 @@ type source struct {
 	before int // the number of lines of the file before text
 	values []locatedValue
 	parsed bool
+	// breaks is the result of [source.findBreaks], once it is needed.
+	breaks map[string]int
 }
 
 // locatedValue is one YAML or JSON value of a source.

@@ -53,12 +53,14 @@ func checkedOut(root string) *directoryv1.File {
 	return f
 }
 
-// ApplyRequest is [DecodeFiles] for an apply: it also says which objects come from which file.
+// ApplyRequest is [ReadFiles] for an apply: it also says which objects come from which file.
 // [ReadSecret] completes the objects that name a file with their secret.
-func ApplyRequest(paths []string, in io.Reader) (*directoryv1.ApplyRequest, error) {
-	req := &directoryv1.ApplyRequest{FilesId: FilesID(paths)}
+func ApplyRequest(paths []string, in io.Reader) (req *directoryv1.ApplyRequest, folds Folds, err error) {
+	req = &directoryv1.ApplyRequest{FilesId: FilesID(paths)}
 	known := checkouts{}
-	var err error
-	req.Objects, _, err = decodeFiles(paths, in, func(path string, objects int) { req.Files = append(req.Files, known.describe(path, objects)) })
-	return req, err
+	req.Objects, _, err = decodeFiles(paths, in, func(path string, objects int, more Folds) {
+		req.Files = append(req.Files, known.describe(path, objects))
+		folds = append(folds, more...)
+	})
+	return req, folds, err
 }

@@ -45,7 +45,7 @@ func (t *patching) inEffect(at patchedList, op string) ([]protoreflect.Value, er
 	for i, text := range texts {
 		items[i] = text
 	}
-	return decodeValues(at.field, items)
+	return decodeValues(at.field, items, "")
 }
 
 func (t *patching) store(at patchedList, list []protoreflect.Value) {

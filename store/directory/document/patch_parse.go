@@ -194,7 +194,7 @@ func secretValue(fd protoreflect.FieldDescriptor, assignment string, ask func() 
 	if text == "" {
 		return nil, errors.New("standard input is empty")
 	}
-	return decodeValues(fd, []any{text})
+	return decodeValues(fd, []any{text}, text)
 }
 
 // parseValues reads the right side of a patch. A list takes several values in brackets, or one without them.
@@ -217,9 +217,9 @@ func parseValues(fd protoreflect.FieldDescriptor, text string, asList bool) ([]p
 		}
 	}
 	if items, ok := v.([]any); ok && several {
-		return decodeValues(fd, items)
+		return decodeValues(fd, items, text)
 	}
-	all, err := decodeValues(fd, []any{v})
+	all, err := decodeValues(fd, []any{v}, text)
 	if len(all) > 1 && !asList {
 		return nil, fmt.Errorf("stands for %d entries, and only one fits here; change the list with += and -=", len(all))
 	}
@@ -240,7 +240,7 @@ func oneValue(text string) (any, error) {
 	return all[0], nil
 }
 
-func decodeValues(fd protoreflect.FieldDescriptor, items []any) (all []protoreflect.Value, err error) {
+func decodeValues(fd protoreflect.FieldDescriptor, items []any, typed string) (all []protoreflect.Value, err error) {
 	empty := func() protoreflect.Value {
 		block, _ := protoregistry.GlobalTypes.FindMessageByName(fd.Message().FullName()) // the schema is compiled in
 		return protoreflect.ValueOfMessage(block.New())
@@ -248,6 +248,9 @@ func decodeValues(fd protoreflect.FieldDescriptor, items []any) (all []protorefl
 	var d decoder
 	for _, item := range items {
 		all = append(all, d.entries("", fd, item, empty)...)
+	}
+	if folds := (&source{text: []byte(typed)}).folded(d.ranges, ""); len(folds) > 0 {
+		return nil, fmt.Errorf("line %d: %s", folds[0].line, folds[0].rule())
 	}
 	if p := (directory.Problem{}); errors.As(errors.Join(d.errs...), &p) {
 		return nil, errors.New(strings.TrimPrefix(p.Field+": "+p.Rule, ": "))

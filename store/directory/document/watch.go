@@ -33,6 +33,7 @@ type Watch struct {
 type Snapshot struct {
 	// Objects have their secrets. There are none if Err is set, so a bad file never passes for deleted objects.
 	Objects []*directoryv1.Object
+	Folds   Folds
 	Err     error
 
 	listing fingerprint
@@ -83,7 +84,7 @@ func (w *Watch) Read() *Snapshot {
 	errs := []error{err}
 	var all []*directoryv1.Object
 	for _, path := range paths {
-		objs, err := decodeWithSecrets(path, read)
+		objs, err := s.decodeWithSecrets(path, read)
 		all = append(all, objs...)
 		errs = append(errs, err)
 	}
@@ -93,15 +94,16 @@ func (w *Watch) Read() *Snapshot {
 	return s
 }
 
-func decodeWithSecrets(path string, read func(string) ([]byte, error)) ([]*directoryv1.Object, error) {
+func (s *Snapshot) decodeWithSecrets(path string, read func(string) ([]byte, error)) ([]*directoryv1.Object, error) {
 	text, err := read(path)
 	if err != nil {
 		return nil, err
 	}
-	objs, err := DecodeYAML(bytes.NewReader(text), path)
+	objs, folds, err := ReadYAML(bytes.NewReader(text), path)
 	if err != nil {
 		return nil, err
 	}
+	s.Folds = append(s.Folds, folds...)
 	anchorSecretFiles(objs, path)
 	for _, o := range objs {
 		err = errors.Join(err, readSecret(o, read))
