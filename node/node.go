@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/internal/budget"
+	"github.com/postroad/postroad/internal/envproxy"
 	"github.com/postroad/postroad/node/admin"
 	"github.com/postroad/postroad/node/admin/operator"
 	"github.com/postroad/postroad/node/authority/changes"
@@ -200,6 +201,9 @@ func (n *Node) Run(ctx context.Context) error {
 	n.started = time.Now()
 	if why := n.identity.OwnWithdrawal(); why != nil {
 		return n.standBy(ctx, why)
+	}
+	if err := envproxy.Check(); err != nil { // SMTP needs no proxy, so the node still starts
+		n.log.Error("http_proxy_invalid", zap.Error(err), zap.String("cure", envproxy.Fix))
 	}
 	p := newParts(n.log)
 	up, err := p.boot(ctx, stopLimit, func(ctx context.Context) error { return n.start(ctx, p) })

@@ -46,7 +46,7 @@ var layers = [][]string{
 	{"node/mail/"},
 	{"linkstate/", "routing", "filter"},
 	{"internal/clientauth", "internal/intake/", "internal/secret"},
-	{"internal/syntax", "internal/budget", "internal/container", "internal/dialfault", "internal/journald", "internal/lazyregexp", "internal/pace", "internal/phrase", "internal/tcpline", "internal/testport", "proto/", "deploy/scenarios"},
+	{"internal/syntax", "internal/budget", "internal/container", "internal/dialfault", "internal/envproxy", "internal/journald", "internal/lazyregexp", "internal/pace", "internal/phrase", "internal/tcpline", "internal/testport", "proto/", "deploy/scenarios"},
 }
 
 // rules is the whole import graph. A new edge needs a new entry here, and a reason in the commit.
@@ -79,7 +79,7 @@ var rules = []rule{
 	{pkg: "node/secondcopy/custody", imports: []string{"node/mail"}, not: impure},
 
 	{pkg: "node/outbound/resolve", imports: []string{"internal/dialfault", "node/border/dane", "node/mail", "store/directory"}},
-	{pkg: "node/outbound/deliver", imports: []string{"internal/container", "node/mail/cure", "internal/dialfault", "node/border/dane", "node/border/mtasts", "node/outbound/graph", "node/outbound/signin", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/provider", "node/mail/codes", "node/mail/dialog", "node/mail/header", "node/mail/recode", "store/safefile", "store/textfile"}},
+	{pkg: "node/outbound/deliver", imports: []string{"internal/envproxy", "internal/container", "node/mail/cure", "internal/dialfault", "node/border/dane", "node/border/mtasts", "node/outbound/graph", "node/outbound/signin", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/provider", "node/mail/codes", "node/mail/dialog", "node/mail/header", "node/mail/recode", "store/safefile", "store/textfile"}},
 	{pkg: "node/outbound/graph", imports: []string{"node/mail", "node/mail/header"}},
 	{pkg: "node/outbound/departure", imports: []string{"node/mail", "node/mail/header", "node/mail/rewrite", "node/mail/srs", "node/outbound/deliver", "store/catalog", "store/directory"}},
 	{pkg: "node/outbound/proofs", imports: []string{"node/border/mtasts", "node/mail", "node/outbound/deliver", "node/outbound/resolve", "proto/", "store/directory"}},
@@ -91,7 +91,7 @@ var rules = []rule{
 	{pkg: "node/outbound/dsn", imports: []string{"node/mail", "node/mail/header", "node/mail/codes"}, not: impure},
 	{pkg: "node/outbound/failed", imports: []string{"node/mail", "node/mail/codec", "node/mail/codes", "store/safefile", "node/mail/header", "node/mail/rewrite", "store/directory"}},
 	{pkg: "node/outbound/badmail", imports: []string{"node/mail", "store/safefile"}},
-	{pkg: "node/outbound/signin", imports: []string{"internal/container", "node/mail/cure", "internal/clientauth", "node/mail", "node/mail/provider", "node/mail/codes", "store/textfile"}},
+	{pkg: "node/outbound/signin", imports: []string{"internal/envproxy", "internal/container", "node/mail/cure", "internal/clientauth", "node/mail", "node/mail/provider", "node/mail/codes", "store/textfile"}},
 
 	{pkg: "node/observe/devices", imports: []string{"proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/observe/livelog"},
@@ -105,10 +105,10 @@ var rules = []rule{
 	{pkg: "node/notice", imports: []string{"node/admin/doctor", "node/post", "node/notice/", "proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/notice/troubles", imports: []string{"node/admin/doctor", "proto/"}, not: impure},
 	{pkg: "node/notice/channel", imports: []string{"node/post", "node/mail", "proto/", "store/directory", "internal/syntax"}},
-	{pkg: "node/post", imports: []string{"store/textfile"}},
+	{pkg: "node/post", imports: []string{"internal/envproxy", "store/textfile"}},
 
 	// border checks, filters and signs mail.
-	{pkg: "node/border/acme", imports: []string{"proto/", "store/directory", "store/safefile", "store/textfile"}},
+	{pkg: "node/border/acme", imports: []string{"internal/envproxy", "proto/", "store/directory", "store/safefile", "store/textfile"}},
 	{pkg: "node/border/authenticate", imports: []string{"node/border/dkim", "node/mail", "node/mail/draft", "node/mail/header"}},
 	{pkg: "node/border/dane", not: impure},
 	{pkg: "node/border/dkim", imports: []string{"node/mail", "node/mail/header"}, not: impure},
@@ -136,7 +136,7 @@ var rules = []rule{
 
 	// authority decides who is who, and who may change what.
 	{pkg: "node/authority/changes", imports: []string{"internal/intake", "node/authority/judge", "node/authority/trust", "node/authority/trustsync", "proto/", "store/directory", "store/directory/vocabulary", "store/etcd/"}},
-	{pkg: "node/authority/consoleusers", imports: []string{"internal/clientauth", "proto/", "store/directory", "store/ldap", "store/textfile"}},
+	{pkg: "node/authority/consoleusers", imports: []string{"internal/envproxy", "internal/clientauth", "proto/", "store/directory", "store/ldap", "store/textfile"}},
 	{pkg: "node/authority/grants", imports: []string{"node/authority/consoleusers", "node/authority/judge", "node/authority/trust", "proto/", "store/directory", "store/etcd", "store/safefile"}},
 	{pkg: "node/authority/issuer", imports: []string{"node/authority/trust", "proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/authority/judge", imports: []string{"filter", "node/mail", "node/authority/trust", "proto/", "store/directory"}, not: impure},
@@ -180,7 +180,7 @@ var rules = []rule{
 	{pkg: "node/pipeline", imports: []string{"internal/container", "filter", "linkstate", "node/border/", "node/authority/", "node/categorize", "node/cluster/", "node/post", "node/inbound/", "node/mail/", "node/notice/channel", "node/outbound/", "node/pipeline/precheck", "node/observe/pressure", "node/observe/webhook", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
 	{pkg: "node/pipeline/precheck", imports: []string{"filter", "node/categorize", "node/mail", "node/outbound/local", "node/route", "proto/", "routing", "store/directory", "internal/syntax"}},
 	{pkg: "internal/testnode", imports: []string{"deploy/scenarios", "node/", "proto/", "store/"}},
-	{pkg: "node", imports: []string{"internal/container", "internal/intake", "internal/journald", "linkstate", "node/", "proto/", "routing", "store/", "internal/syntax"}},
+	{pkg: "node", imports: []string{"internal/envproxy", "internal/container", "internal/intake", "internal/journald", "linkstate", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 
 	// store keeps mail and the configuration.
 	{pkg: "store/catalog", imports: []string{"proto/", "store/directory", "store/safefile"}},
@@ -216,6 +216,7 @@ var rules = []rule{
 	{pkg: "internal/secret", not: impure},
 	{pkg: "internal/pace"},
 	{pkg: "internal/dialfault"},
+	{pkg: "internal/envproxy"},
 	{pkg: "internal/tcpline"},
 	{pkg: "internal/budget"},
 	{pkg: "internal/intake"},

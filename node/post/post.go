@@ -20,6 +20,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/postroad/postroad/internal/envproxy"
 	"github.com/postroad/postroad/internal/secret"
 )
 
@@ -50,7 +51,7 @@ type Client struct{ transport *http.Transport }
 // NewClient makes a client. It starts nothing.
 func NewClient() *Client {
 	return &Client{&http.Transport{
-		Proxy: http.ProxyFromEnvironment, OnProxyConnectResponse: proxyRefusal,
+		Proxy: envproxy.For, OnProxyConnectResponse: proxyRefusal,
 		MaxResponseHeaderBytes: 64 << 10, MaxIdleConnsPerHost: 8, IdleConnTimeout: 30 * time.Second,
 	}}
 }
@@ -112,6 +113,9 @@ func unanswered(to *url.URL, err error) *Error {
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		e.Cure = "if the receiver or a proxy has a CA of its own, add it to this host's trusted certificates and restart the node"
+	}
+	if errors.Is(err, envproxy.ErrInvalid) {
+		e.Text, e.Cure = err.Error(), envproxy.Fix
 	}
 	if errors.Is(err, errProxy) {
 		e.Cure = "check the user and the password in HTTPS_PROXY, and let the proxy allow " + to.Host

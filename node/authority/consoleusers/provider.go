@@ -16,6 +16,7 @@ import (
 
 	"github.com/coreos/go-oidc/v3/oidc"
 
+	"github.com/postroad/postroad/internal/envproxy"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/textfile"
@@ -119,7 +120,7 @@ func newHTTPClient(caFile string) (*http.Client, error) {
 	}
 	return &http.Client{
 		// Requests are rare, so no connection is kept, and a Client needs no closing.
-		Transport: boundedAnswers{&http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, DisableKeepAlives: true, MaxResponseHeaderBytes: maxAnswer}},
+		Transport: boundedAnswers{&http.Transport{Proxy: envproxy.For, TLSClientConfig: config, DisableKeepAlives: true, MaxResponseHeaderBytes: maxAnswer}},
 		Timeout:   answerWithin,
 		// A redirect would carry the client secret to a host that the provider has not named.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -153,6 +154,9 @@ func unreachable(address string, err error) error {
 	cure := "check oidc.issuer, and let this host reach the provider by HTTPS, directly or through HTTPS_PROXY"
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		cure = "if the provider has a private CA, name its certificate in oidc.caFile"
+	}
+	if errors.Is(err, envproxy.ErrInvalid) {
+		cure = envproxy.Fix
 	}
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err

@@ -5,6 +5,8 @@ import (
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
+	"fmt"
 	"net/http"
 	"path/filepath"
 	"strconv"
@@ -14,6 +16,7 @@ import (
 	"github.com/mholt/acmez/v3"
 	protocol "github.com/mholt/acmez/v3/acme"
 
+	"github.com/postroad/postroad/internal/envproxy"
 	acmev1 "github.com/postroad/postroad/proto/postroad/acme/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -38,7 +41,7 @@ type authority struct {
 }
 
 func newAuthority(s *directoryv1.ACME, version string) (*authority, error) {
-	a := &authority{email: s.GetEmail(), transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, MaxResponseHeaderBytes: maxResponse}}
+	a := &authority{email: s.GetEmail(), transport: &http.Transport{Proxy: envproxy.For, DisableKeepAlives: true, MaxResponseHeaderBytes: maxResponse}}
 	if path := s.GetCaFile(); path != "" {
 		text, err := safefile.ReadFile(path)
 		if err != nil {
@@ -58,6 +61,9 @@ func newAuthority(s *directoryv1.ACME, version string) (*authority, error) {
 // RoundTrip bounds each response and notes the Retry-After of a refusal, which the library drops.
 func (a *authority) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := a.transport.RoundTrip(req)
+	if errors.Is(err, envproxy.ErrInvalid) {
+		return nil, fmt.Errorf("%w; %s", err, envproxy.Fix)
+	}
 	if err != nil {
 		return nil, err
 	}

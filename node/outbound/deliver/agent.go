@@ -16,6 +16,7 @@ import (
 
 	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/internal/container"
+	"github.com/postroad/postroad/internal/envproxy"
 	"github.com/postroad/postroad/node/cluster/cutoff"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/dialog"
@@ -175,7 +176,7 @@ func New(o Options) *Agent {
 		o.Dialer = &net.Dialer{}
 	}
 	if o.Proxy == nil {
-		o.Proxy = http.ProxyFromEnvironment
+		o.Proxy = envproxy.For
 	}
 	if o.DialNode == nil {
 		o.DialNode = func(ctx context.Context, address string) (net.Conn, error) {

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/postroad/postroad/internal/envproxy"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/cure"
 	"github.com/postroad/postroad/node/mail/dialog"
@@ -104,8 +105,7 @@ func (a *Agent) newGraphClient(ctx context.Context, hop mail.Hop) *graphClient {
 // reach asks for the root of the API, which needs no token. Any answer but a fault of the server shows that Graph is there.
 func (c *graphClient) reach(ctx context.Context) (err error) {
 	if c.proxy, err = c.agent.GraphProxy(c.hop); err != nil {
-		// The error would repeat the value, which may have a password.
-		return c.refused(PhaseConnect, mail.Defer(mail.StatusNoAnswer, "HTTPS_PROXY is no URL")).withCure("write it like http://proxy.example.com:3128")
+		return c.refused(PhaseConnect, mail.Defer(mail.StatusNoAnswer, err.Error())).withCure(envproxy.Fix)
 	}
 	c.transport.Proxy = http.ProxyURL(c.proxy)
 	ctx, cancel := context.WithTimeout(ctx, c.limits.Connect+c.limits.Greeting)

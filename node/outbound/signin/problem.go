@@ -14,6 +14,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/postroad/postroad/internal/container"
+	"github.com/postroad/postroad/internal/envproxy"
 	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codes"
@@ -55,6 +56,9 @@ func (g *grant) problem(err error) *Problem {
 		}
 		if strings.Contains(err.Error(), errProxy.Error()) { // the library wraps the error for some grants only
 			p.Cure = cure.CorrectProxy(g.at, host)
+		}
+		if strings.Contains(err.Error(), envproxy.ErrInvalid.Error()) {
+			p.Cure = envproxy.Fix
 		}
 		text := err.Error()
 		if _, after, found := strings.Cut(text, g.TokenURL+`": `); found {

@@ -25,3 +25,16 @@ func TestRefusalOfProxyIsNotTakenForThatOfTheService(t *testing.T) {
 		t.Errorf("got %+v, want the proxy's address and reply, and not its password", p)
 	}
 }
+
+func TestUnencodedProxyPasswordIsExplainedAndNotShown(t *testing.T) {
+	t.Setenv("HTTPS_PROXY", "http://relay:P@127.0.0.77#x@127.0.0.1:1")
+	t.Setenv("NO_PROXY", "other.test")
+	tokens := NewTokens(nil, nil)
+	defer tokens.Close()
+	account := bySecret(t, standin.Secret)
+	account.TokenURL = "https://login.test/token"
+	_, p := tokens.Fetch(t.Context(), account, user)
+	if p == nil || !strings.Contains(p.Text, "HTTPS_PROXY") || !strings.Contains(p.Cure, "%23 for #") || strings.Contains(p.Text+p.Cure, "0.77") {
+		t.Errorf("got %+v, want the variable and its encoding, and no part of the password", p)
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/internal/container"
+	"github.com/postroad/postroad/internal/envproxy"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -66,7 +67,7 @@ type account struct {
 // host's trusted certificates.
 func NewTokens(transport http.RoundTripper, log *zap.Logger) *Tokens {
 	if transport == nil {
-		transport = &http.Transport{Proxy: http.ProxyFromEnvironment, OnProxyConnectResponse: proxyRefusal, DisableKeepAlives: true, MaxResponseHeaderBytes: maxAnswer}
+		transport = &http.Transport{Proxy: envproxy.For, OnProxyConnectResponse: proxyRefusal, DisableKeepAlives: true, MaxResponseHeaderBytes: maxAnswer}
 	}
 	t := &Tokens{transport: transport, log: cmp.Or(log, zap.NewNop()), accounts: map[accountKey]*account{}}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
