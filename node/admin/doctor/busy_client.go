@@ -20,7 +20,7 @@ var busyClientCheck = Check{Code: BusyClient, Area: Cluster, Limit: localLimit, 
 	Impact: Endangers, Title: "one client sends too much mail",
 	Explanation: "One client has [reached its share](../providers.md#sending-limits) of a daily limit " +
 		"at a provider, or the limits need more than an hour for its waiting mail. The usual cause is a program in a loop. The finding " +
-		"names the client by its address or Account, and has the command that deletes its waiting mail. The check itself holds no mail. " +
+		"names the client by its address or Account, and has the command that deletes only the mail behind the limit. The check itself holds no mail. " +
 		"A notice of this warning comes as soon as that of a failure."}
 
 // ClientLoad is one client's use of an account at a provider.
@@ -50,10 +50,12 @@ func BusyClients(node string, loads []ClientLoad) (found []Finding) {
 			continue
 		}
 		f := Finding{Code: BusyClient, Result: Warn, Object: ClientObject(c.Client), Text: c.text(node), Cure: "If a program is in a loop, stop it."}
-		if c.Waiting > 0 {
-			f.Cure += " The command below then deletes all waiting mail of this client, without bounces. Otherwise the mail leaves by itself."
-			f.Paste = "postroadctl message delete --all-nodes --no-ndr --reason flood --filter " + shellWord(c.Filter)
-			f.Remedy = &Remedy{Kind: ShowMessages, Filter: c.Filter}
+		if c.Waiting > 0 && len(c.Connectors) > 0 {
+			flood := c.floodFilter(node)
+			f.Cure += " The command below then deletes this client's mail that waits for the limit on " + node + ", without bounces. " +
+				"It keeps mail that is frozen, on hold, scheduled or already tried. Without the command, the mail is sent as the limit allows."
+			f.Paste = "postroadctl message delete --all-nodes --no-ndr --reason flood --filter " + shellWord(flood)
+			f.Remedy = &Remedy{Kind: ShowMessages, Filter: flood}
 		}
 		switch {
 		case !c.Reached:
@@ -69,6 +71,19 @@ func BusyClients(node string, loads []ClientLoad) (found []Finding) {
 		found = append(found, f)
 	}
 	return found
+}
+
+// floodFilter selects the client's mail that the account's limits hold back on a node. Older nodes know all its fields.
+//
+// Deferred mail is recognised by its attempts, because one deferred message can put a whole queue into the state retry.
+// Other nodes are left out, because their mail for the same connector may be waiting for a bridgehead.
+func (c ClientLoad) floodFilter(node string) string {
+	var connectors []string
+	for _, name := range c.Connectors {
+		connectors = append(connectors, fmt.Sprintf("connector = %q", name))
+	}
+	return fmt.Sprintf("%s and node = %q and (%s) and attempts = 0 and hold = none and state != frozen and state != scheduled and state != remote",
+		c.Filter, node, strings.Join(connectors, " or "))
 }
 
 func (c ClientLoad) text(node string) string {

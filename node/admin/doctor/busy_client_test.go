@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/postroad/postroad/filter"
 )
 
 func TestBusyClients(t *testing.T) {
@@ -13,7 +15,7 @@ func TestBusyClients(t *testing.T) {
 		want []string
 	}{
 		"an hour is fine": {ClientLoad{Waiting: 1800, Needs: time.Hour}, nil},
-		"a long backlog":  {ClientLoad{Waiting: 19_400, Needs: 11 * time.Hour}, []string{"from 192.0.2.1", "at least 11h", "--filter 'client = 192.0.2.1'"}},
+		"a long backlog":  {ClientLoad{Waiting: 19_400, Needs: 11 * time.Hour, Connectors: out}, []string{"from 192.0.2.1", "at least 11h", "--filter 'client = 192.0.2.1 and "}},
 		"with a reserve": {ClientLoad{Messages: 1800, MessagesPerDay: 2000, Reached: true, HeldUntil: time.Unix(0, 0), Connectors: out, Reserving: out},
 			[]string{"1800 of the 2000 messages", "waits until 1970-01-01", "SMTPConnector out reserveQuota=false"}},
 		"without a reserve": {ClientLoad{Messages: 90, MessagesPerDay: 2000, Recipients: 9000, RecipientsPerDay: 10_000, Reached: true, Connectors: out},
@@ -31,6 +33,39 @@ func TestBusyClients(t *testing.T) {
 			if !strings.Contains(said, want) {
 				t.Errorf("%s: %q lacks %q", name, said, want)
 			}
+		}
+	}
+}
+
+// queuedMessage differs from a message of the flood in one field, or in its attempts.
+type queuedMessage struct {
+	field    filter.Field
+	value    string
+	attempts int64
+}
+
+func (m queuedMessage) Number(filter.Field) (int64, bool) { return m.attempts, true }
+
+func (m queuedMessage) Text(f filter.Field) ([]string, bool) {
+	values := map[filter.Field]string{filter.Client: "192.0.2.1", filter.Node: "relay", filter.Connector: "out", filter.Hold: "none", filter.State: "waiting"}
+	values[m.field] = m.value
+	return []string{values[f]}, true
+}
+
+func TestFloodCommandSelectsOnlyMailBehindTheLimit(t *testing.T) {
+	found := BusyClients("relay", []ClientLoad{{Filter: "client = 192.0.2.1", Reached: true, Waiting: 9, Connectors: []string{"out", "bulk"}}})[0]
+	f, err := filter.Parse(filter.Messages, found.Remedy.Filter)
+	if err != nil || !strings.HasSuffix(found.Paste, shellWord(found.Remedy.Filter)) || found.InPod.Paste != found.Paste {
+		t.Fatalf("%+v, %v", found, err)
+	}
+	for m, want := range map[queuedMessage]bool{
+		{filter.State, "waiting", 0}: true, {filter.State, "active", 0}: true, {filter.State, "retry", 0}: true, {filter.Connector, "bulk", 0}: true,
+		{filter.State, "waiting", 1}: false, {filter.State, "frozen", 0}: false, {filter.State, "scheduled", 0}: false, {filter.State, "remote", 0}: false,
+		{filter.Hold, "hand", 0}: false, {filter.Hold, "rule", 0}: false, {filter.Hold, "quarantine", 0}: false,
+		{filter.Connector, "partner", 0}: false, {filter.Connector, "", 0}: false, {filter.Node, "branch", 0}: false, {filter.Client, "192.0.2.2", 0}: false,
+	} {
+		if f.Match(m) != want {
+			t.Errorf("%+v: selected is %v", m, !want)
 		}
 	}
 }

@@ -81,7 +81,7 @@ func TestProgramInALoop(t *testing.T) {
 	harness.Has(t, oneLine(explain(ups.Addr.String()))(), "!"+why)
 	harness.Shows(t, time.Minute, oneLine("postroadctl status"), "client-floods client "+name, "has used 1800 of the 2000 messages")
 
-	t.Log("the printed command deletes the mail of the script, and leaves that of another device")
+	t.Log("the printed command deletes the mail of the script, and leaves its frozen mail and that of another device")
 	finding := s.prints(t, "postroadctl doctor --check client-floods")()
 	harness.Has(t, finding, "reserveQuota=false")
 	command := regexp.MustCompile(`postroadctl message delete .*`).FindString(finding)
@@ -90,8 +90,13 @@ func TestProgramInALoop(t *testing.T) {
 	}
 	s.run(t, "postroadctl queue freeze --connector internet --reason test --yes").OK(t)
 	harness.Must(t, s.submit(t, ups, signed, 1))
-	harness.Has(t, s.run(t, command+" --yes").OK(t).Stdout, "700 messages")
+	s.run(t, command+" --yes") // a frozen queue keeps all 700
+	harness.Must(t, s.submit(t, script, early, 1))
+	harness.Shows(t, time.Minute, oneLine("postroadctl queue limits"), "1,800 1,800 701 reached")
+	s.run(t, "postroadctl message freeze --reason test --yes --filter 'recipient = "+early+"'").OK(t)
 	s.run(t, "postroadctl queue thaw --connector internet --yes").OK(t)
+	harness.Has(t, s.run(t, command+" --yes").OK(t).Stdout, "700 messages")
+	harness.Has(t, s.run(t, "postroadctl message delete --no-ndr --reason test --yes --filter 'hold = hand'").OK(t).Stdout, "1 message")
 	google.takes(t, signed)
 	harness.Shows(t, time.Minute, oneLine("postroadctl queue limits"), "1,802 of 2,000", "1,800 1,800 0 reached")
 	if refusals := google.Refusals(); len(refusals) > 0 {
