@@ -421,18 +421,29 @@ func passedOn(req any) bool {
 
 // logged writes a log line for every call that does more than read.
 func (s *Server) logged(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
-	resp, err := next(ctx, req)
-	s.log(ctx, info.FullMethod, req, err)
+	audit := new(directory.Audit)
+	resp, err := next(context.WithValue(ctx, directory.AuditKey{}, audit), req)
+	s.log(ctx, info.FullMethod, req, audit, err)
 	return resp, err
 }
 
 func (s *Server) loggedStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-	err := next(srv, stream)
-	s.log(stream.Context(), info.FullMethod, nil, err)
+	audit := new(directory.Audit)
+	err := next(srv, auditedStream{stream, audit})
+	s.log(stream.Context(), info.FullMethod, nil, audit, err)
 	return err
 }
 
-func (s *Server) log(ctx context.Context, method string, req any, err error) {
+type auditedStream struct {
+	grpc.ServerStream
+	audit *directory.Audit
+}
+
+func (s auditedStream) Context() context.Context {
+	return context.WithValue(s.ServerStream.Context(), directory.AuditKey{}, s.audit)
+}
+
+func (s *Server) log(ctx context.Context, method string, req any, audit *directory.Audit, err error) {
 	if rights, _ := trust.RightsOf(method); rights.Acts() {
 		by := ""
 		if r, ok := req.(interface{ GetBy() string }); ok {
@@ -441,6 +452,9 @@ func (s *Server) log(ctx context.Context, method string, req any, err error) {
 		fields := []zap.Field{zap.String("method", method), zap.String("who", cmp.Or(s.who(ctx, by), "unix socket")), zap.Error(err)}
 		if s.fromNode(ctx) {
 			fields = append(fields, zap.String("via", caller(ctx)))
+		}
+		if objects, count := audit.Objects(); count > 0 {
+			fields = append(fields, zap.Strings("objects", objects), zap.Int("object_count", count))
 		}
 		if d, ok := req.(*topologyv1.DrainRequest); ok {
 			fields = append(fields, zap.String("name", d.GetName()), zap.String("drain", d.GetMode()), zap.String("by", d.GetBy()),

@@ -189,8 +189,10 @@ func (d *Directory) run(ctx context.Context, t *transaction) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
+	audit, _ := ctx.Value(directory.AuditKey{}).(*directory.Audit)
 	for _, i := range t.changes {
 		t.plan.changes[i] = t.plan.changes[i].At(revision)
+		audit.AddChanges(t.plan.changes[i])
 	}
 	if t.record != nil {
 		t.record.written(t, revision)

@@ -168,13 +168,16 @@ func (d *Directory) takeBack(ctx context.Context, u *directoryv1.Unconfirmed) {
 	a.Command = fmt.Sprintf("undo %d", revision)
 	a.Reason = "it was not confirmed"
 	ctx = context.WithValue(ctx, directory.AuthorKey{}, a)
+	audit := new(directory.Audit)
+	ctx = context.WithValue(ctx, directory.AuditKey{}, audit)
 	_, changes, err := d.Logged(ctx, revision)
 	if err == nil {
 		_, _, err = d.undo(ctx, revision, changes, leaveTouched)
 	}
 	switch {
 	case err == nil:
-		d.log.Warn("unconfirmed_change_undone", zap.Int64("revision", revision))
+		objects, count := audit.Objects()
+		d.log.Warn("unconfirmed_change_undone", zap.Int64("revision", revision), zap.Strings("objects", objects), zap.Int("object_count", count))
 	case errors.Is(err, directory.ErrInvalid), errors.Is(err, directory.ErrNotFound), errors.Is(err, directory.ErrFinal):
 		// Trying again would not help, and no other change could wait.
 		if d.settle(ctx, revision) == nil {

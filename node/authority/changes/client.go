@@ -107,7 +107,24 @@ func (c Client) proposeWriting(ctx context.Context, op judge.Operation, p *chang
 	case !served:
 		return nil, errDirect
 	}
+	auditOutcome(ctx, op, p, o)
 	return o, errorOf(o)
+}
+
+// auditOutcome records the objects that a member has changed for this node.
+func auditOutcome(ctx context.Context, op judge.Operation, p *changev1.Proposal, o *changev1.Outcome) {
+	if p.GetDryRun() || o.GetError() != "" || o.GetImported().GetHold() != nil {
+		return
+	}
+	audit, _ := ctx.Value(directory.AuditKey{}).(*directory.Audit)
+	for _, ch := range o.GetChanges() {
+		audit.AddChanges(directory.Change{Action: ch.GetAction(), Before: ch.GetBefore(), After: ch.GetAfter()})
+	}
+	if op == judge.SetKeys { // its outcome lists no changes
+		for _, key := range p.GetObjects() {
+			audit.Add(directory.Key{Kind: directory.KindDKIMKey, Name: key.GetMetadata().GetName()})
+		}
+	}
 }
 
 // Served reports whether a member of etcd makes changes for this node.
@@ -155,7 +172,7 @@ func (c Client) Apply(ctx context.Context, objs []*directory.Object, dryRun bool
 	p := &changev1.Proposal{Objects: objs, DryRun: dryRun}
 	if call := signedCall(ctx); call != nil && strings.HasPrefix(call.Method, directoryv1.DirectoryService_Apply_FullMethodName) {
 		op = judge.Requested
-		p = &changev1.Proposal{}
+		p = &changev1.Proposal{DryRun: dryRun}
 	}
 	if o, err := c.proposeWriting(ctx, op, p, &writing{objs: objs}); !errors.Is(err, errDirect) {
 		return result(o, err)
@@ -166,7 +183,7 @@ func (c Client) Apply(ctx context.Context, objs []*directory.Object, dryRun bool
 // ApplyLabelled is that of [etcd.Directory].
 func (c Client) ApplyLabelled(ctx context.Context, objs []*directory.Object, label string,
 	prune, dryRun bool) ([]directory.Change, int64, []directory.Problem, error) {
-	if o, err := c.proposeWriting(ctx, judge.Requested, &changev1.Proposal{}, &writing{objs: objs}); !errors.Is(err, errDirect) {
+	if o, err := c.proposeWriting(ctx, judge.Requested, &changev1.Proposal{DryRun: dryRun}, &writing{objs: objs}); !errors.Is(err, errDirect) {
 		return result(o, err)
 	}
 	return c.Directory.ApplyLabelled(ctx, objs, label, prune, dryRun)
@@ -196,7 +213,7 @@ func (c Client) Confirm(ctx context.Context) (*directoryv1.Unconfirmed, error) {
 
 // Delete is that of [etcd.Directory].
 func (c Client) Delete(ctx context.Context, kind, name string, revision int64, dryRun bool) (directory.Change, int64, error) {
-	changes, now, _, err := result(c.propose(ctx, judge.Requested, &changev1.Proposal{Name: name}))
+	changes, now, _, err := result(c.propose(ctx, judge.Requested, &changev1.Proposal{Name: name, DryRun: dryRun}))
 	switch {
 	case errors.Is(err, errDirect):
 		return c.Directory.Delete(ctx, kind, name, revision, dryRun)
@@ -208,7 +225,7 @@ func (c Client) Delete(ctx context.Context, kind, name string, revision int64, d
 
 // Undo is that of [etcd.Directory].
 func (c Client) Undo(ctx context.Context, revision int64, force, dryRun bool) ([]directory.Change, int64, error) {
-	if changes, now, _, err := result(c.propose(ctx, judge.Requested, &changev1.Proposal{})); !errors.Is(err, errDirect) {
+	if changes, now, _, err := result(c.propose(ctx, judge.Requested, &changev1.Proposal{DryRun: dryRun})); !errors.Is(err, errDirect) {
 		return changes, now, err
 	}
 	return c.Directory.Undo(ctx, revision, force, dryRun)
@@ -218,7 +235,7 @@ func (c Client) Undo(ctx context.Context, revision int64, force, dryRun bool) ([
 func (c Client) Restore(ctx context.Context, origin *directoryv1.BackupOrigin, objs []*directory.Object,
 	seen int64, dryRun bool) ([]directory.Change, int64, error) {
 	w := &writing{objs: objs, restores: true, origin: origin}
-	if changes, now, _, err := result(c.proposeWriting(ctx, judge.Requested, &changev1.Proposal{}, w)); !errors.Is(err, errDirect) {
+	if changes, now, _, err := result(c.proposeWriting(ctx, judge.Requested, &changev1.Proposal{DryRun: dryRun}, w)); !errors.Is(err, errDirect) {
 		return changes, now, err
 	}
 	return c.Directory.Restore(ctx, origin, objs, seen, dryRun)
@@ -236,7 +253,7 @@ func (c Client) Accept(ctx context.Context) (reason string, revision int64, err 
 
 // Import is that of [etcd.Directory].
 func (c Client) Import(ctx context.Context, req *directoryv1.ImportRequest) (directory.Imported, error) {
-	if o, err := c.propose(ctx, judge.Requested, &changev1.Proposal{}); !errors.Is(err, errDirect) {
+	if o, err := c.propose(ctx, judge.Requested, &changev1.Proposal{DryRun: req.GetDryRun()}); !errors.Is(err, errDirect) {
 		return importResult(o, err)
 	}
 	return c.Directory.Import(ctx, req)
@@ -244,7 +261,7 @@ func (c Client) Import(ctx context.Context, req *directoryv1.ImportRequest) (dir
 
 // ImportSource is that of [etcd.Directory].
 func (c Client) ImportSource(ctx context.Context, req *directoryv1.ImportRequest) (directory.Imported, error) {
-	if o, err := c.propose(ctx, judge.ImportSource, &changev1.Proposal{Source: req}); !errors.Is(err, errDirect) {
+	if o, err := c.propose(ctx, judge.ImportSource, &changev1.Proposal{Source: req, DryRun: req.GetDryRun()}); !errors.Is(err, errDirect) {
 		return importResult(o, err)
 	}
 	return c.Directory.ImportSource(ctx, req)

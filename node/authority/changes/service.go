@@ -93,6 +93,8 @@ func (s *Service) serve(ctx context.Context, asks judge.Case, p *changev1.Propos
 	asks.Source = p.GetSource().GetSource()
 	asks.Confirm = p.GetSource().GetConfirm()
 	asks.Recipients = storedRecipients{ctx, s.Directory}
+	audit := new(directory.Audit)
+	ctx = context.WithValue(ctx, directory.AuditKey{}, audit)
 	judged := false
 	commission := etcd.Commission{Follows: p.GetFollows(), Judge: func(config map[directory.Key]*directory.Object, changes []directory.Change) error {
 		asks.Config = config
@@ -102,7 +104,7 @@ func (s *Service) serve(ctx context.Context, asks judge.Case, p *changev1.Propos
 	}}
 	defer func() {
 		if judged || err != nil && asks.Permit != nil {
-			s.logChange(asks, err)
+			s.logChange(asks, audit, err)
 		}
 	}()
 	if asks.Permit != nil {
@@ -156,14 +158,16 @@ func (s *Service) serve(ctx context.Context, asks judge.Case, p *changev1.Propos
 	return nil, fmt.Errorf("this member of etcd does not know the operation %q; upgrade it", asks.Operation)
 }
 
-func (s *Service) logChange(asks judge.Case, err error) {
+func (s *Service) logChange(asks judge.Case, audit *directory.Audit, err error) {
 	method := changev1.ChangeService_Change_FullMethodName
 	signer := ""
 	if asks.Permit != nil {
 		method = asks.Permit.Method
 		signer = asks.Permit.By.Name
 	}
-	s.Log.Info("admin_change", zap.String("method", method), zap.String("who", asks.Node), zap.String("signer", signer), zap.Error(err))
+	objects, count := audit.Objects()
+	s.Log.Info("admin_change", zap.String("method", method), zap.String("who", asks.Node), zap.String("signer", signer), zap.Error(err),
+		zap.Strings("objects", objects), zap.Int("object_count", count))
 }
 
 // applyOf returns what the kinds of apply have in common, or nil for another request.

@@ -171,7 +171,9 @@ func (a *admission) unary(ctx context.Context, req any, info *grpc.UnaryServerIn
 		a.noteProposer(ctx, c)
 	}
 	if t, ok := resp.(*pb.TxnResponse); !protocol.Reads(req) && (!ok || t.GetSucceeded()) {
-		a.log.Info("admin_change", zap.String("method", info.FullMethod), zap.String("who", c.cert.Subject.CommonName), zap.Error(err))
+		objects, count := writtenObjects(a.keys, req, resp)
+		a.log.Info("admin_change", zap.String("method", info.FullMethod), zap.String("who", c.cert.Subject.CommonName), zap.Error(err),
+			zap.Strings("objects", objects), zap.Int("object_count", count))
 	}
 	return resp, err
 }

@@ -39,6 +39,12 @@ func (l *line) MarshalLogObject(to zapcore.ObjectEncoder) error {
 			to.AddString(f.name, f.value)
 		}
 	}
+	if e.Account != "" && e.Kind != mail.EventRefuse { // a refusal can have an unverified name, or a password typed in its place
+		to.AddString("account", e.Account)
+		if e.APIKey != "" {
+			to.AddString("api_key", e.APIKey)
+		}
+	}
 	if e.Size != 0 {
 		to.AddInt64("size_bytes", e.Size)
 	}
