@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -77,6 +78,7 @@ func (c *Configuration) judge() (found []Finding) {
 	}
 	found = slices.Concat(found, c.cleartextSources(), c.wideDevices(), c.idleRedirects(), c.loginsWithoutSmartHost(), c.endingPasswords(), c.outsideRecipients())
 	found = append(found, c.smallSizeLimits()...)
+	found = append(found, c.cancelledRedirects(time.Now())...)
 	if !c.HasOrganization() { // a part of a configuration cannot show that something is missing
 		return found
 	}

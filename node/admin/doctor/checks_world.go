@@ -209,11 +209,12 @@ var worldChecks = []Check{
 		Explanation: "Without `security: strict`, a compromised node can stop, redirect or delete mail on all other nodes. " +
 			"The check warns if there are several servers and one of them accepts mail on a public address or has `hashedRecipients`."},
 	{Code: RuleAddress, Area: World, Limit: localLimit, Cheap: true, Passed: "No mail rule redirects to an address that cannot get mail.",
-		Impact: Endangers, Title: "a mail rule redirects to a target that gets no mail",
+		Impact: Endangers, Title: "a mail rule does not redirect mail as intended",
 		Explanation: "The node looks up each address to which a MailRule redirects. If nobody has the address, " +
 			"or no route leads to it, the redirected mail bounces to its senders. " +
 			"The check also warns of a rule that has no effect, because it redirects to a RoutingGroupConnector, " +
-			"to a connector that is disabled or has no address space, or to a connector's name without `connector:`."},
+			"to a connector that is disabled or has no address space, or to a connector's name without `connector:`. " +
+			"It warns too if an earlier rule that only chooses a route can cancel a redirect to an address."},
 	{Code: APIKeyDead, Area: World, Limit: localLimit, Cheap: true, Passed: "Every listed API key works.",
 		Impact: Endangers, Title: "an API key is listed but does not work",
 		Explanation: "An Account lists an API key that has lost its hash, or that was withdrawn but not removed. This happened when a member of etcd " +
