@@ -11,11 +11,18 @@ const Hidden = "(hidden)"
 // fromHeader matches a property of the header (RFC 8601 section 2.2), or an address.
 var fromHeader = regexp.MustCompile(`\b(header\.\w+=)(?:"[^"]*"?|[^\s;:)]+)|(?:"(?:[^"\\]|\\.)*"|[^\s<>()\[\],;:"@])+@(?:\[[^\s\]]*\]|[^\s<>()\[\],;:"']+)`)
 
+// cutOff matches the last word of a shortened text, which may be an address that has lost its "@". The word may begin
+// with a quoted local part, or end in an address literal.
+var cutOff = regexp.MustCompile(`(?:(?:"(?:[^"\\]|\\.)*"|[^\s<>()\[\],;:"])+(?:@\[[^\s\]]*)?|\B"[^"…]{1,64})…`)
+
 // Redact hides what a reply or a reason may quote from the header of a message: the values of
 // properties such as header.from, and all addresses but those for which shown is true. shown gets
 // them in lower case, and may be nil. Other hosts quote the header in their own words, so the text
-// around an address does not count.
+// around an address does not count. A word that ends in an ellipsis is hidden too.
 func Redact(text string, shown func(address string) bool) string {
+	if strings.Contains(text, "…") {
+		text = cutOff.ReplaceAllLiteralString(text, Hidden+"…")
+	}
 	if !strings.Contains(text, "@") && !strings.Contains(text, "header.") {
 		return text
 	}

@@ -1,6 +1,9 @@
 package syntax
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestRedact(t *testing.T) {
 	for text, want := range map[string]string{
@@ -14,6 +17,17 @@ func TestRedact(t *testing.T) {
 	} {
 		if got := Redact(text, func(a string) bool { return a == "ada@example.com" }); got != want {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestRedactHidesAnAddressThatIsCutOff(t *testing.T) {
+	for _, address := range []string{"xx.xx+x@xx.xx", `"xx xx"@xx.xx`, "x'xx@[xx:xx]"} {
+		for cut := range len(address) {
+			got := Redact("down (452 <"+address[:cut+1]+"…) since 9:00", nil)
+			if strings.Contains(got, "x") || !strings.HasPrefix(got, "down (452 <") || Redact(got, nil) != got {
+				t.Errorf("%s: got %s", address[:cut+1], got)
+			}
 		}
 	}
 }

@@ -51,8 +51,8 @@ func redactFilter(ctx context.Context, req any) {
 	}
 }
 
-// hideContent takes subjects, and text that is quoted from a header, out of an answer.
-func hideContent(ctx context.Context, resp any) {
+// hideContent takes subjects, and text that is quoted from a header, out of an answer. The known addresses stay in the explanation of a route.
+func hideContent(ctx context.Context, resp any, known ...string) {
 	if readsHeaders(ctx) {
 		return
 	}
@@ -104,10 +104,12 @@ func hideContent(ctx context.Context, resp any) {
 				envelope(nil).redact(&t.Reason)
 			}
 		}
-	case *doctorv1.ExamineResponse:
+	case interface{ GetFindings() []*doctorv1.Finding }:
 		for _, f := range r.GetFindings() {
 			redactFinding(f)
 		}
+	case proto.Message:
+		hideLinkReasons(r, known)
 	}
 }
 
@@ -127,9 +129,9 @@ func (e envelope) redact(texts ...*string) {
 	}
 }
 
-// ofConfiguration reports whether the detail of a tracking event tells of recipients and routes, and so quotes no header.
+// ofConfiguration reports whether the detail of a tracking event tells only of recipients, and so quotes no header or reply.
 func ofConfiguration(kind, source string) bool {
-	return kind == "ROUTE" || kind == "REDIRECT" || source == "CATEGORIZER"
+	return kind == "REDIRECT" || source == "CATEGORIZER"
 }
 
 // redactEvents lets the events of one message share their addresses, because a rewrite rule names

@@ -42,6 +42,7 @@ func TestOnlyAdministratorsSeeQuotedHeaders(t *testing.T) {
 			{OriginId: "a", Sender: sender, Detail: "rule r rewrites sender scan@example.test to new@example.test; rule r rewrites Cc secret@a.test to secret@b.test"},
 			{OriginId: "a", Source: "CATEGORIZER", Detail: "members of list@example.test"},
 		}}, "to new@example.test; rule r rewrites Cc (hidden) to (hidden)"},
+		{&trackingv1.FindResponse{Events: []*trackingv1.Event{{Kind: trackingv1.EventKind_EVENT_KIND_ROUTE, Sender: sender, Detail: quoting}}}, sender + " not allowed"},
 		{line("message", map[string]string{"recipients": `["scan@example.test"]`, "detail": quoting}), sender + " not allowed"},
 		{line("tomorrows_event", map[string]string{"new_key": quoting, "results": results}), "dmarc=fail"},
 		{line("pickup_sender_replaced", map[string]string{"sender": "secret@example.test", "sent_as": sender}), sender},

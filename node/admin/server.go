@@ -292,7 +292,7 @@ func (s *Server) authorized(ctx context.Context, req any, info *grpc.UnaryServer
 	}
 	redactFilter(ctx, req)
 	resp, err := next(forwardDelegation(ctx), req)
-	hideContent(ctx, resp)
+	hideContent(ctx, resp, s.knownAddresses(req)...)
 	return resp, err
 }
 
