@@ -3,6 +3,7 @@ package directory
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -62,9 +63,7 @@ func (h History) KeepEmergencies(ch Change) (_ Change, warnings []Problem) {
 	before := specOf(ch.Before)
 	after := specOf(ch.After)
 	for _, fd := range emergencyFields(before) {
-		e := last(fd.JSONName(), false)
-		setByPerson := e != nil && !e.Mounted && e.Scope != scopeDeleted
-		if before.Has(fd) && !after.Has(fd) && setByPerson {
+		if before.Has(fd) && !after.Has(fd) && isByPerson(last(fd.JSONName(), false)) {
 			after.Set(fd, before.Get(fd))
 			if fd.Message() == nil {
 				warnings = append(warnings, NewProblem(ch.Key(), fd.JSONName(), "was set with a command, and stays until a command takes it back"))
@@ -72,4 +71,43 @@ func (h History) KeepEmergencies(ch Change) (_ Change, warnings []Problem) {
 		}
 	}
 	return changeOf(ch.Before, ch.After), warnings
+}
+
+func isByPerson(e *directoryv1.Edit) bool { return e != nil && !e.Mounted && e.Scope != scopeDeleted }
+
+// repeatedLock is listed among the fields of a person's lock while the mounted file disables the account too. No object
+// has such a field, so older versions keep the entry and ignore it.
+const repeatedLock = "disabled in the mounted file"
+
+// NoteFileLock records whether the mounted file disables an account, and reports whether the history has changed. A file
+// that repeats a person's lock changes no field, and so would leave no trace.
+func (h History) NoteFileLock(disabled bool) (changed bool) {
+	mark := fieldID(repeatedLock)
+	switch marked, lock := h.repeatedLock(), h.lastEdits()("disabled", false); {
+	case marked != nil && !disabled:
+		marked.Fields = slices.DeleteFunc(marked.Fields, func(id uint64) bool { return id == mark })
+	case marked == nil && disabled && isByPerson(lock):
+		lock.Fields = append(lock.Fields, mark)
+	default:
+		return false
+	}
+	return true
+}
+
+func (h History) repeatedLock() *directoryv1.Edit {
+	for _, e := range h.Edits {
+		if slices.Contains(e.Fields, fieldID(repeatedLock)) {
+			return e
+		}
+	}
+	return nil
+}
+
+// LockingFile returns the mounted file that disables a locked account, or nil if only a person has locked it.
+func (h History) LockingFile() *directoryv1.File {
+	onlyByPerson := isByPerson(h.lastEdits()("disabled", false)) && h.repeatedLock() == nil
+	if onlyByPerson || !h.File().GetMounted() {
+		return nil
+	}
+	return h.File()
 }

@@ -91,6 +91,9 @@ func (d *Directory) findConflicts(ctx context.Context, p *plan, ask *directoryv1
 		}
 		p.changes[i] = c.check(ch, p.history(ch), p.file(i), read)
 	}
+	if err := d.noteFileLocks(ctx, p, want); err != nil {
+		return nil, err
+	}
 	taken := directory.TakenBack(p.changes)
 	switch {
 	case ask.GetOverwrite() || isMounted(ask):
@@ -100,6 +103,22 @@ func (d *Directory) findConflicts(ctx context.Context, p *plan, ask *directoryv1
 		return nil, c.unknown
 	}
 	return slices.Concat(c.warnings, taken, directory.TakenBack(c.doubtful), directory.Summarize(c.unrecorded)), nil
+}
+
+// noteFileLocks records which accounts a mounted file disables. An object with a revision was read from etcd, as for
+// a new password in a pod's Secret, and so says nothing about the file.
+func (d *Directory) noteFileLocks(ctx context.Context, p *plan, want []*directoryv1.Object) error {
+	for i, o := range want {
+		if o.GetAccount() == nil || o.GetMetadata().GetRevision() != 0 || !p.file(i).GetFile().GetMounted() {
+			continue
+		}
+		if err := d.catchUp(ctx, p, p.changes[i]); err != nil {
+			return err
+		}
+		h := p.history(p.changes[i])
+		h.unsaved = h.NoteFileLock(o.GetAccount().GetDisabled())
+	}
+	return nil
 }
 
 // conflictCheck gathers the verdicts on the objects of one apply.

@@ -277,6 +277,39 @@ func TestMountedFile(t *testing.T) {
 	s.edits(relayWith(printer))
 }
 
+func TestLockingFile(t *testing.T) {
+	s := newStory(t)
+	mounted := by("container", fromFile("", &directoryv1.File{Name: "/mail.yaml", Mounted: true}))
+	account := func(disabled bool) string {
+		return fmt.Sprintf("{kind: Account, name: app, spec: {principals: [APP@CORP.TEST], disabled: %t}}", disabled)
+	}
+	lockedBy := func(want string) {
+		t.Helper()
+		o := get(t, s.d, directory.KindAccount, "app")
+		file, err := s.d.LockingFile(t.Context(), directory.KeyOf(o))
+		if err != nil || file.GetName() != want || !o.GetAccount().GetDisabled() {
+			t.Fatalf("%v: got the file %v, want %q (%v)", o, file, want, err)
+		}
+	}
+	for range 2 { // the file creates the account, and then changes it
+		s.says(mounted, account(true), nil, "")
+		lockedBy("/mail.yaml")
+		s.says(mounted, account(false), nil, "")
+	}
+	s.edits(account(true))
+	lockedBy("")
+	_, _, _, err := s.d.Apply(mounted, []*directory.Object{get(t, s.d, directory.KindAccount, "app")}, false)
+	succeeds(t, err)
+	lockedBy("")
+	s.says(mounted, account(true), nil, "")
+	lockedBy("/mail.yaml")
+	s.says(mounted, account(false), nil, "was set with a command")
+	lockedBy("")
+	s.says(mounted, account(true), nil, "")
+	s.applies(&applyRequest{Edited: true, Detach: true}, account(true))
+	lockedBy("")
+}
+
 // Thousands of new recipients cost no histories, and still a later edit of one is protected.
 func TestBulkApplyWritesNoHistories(t *testing.T) {
 	s := newStory(t)

@@ -21,6 +21,7 @@ type history struct {
 	revision int64 // of its key; 0: etcd has none
 	complete bool  // it has caught up with the object
 	pristine bool  // the log shows that no change is older than the history
+	unsaved  bool  // it must be written even if the object stays as it is
 }
 
 func historyOf(kv *mvccpb.KeyValue) (*history, error) {
@@ -33,15 +34,28 @@ func historyOf(kv *mvccpb.KeyValue) (*history, error) {
 
 // File returns the file that an object comes from, or nil.
 func (d *Directory) File(ctx context.Context, key directory.Key) (*directoryv1.File, error) {
-	resp, err := d.get(ctx, d.keys.History(key))
-	if err != nil {
-		return nil, err
-	}
-	h, err := historyOf(cmp.Or(resp.Kvs...))
+	h, err := d.storedHistory(ctx, key)
 	if err != nil {
 		return nil, err
 	}
 	return h.File(), nil
+}
+
+// LockingFile returns the mounted file that disables a locked account, or nil.
+func (d *Directory) LockingFile(ctx context.Context, account directory.Key) (*directoryv1.File, error) {
+	h, err := d.storedHistory(ctx, account)
+	if err != nil {
+		return nil, err
+	}
+	return h.LockingFile(), nil
+}
+
+func (d *Directory) storedHistory(ctx context.Context, key directory.Key) (*history, error) {
+	resp, err := d.get(ctx, d.keys.History(key))
+	if err != nil {
+		return nil, err
+	}
+	return historyOf(cmp.Or(resp.Kvs...))
 }
 
 // isBulk reports whether a plan is an import, or as large as one. Most of its recipients then get
@@ -199,7 +213,7 @@ func (d *Directory) remember(ctx context.Context, p *plan) error {
 		revision := p.revision
 		if author.Apply.GetDetach() {
 			h.Detach()
-		} else if ch.Before == ch.After && h.Knows(file) {
+		} else if ch.Before == ch.After && h.Knows(file) && !h.unsaved {
 			continue
 		}
 		if ch.Before != ch.After {

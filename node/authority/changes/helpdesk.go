@@ -34,6 +34,14 @@ func admitHelpDesk(asks judge.Case) error {
 	return nil
 }
 
+// lockingFile is the LockingFile of a [judge.Case] for one call.
+func lockingFile(ctx context.Context, d *etcd.Directory) func(directory.Key) (string, error) {
+	return func(account directory.Key) (string, error) {
+		file, err := d.LockingFile(ctx, account)
+		return file.GetName(), err
+	}
+}
+
 // storedRecipients is [judge.Recipients] for one call.
 type storedRecipients struct {
 	ctx context.Context

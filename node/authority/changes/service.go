@@ -93,6 +93,7 @@ func (s *Service) serve(ctx context.Context, asks judge.Case, p *changev1.Propos
 	asks.Source = p.GetSource().GetSource()
 	asks.Confirm = p.GetSource().GetConfirm()
 	asks.Recipients = storedRecipients{ctx, s.Directory}
+	asks.LockingFile = lockingFile(ctx, s.Directory)
 	audit := new(directory.Audit)
 	ctx = context.WithValue(ctx, directory.AuditKey{}, audit)
 	judged := false

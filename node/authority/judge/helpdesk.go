@@ -105,7 +105,7 @@ type helpDesk struct {
 	Case
 	conf *directory.Configuration
 
-	// unread is the first failure to read recipients. It outweighs every verdict.
+	// unread is the first failure to read from etcd. It outweighs every verdict.
 	unread     error
 	devices    int // the number of devices that were judged so far
 	references *references

@@ -34,11 +34,21 @@ func (d *helpDesk) account(ch directory.Change) error {
 		}
 	}
 	if before.GetDisabled() && !after.GetDisabled() {
-		if why := d.privilege(ch.After); why != "" {
+		if why := cmp.Or(d.privilege(ch.After), d.whyLockStays(key)); why != "" {
 			return beyondHelpDesk("unlock %s, because %s", key, why)
 		}
 	}
 	return nil
+}
+
+// whyLockStays protects the lock of a mounted file, which is not applied again until it changes.
+func (d *helpDesk) whyLockStays(account directory.Key) string {
+	file, err := d.LockingFile(account)
+	d.unread = cmp.Or(d.unread, err)
+	if file == "" {
+		return ""
+	}
+	return "the mounted file " + file + " disables it"
 }
 
 // whyNoNewAccount allows the first password of a person. An Account comes before LDAP and Dovecot, so it

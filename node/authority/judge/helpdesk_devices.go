@@ -44,10 +44,14 @@ func (d *helpDesk) device(ch directory.Change) error {
 	if why := cmp.Or(WhyNoSingleDevice(ch.Before.GetDevice().GetAddresses()), WhyNoSingleDevice(after.GetAddresses())); why != "" {
 		return beyondHelpDesk("allow, change or remove %s, because %s", ch.Key(), why)
 	}
-	for _, name := range after.GetVirtualServers() {
+	serving, err := d.serving(after)
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Concat(after.GetVirtualServers(), serving) {
 		if !d.takesAllDevices(name) {
 			return beyondHelpDesk("let %s relay at VirtualServer/%s, because it opens only inside virtual servers that have the preset relay "+
-				"or relay.only, and no list of clients", ch.Key(), name)
+				"or relay.only, and no list of clients; list only such virtual servers in the device's virtualServers", ch.Key(), name)
 		}
 	}
 	for _, r := range directory.DeviceRanges(after) {
@@ -56,6 +60,20 @@ func (d *helpDesk) device(ch directory.Change) error {
 		}
 	}
 	return nil
+}
+
+// serving names the virtual servers at which nodes would let a device relay. One that names no virtual server also
+// relays at those that have its address among their clients.
+func (d *helpDesk) serving(device *directoryv1.Device) ([]string, error) {
+	objs := slices.DeleteFunc(slices.Clone(d.conf.Objects()), func(o *directory.Object) bool { return o.GetDevice() != nil })
+	planned, err := directory.NewConfiguration(0, append(objs, &directory.Object{
+		Metadata: &directoryv1.Metadata{Name: "planned", Guid: "ffffffff-ffff-ffff-ffff-ffffffffffff"},
+		Spec:     &directoryv1.Object_Device{Device: cmp.Or(device, &directoryv1.Device{})},
+	}))
+	if err != nil {
+		return nil, err
+	}
+	return directory.NewEntrances(planned.VirtualServers()).Serving(device), nil
 }
 
 // takesAllDevices keeps the help desk from a port for Internet mail, where a NAT router or a load
@@ -74,17 +92,32 @@ func (d *helpDesk) takesAllDevices(virtualServer string) bool {
 	return found
 }
 
-// mailHostAt names a server or a connector that has an address among its settings, or returns "".
-func (d *helpDesk) mailHostAt(ip netip.Addr) (host string) {
-	for key, o := range d.Config {
-		if !slices.Contains([]string{directory.KindServer, directory.KindSMTPConnector, directory.KindForeignConnector}, key.Kind) {
-			continue
-		}
-		eachText(o, func(_, text string) {
-			if directory.IPOfHost(text) == ip && (host == "" || key.String() < host) {
-				host = key.String()
-			}
-		})
+// mailHostAt names an object whose settings send mail through the host at an address, or returns "".
+func (d *helpDesk) mailHostAt(ip netip.Addr) string {
+	isHost := func(text string) bool {
+		r, _ := directory.ParseClientRange(text)
+		return directory.IPOfHost(text) == ip || r == directory.ClientRange{First: ip, Last: ip}
 	}
-	return host
+	for _, o := range d.conf.Objects() {
+		if slices.ContainsFunc(mailHosts(o), isHost) {
+			return directory.KeyOf(o).String()
+		}
+	}
+	return ""
+}
+
+// mailHosts returns the texts of an object that may name such a host. The other addresses of a virtual server, such as
+// its relay.networks, may well be those of devices.
+func mailHosts(o *directory.Object) (texts []string) {
+	switch directory.KindOf(o) {
+	case directory.KindServer, directory.KindSMTPConnector, directory.KindForeignConnector:
+		eachText(o, func(_, text string) { texts = append(texts, text) })
+	case directory.KindVirtualServer:
+		v := o.GetVirtualServer()
+		return slices.Concat(directory.SmartHosts(v.GetSmartHost()), directory.SmartHosts(v.GetUnresolvedHost()),
+			v.GetProtocol().GetProxyNetworks(), v.GetProtocol().GetXclientNetworks())
+	case directory.KindMailRule:
+		return []string{o.GetMailRule().GetTo()}
+	}
+	return texts
 }

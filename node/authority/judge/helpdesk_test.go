@@ -28,6 +28,8 @@ func (u unreadable) Holder(string) (*directory.Object, error) { return nil, u.at
 func (u unreadable) Each(func(*directory.Object)) error       { return u.at("Each") }
 func (u unreadable) EachLogged(func(directory.Change)) error  { return u.at("EachLogged") }
 
+func (u unreadable) lockingFile(directory.Key) (string, error) { return "", u.at("LockingFile") }
+
 func TestTheHelpDeskChangesNothingThatCannotBeChecked(t *testing.T) {
 	objs, err := document.DecodeYAML(strings.NewReader(`
 {kind: RecipientPolicy, name: p, spec: {domains: [{domain: a.test}]}}
@@ -44,8 +46,9 @@ func TestTheHelpDeskChangesNothingThatCannotBeChecked(t *testing.T) {
 		t.Fatal(err)
 	}
 	objs[0].Metadata.Guid = uuid.NewString()
-	for failing, want := range map[unreadable]error{"": nil, "Holder": errUnreadable, "Each": errUnreadable, "EachLogged": errUnreadable} {
-		err := HelpDeskMay(Case{Config: map[directory.Key]*directory.Object{directory.KeyOf(objs[0]): objs[0]}, Recipients: failing,
+	for failing, want := range map[unreadable]error{"": nil, "Holder": errUnreadable, "Each": errUnreadable, "EachLogged": errUnreadable,
+		"LockingFile": errUnreadable} {
+		err := HelpDeskMay(Case{Config: map[directory.Key]*directory.Object{directory.KeyOf(objs[0]): objs[0]}, Recipients: failing, LockingFile: failing.lockingFile,
 			Changes: []directory.Change{{Before: objs[1], After: objs[2]}, {Before: objs[3], After: objs[4]}}})
 		if !errors.Is(err, want) {
 			t.Errorf("with a failure of %q: got %v, want %v", failing, err, want)

@@ -59,6 +59,8 @@ type Case struct {
 	Now     time.Time
 	// Recipients are asked only about a change of the help desk.
 	Recipients Recipients
+	// LockingFile names the mounted file that disables a locked account, or returns "". It too is only for the help desk.
+	LockingFile func(account directory.Key) (string, error)
 }
 
 // ByHelpDesk reports whether the permit is that of a person with the role helpdesk.

@@ -215,6 +215,7 @@ func TestAMemberRefusesWhatIsBeyondTheHelpDesk(t *testing.T) {
 		{device("addresses: [10.1.0.1]") + "\n{kind: Device, name: two, spec: {addresses: [10.1.0.2]}}", "several devices"},
 		{device("addresses: [10.1.0.1], virtualServers: [mx]"), "relay at VirtualServer/mx"},
 		{device("addresses: [10.1.0.1], virtualServers: [chosen]"), "relay at VirtualServer/chosen"},
+		{device("addresses: [10.7.0.9]"), "relay at VirtualServer/chosen"},
 		{device("addresses: [10.0.0.25]"), "Server/old names"},
 		{device("addresses: [10.0.0.26]"), "SMTPConnector/internet names"},
 		{"{kind: Device, name: new, label: git, spec: {addresses: [10.1.0.1]}}", "change more"},
@@ -373,6 +374,25 @@ func TestTheHelpDeskWorksOnTheCommandLine(t *testing.T) {
 	n.refused("any sender", run("patch Account ann password=-").Err(), "anyAddress of VirtualServer/old")
 	n.refused("unknown addresses", run("patch Recipient dan addresses+=new@example.test").Err(), "legacy.example.net")
 	n.refused("Dovecot", n.try(n.forge("{kind: Account, name: ceo, spec: {password: "+goodPassword+"}}")), "to Dovecot")
+}
+
+func TestTheHelpDeskEndsNoLockOfAMountedFile(t *testing.T) {
+	n := newOffice(t)
+	admin := n.node("inside")
+	mount := func(disabled bool) {
+		objs := n.objects(fmt.Sprintf("{kind: Account, name: dan, spec: {password: %s, disabled: %t}}", goodPassword, disabled))
+		harness.Must(t, admin.try(&directoryv1.ApplyRequest{Objects: objs, Files: []*directoryv1.File{{Name: "/mail.yaml", Objects: 1, Mounted: true}}}))
+	}
+	const lock, unlock = "Account/dan disabled=true", "Account/dan disabled=false"
+	mount(true)
+	n.refused("the file's lock", n.try(n.forge(unlock)), "/mail.yaml disables it")
+	mount(false)
+	for _, change := range []string{lock, unlock, lock} {
+		harness.Must(t, n.try(n.forge(change)))
+	}
+	mount(true)
+	n.refused("a lock that the file repeats", n.try(n.forge(unlock)), "/mail.yaml disables it")
+	harness.Must(t, admin.try(n.forge(unlock)))
 }
 
 func TestTheLogShowsThatASecretHasChanged(t *testing.T) {
