@@ -72,7 +72,7 @@ func (d *directoryService) applyInParts(ctx context.Context, req *directoryv1.Ap
 		return err
 	}
 	return answerInParts(send, func() ([]directory.Change, int64, []directory.Problem, error) {
-		changes, revision, warnings, err := d.s.mindingOlderNodes(ctx, objs, apply)
+		changes, revision, warnings, err := d.s.checkedApply(ctx, objs, apply)
 		return changes, revision, d.applyWarnings(ctx, warnings, changes), err
 	})
 }

@@ -26,7 +26,7 @@ func (d *directoryService) Apply(ctx context.Context, req *directoryv1.ApplyRequ
 	if err != nil {
 		return nil, err
 	}
-	changes, revision, warnings, err := d.s.mindingOlderNodes(ctx, req.GetObjects(), func(ctx context.Context) ([]directory.Change, int64, []directory.Problem, error) {
+	changes, revision, warnings, err := d.s.checkedApply(ctx, req.GetObjects(), func(ctx context.Context) ([]directory.Change, int64, []directory.Problem, error) {
 		return d.s.cfg.Directory.Apply(ctx, req.GetObjects(), req.GetDryRun())
 	})
 	if err != nil {
@@ -232,6 +232,7 @@ func (d *directoryService) Delete(ctx context.Context, req *directoryv1.DeleteRe
 	if err != nil {
 		return nil, err
 	}
+	bouncing := d.s.bouncesWithout(ctx, req.GetKind(), req.GetName())
 	var c directory.Change
 	var revision int64
 	err = d.s.inAnyCase(ctx, req.GetKind(), req.GetName(), func(name string) (err error) {
@@ -241,7 +242,7 @@ func (d *directoryService) Delete(ctx context.Context, req *directoryv1.DeleteRe
 	if err != nil {
 		return nil, grpcError(err)
 	}
-	warnings := append(warningTexts(d.s.sideEffects([]directory.Change{c})), d.accountsLeft(c.Before)...)
+	warnings := append(warningTexts(append(d.s.sideEffects([]directory.Change{c}), bouncing...)), d.accountsLeft(c.Before)...)
 	return &directoryv1.DeleteResponse{Change: c.Shown(), Revision: revision, Warnings: warnings}, nil
 }
 

@@ -1,0 +1,49 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/postroad/postroad/node/admin/bounces"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// bounceScanTimeout keeps a long queue from delaying a change.
+const bounceScanTimeout = 3 * time.Second
+
+// checkedApply adds the checks that must come before an apply. Afterwards, the mail that it bounces has left the queues.
+func (s *Server) checkedApply(ctx context.Context, objs []*directory.Object, apply applying) ([]directory.Change, int64, []directory.Problem, error) {
+	var bouncing []directory.Problem
+	if slices.ContainsFunc(objs, bounces.AffectedBy) {
+		before := s.cfg.Catalog.Configured()
+		if after, err := directory.Overlay(before, objs); err == nil { // The apply reports invalid objects.
+			bouncing = s.bounceWarnings(ctx, before, after)
+		}
+	}
+	changes, revision, warnings, err := s.mindingOlderNodes(ctx, objs, apply)
+	return changes, revision, append(warnings, bouncing...), err
+}
+
+// bouncesWithout warns of the queued mail that the deletion of an object would bounce.
+func (s *Server) bouncesWithout(ctx context.Context, kind, name string) []directory.Problem {
+	before := s.cfg.Catalog.Configured()
+	after := slices.DeleteFunc(slices.Clone(before), func(o *directory.Object) bool {
+		return bounces.AffectedBy(o) && directory.KindOf(o) == kind && strings.EqualFold(o.GetMetadata().GetName(), name)
+	})
+	if len(after) == len(before) {
+		return nil
+	}
+	return s.bounceWarnings(ctx, before, after)
+}
+
+func (s *Server) bounceWarnings(ctx context.Context, before, after []*directory.Object) []directory.Problem {
+	ctx, cancel := context.WithTimeout(ctx, bounceScanTimeout)
+	defer cancel()
+	text, err := bounces.Warning(ctx, before, after, (&queueService{s: s, node: s.cfg.Node}).Messages)
+	if err != nil || text == "" { // The store refuses an invalid configuration.
+		return nil
+	}
+	return []directory.Problem{{Rule: text}}
+}
