@@ -361,38 +361,13 @@ func (p *printer) difference(w io.Writer, m *directoryv1.ApplyResponse, effects 
 		}
 		fmt.Fprintln(w, name)
 	}
-	for _, ch := range m.GetChanges() {
-		switch {
-		case ch.GetAction() == directoryv1.Action_ACTION_UNCHANGED:
-		case p.format == "name":
-			fmt.Fprintln(w, view.ChangedObject(ch))
-		default:
-			if err := printDiffs(w, ch); err != nil {
-				return err
-			}
-		}
-	}
-	p.note(view.RuleChanges(m.GetChanges()))
-	if effects != nil && p.format != "name" {
-		fmt.Fprintln(w)
-		if err := p.printEffects(w, effects); err != nil {
-			return err
-		}
+	if err := p.renderer().Review(w, m.GetChanges(), effects); err != nil {
+		return err
 	}
 	if replayed == nil || p.format == "name" {
 		return nil
 	}
 	return printText(w, "\n"+replayed.Text(p.format == "wide"))
-}
-
-func printDiffs(w io.Writer, changes ...*directoryv1.Change) error {
-	for _, ch := range changes {
-		diff, err := view.ObjectDiff(ch)
-		if err = cmp.Or(err, printText(w, diff)); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // changed counts the objects that an apply creates, changes or deletes.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/postroad/postroad/cmd/render"
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -65,7 +66,7 @@ revisions. A password or another secret is never shown, but a line says that it 
 				_, err = fmt.Fprintf(c.out, "the objects of revision %d are not kept: %s\n", revision, sum.GetEntry().GetFinal())
 				return err
 			}
-			return printDiffs(c.out, sum.GetChanges()...)
+			return render.Diffs(c.out, sum.GetChanges()...)
 		}),
 	}
 }
@@ -101,7 +102,7 @@ undone.`,
 				_, err = fmt.Fprintf(c.out, "all is as it was before revision %d\n", req.GetRevision())
 				return err
 			case req.GetDryRun():
-				return printDiffs(c.out, m.GetChanges()...)
+				return render.Diffs(c.out, m.GetChanges()...)
 			}
 			return printText(c.out, view.ObjectChanges(m.GetChanges(), ""))
 		}),

@@ -10,12 +10,13 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.org/x/text/width"
 
+	"github.com/postroad/postroad/cmd/render"
 	"github.com/postroad/postroad/node/mail"
 )
 
 // Widths of a table on a terminal, in character cells.
 const (
-	columnGap     = 2
+	columnGap     = render.ColumnGap
 	leastCell     = 24 // a time, or most addresses
 	leastLastCell = 40 // the last column usually has a sentence
 	foldIndent    = "    "

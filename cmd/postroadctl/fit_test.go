@@ -70,7 +70,7 @@ func TestWidthComesFromTheTerminal(t *testing.T) {
 	if err := unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 30, Col: 97}); err != nil {
 		t.Fatal(err)
 	}
-	if got := fmt.Sprint(terminalColumns(visible{terminal}), terminalColumns(visible{&strings.Builder{}})); got != "97 0" {
+	if got := fmt.Sprint(terminalColumns(visible{Writer: terminal}), terminalColumns(visible{Writer: &strings.Builder{}})); got != "97 0" {
 		t.Errorf("columns of a terminal and of a buffer: %s", got)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/cmd/render"
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
@@ -134,7 +135,7 @@ func (c *cli) editLayout(ctx context.Context, w io.Writer, l layout.Layout, e la
 		return done, printText(w, "Nothing changes.\n")
 	}
 	if how.dryRun {
-		err = cmp.Or(printDiffs(w, preview.GetChanges()...), printText(w, "\n"))
+		err = cmp.Or(render.Diffs(w, preview.GetChanges()...), printText(w, "\n"))
 	}
 	if how.shows(done.effects) {
 		err = cmp.Or(err, c.printEffects(w, done.effects), printText(w, "\n"))

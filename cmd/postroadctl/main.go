@@ -32,8 +32,8 @@ func main() {
 
 // execute runs one command line and returns the exit code.
 func execute(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	stdout = visible{stdout}
-	stderr = visible{stderr}
+	stdout = visible{Writer: stdout}
+	stderr = visible{Writer: stderr}
 	root := newRoot()
 	root.SetArgs(args)
 	root.SetIn(stdin)

@@ -8,12 +8,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"sigs.k8s.io/yaml"
 
+	"github.com/postroad/postroad/cmd/render"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/mail"
@@ -108,51 +108,14 @@ func (p *printer) document(w io.Writer, b []byte) error {
 
 // printTable prints a table and its notes. Wide columns need -o wide, and -o name prints only the
 // first column. On a terminal the table is made to fit, unless -o wide is given.
-func (p *printer) printTable(w io.Writer, t view.Table) error {
-	if p.format == "name" {
-		for _, row := range t.Rows {
-			fmt.Fprintln(w, view.OneLine(row[0]))
-		}
-		return nil
+func (p *printer) printTable(w io.Writer, t view.Table) error { return p.renderer().Table(w, t) }
+
+func (p *printer) renderer() render.Printer {
+	r := render.Printer{Format: p.format, Stderr: p.stderr}
+	if p.columns > 0 {
+		r.Fit = func(rows [][]string) (string, bool) { return fitTable(rows, p.columns) }
 	}
-	var head []string
-	for _, column := range t.Columns {
-		head = append(head, column.Name)
-	}
-	headed := strings.Join(head, "") != "" // columns without names get no heading
-	rows := slices.Clone(t.Rows)
-	if headed {
-		rows = slices.Insert(rows, 0, head)
-	}
-	for n, row := range rows {
-		rows[n] = nil
-		for i, s := range row {
-			if !t.Columns[i].Wide || p.format == "wide" {
-				rows[n] = append(rows[n], view.OneLine(s))
-			}
-		}
-	}
-	aligned := tabwriter.NewWriter(w, 0, 0, columnGap, ' ', 0)
-	// A table on standard error comes before a question, and the user must see all of it.
-	if headed && p.columns > 0 && p.format != "wide" && w != p.stderr {
-		if text, shortened := fitTable(rows, p.columns); text != "" {
-			if shortened {
-				text += "(-o wide shows the whole text)\n"
-			}
-			rows = nil
-			fmt.Fprint(aligned, text)
-		}
-	}
-	for _, row := range rows {
-		fmt.Fprintln(aligned, strings.Join(row, "\t"))
-	}
-	if err := aligned.Flush(); err != nil {
-		return err
-	}
-	for _, note := range t.Notes {
-		fmt.Fprintln(w, note)
-	}
-	return nil
+	return r
 }
 
 // printTables prints a main table, and below it those tables of details that have rows. With
@@ -189,11 +152,7 @@ func (p *printer) missing(m map[string]string) error {
 }
 
 // warn prints warnings to standard error.
-func (p *printer) warn(warnings []string) {
-	for _, w := range warnings {
-		fmt.Fprintln(p.stderr, "warning:", w)
-	}
-}
+func (p *printer) warn(warnings []string) { p.renderer().Warn(warnings) }
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 

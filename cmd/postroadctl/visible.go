@@ -1,18 +1,6 @@
 package main
 
-import (
-	"io"
+import "github.com/postroad/postroad/cmd/render"
 
-	"github.com/postroad/postroad/node/mail"
-)
-
-// visible keeps what strangers wrote from acting on a terminal: addresses, replies and
-// Message-IDs are text.
-type visible struct{ io.Writer }
-
-func (v visible) Write(b []byte) (int, error) {
-	if _, err := v.Writer.Write(mail.Visible(b)); err != nil {
-		return 0, err
-	}
-	return len(b), nil
-}
+// visible keeps untrusted text from acting on a terminal.
+type visible = render.Visible

@@ -143,28 +143,5 @@ func (c *cli) effects(changes []*directoryv1.Change) *topologyv1.WhatIfResponse 
 }
 
 func (p *printer) printEffects(w io.Writer, m *topologyv1.WhatIfResponse) error {
-	table := func(t view.Table, after string) error {
-		if len(t.Rows) == 0 {
-			return nil
-		}
-		return cmp.Or(p.printTable(w, t), printText(w, after))
-	}
-	e := view.WhatIf(m)
-	if e.More != "" {
-		e.More += "; --limit shows them\n"
-	}
-	err := cmp.Or(printText(w, e.Degraded+e.Bridgeheads), table(e.Sending, "\n"), printText(w, e.Verdict), table(e.Ways, ""), printText(w, e.More))
-	if err != nil || p.format == "name" {
-		return err
-	}
-	if e.Total != "" {
-		err = cmp.Or(printText(w, "\n"+e.Total), table(e.Loads, ""))
-	}
-	if later := e.AsConfigured; later != nil {
-		if later.More != "" {
-			later.More += "\n"
-		}
-		err = cmp.Or(err, printText(w, "\n"+later.Verdict), table(later.Ways, later.More))
-	}
-	return err
+	return p.renderer().Effects(w, m)
 }
