@@ -55,7 +55,8 @@ func TestLinkReasonsHideAddresses(t *testing.T) {
 				return m
 			}
 			got := with(reason)
-			if hideContent(context.Background(), got); !proto.Equal(got, with(hidden)) {
+			hideContent(context.Background(), got)
+			if !proto.Equal(got, with(hidden)) {
 				t.Errorf("%T shows %v", got, got)
 			}
 		}
