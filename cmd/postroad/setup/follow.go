@@ -24,8 +24,7 @@ const (
 
 // store is what the follower needs of etcd.
 type store interface {
-	Get(ctx context.Context, kind, name string) (*directoryv1.Object, error)
-	Read(ctx context.Context, kind string, revision int64, fn func(page []*directoryv1.Object, revision int64) error) (int64, error)
+	Reader
 	Apply(ctx context.Context, objs []*directoryv1.Object, dryRun bool) ([]directory.Change, int64, []directory.Problem, error)
 	ApplyLabelled(ctx context.Context, objs []*directoryv1.Object, label string, prune, dryRun bool) ([]directory.Change, int64, []directory.Problem, error)
 	ApplyAndDelete(ctx context.Context, objs, unwanted []*directoryv1.Object, dryRun bool) ([]directory.Change, error)
@@ -130,6 +129,7 @@ func (f *follower) followFlags(ctx context.Context) bool {
 	if err == nil && (next.withoutSecrets() != now || f.progress.Pending != nil) {
 		err = f.with(ctx, func(d store) error {
 			changes, err := (&change{host: h, store: d, progress: &f.progress, command: "postroad init"}).follow(ctx, f.given)
+			h.printWarnings(patchWarnings(ctx, d, changes))
 			h.adviseOfCopies(ctx, d, newCopies(changes))
 			return err
 		})

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -152,12 +153,7 @@ func (f *founder) resumeAsFirst(ctx context.Context, p *progress, a Answers) err
 		return fmt.Errorf("'postroad recover' has set this host up as %s of the organisation %s, and the flags are for %s of %s; "+
 			"give the flags of the lost host, or start this one with 'postroad join'", p.Server, p.Organization, a.Server, a.Organization)
 	}
-	if a.Provider != "" || a.Sender != "" || a.SecretKind != "" { // no earlier version has these flags
-		a.RepairsLineEnds = true
-		a.EveryHostSends = true
-		a.GroupListens = a.Type == TypeRelay
-	}
-	a.SparesSigned = a.Type == TypeRelay
+	a.takeRecoveredDefaults()
 	// The restored objects name these copies if the lost host had changed its sign-in or its channel.
 	if _, err := f.writeCopies(a.asLater().copies()); err != nil {
 		return err
@@ -220,18 +216,6 @@ func (f *founder) plan(ctx context.Context, a *Answers) error {
 		return err
 	}
 	return errors.Join(a.checkNames(ctx, f.inImage), a.checkACMEPort(), checkContexts())
-}
-
-// takeNewDefaults switches on the settings that only a new organisation gets.
-func (a *Answers) takeNewDefaults() {
-	a.RepairsLineEnds = true
-	a.EveryHostSends = true
-	a.DistrustsOwnAddress = true
-	a.RemovesOmitted = true
-	a.GroupListens = a.Type == TypeRelay // each host on the Internet has a name and a certificate of its own
-	a.CompletesAddresses = a.Type == TypeRelay
-	a.ReservesQuota = a.Type == TypeRelay
-	a.SparesSigned = a.Type == TypeRelay
 }
 
 // found takes the steps of a first run, or those that an earlier run has left.
@@ -458,16 +442,22 @@ func (f *founder) load(ctx context.Context, l launcher, a Answers, admin context
 	if err := trustsync.Add(ctx, d, record); err != nil || origin.GetIdentity() != "" {
 		return err
 	}
+	return f.storeFirst(ctx, d, a, objs)
+}
+
+// storeFirst writes the first configuration, and prints its warnings.
+func (f *founder) storeFirst(ctx context.Context, d store, a Answers, objs []*directoryv1.Object) error {
 	own := copiesOfMounted(objs)
-	_, _, warnings, err := d.Apply(ctx, objs, false)
-	for _, w := range warnings {
-		aboutProvider := w.Kind == directory.KindSMTPConnector // such as a sign-in that the provider is about to end
-		if aboutProvider || w.Has(directory.CodeSmallSizeLimit) {
-			f.say("Warning: %v", w)
-		}
-	}
-	if err != nil {
+	warnings := FirstWarnings(objs)
+	if _, _, _, err := d.Apply(ctx, objs, false); err != nil {
 		return err
 	}
+	if !f.inImage && !f.follows() { // The administrator has just typed the settings, and gets advice on them afterwards.
+		warnings = slices.DeleteFunc(warnings, func(w directory.Problem) bool {
+			aboutProvider := w.Kind == directory.KindSMTPConnector // such as a sign-in that the provider is about to end
+			return !aboutProvider && !w.Has(directory.CodeSmallSizeLimit) && !w.Has(directory.CodeWideNetworks)
+		})
+	}
+	f.printWarnings(warnings)
 	return (&follower{host: f.Host, progress: progress{Init: &a}}).claim(ctx, d, own)
 }

@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,54 +74,59 @@ func (f *founder) firstObjects(a Answers) ([]*directoryv1.Object, error) {
 	if !f.follows() {
 		return objs, directory.Invalid(directory.Validate(objs))
 	}
-	own, err := mountedObjects(f.followed().Read())
+	files := f.followed().Read()
+	own, err := mountedObjects(files)
 	if err != nil {
 		return nil, err
 	}
 	if err := directory.CheckRequest(own); err != nil {
 		return nil, fmt.Errorf("%s: %w", f.File, err)
 	}
-	objs = a.Overlay(objs, own)
+	objs = a.Wanted(Sources{Basic: objs, Own: own, Written: files.Organization})
 	if err := directory.Invalid(directory.Validate(objs)); err != nil {
 		return nil, fmt.Errorf("%s: %w\nThis host is the server %s in the routing group %s", f.File, err, a.Server, a.Group)
 	}
 	return objs, nil
 }
 
-// keepProtections keeps an Organization strict if the file names it only to change another setting.
-func keepProtections(next, current *directoryv1.Object) {
-	if o, was := next.GetOrganization(), current.GetOrganization(); o != nil && was != nil {
-		o.Security = cmp.Or(o.Security, was.Security)
-		o.ProtectChanges = cmp.Or(o.ProtectChanges, was.ProtectChanges)
-		o.DistrustOwnAddress = cmp.Or(o.DistrustOwnAddress, was.DistrustOwnAddress)
-	}
-}
-
 func (h *Host) follows() bool { return h.File != "" && h.File != NoFile }
 
-// applyFile makes the file or folder the only truth for its objects, and deletes the objects that have
-// left it. An object that the flags describe too, such as the virtual server of port 25, goes back to that state.
+// fileObjects returns the objects to apply for the file. An object that has left the file and that the flags
+// describe too, such as the virtual server of port 25, goes back to that state.
+func (f *follower) fileObjects(ctx context.Context, d store, files *document.Snapshot) (_ []*directoryv1.Object, err error) {
+	s := Sources{Written: files.Organization, StoredProtections: true}
+	if s.Own, err = mountedObjects(files); err != nil {
+		return nil, err
+	}
+	if s.Basic, err = f.host.objectsOf(ctx, d, *f.progress.Init); err != nil {
+		return nil, err
+	}
+	for _, o := range s.Basic {
+		if stored, err := find(ctx, d, o); err != nil {
+			return nil, err
+		} else if stored != nil {
+			s.Stored = append(s.Stored, stored)
+		}
+	}
+	// The other basic objects may have patches, so only a changed flag writes them.
+	return slices.DeleteFunc(f.progress.Init.Wanted(s), func(o *directoryv1.Object) bool {
+		return !isMounted(o) && !isMounted(counterpart(s.Stored, o))
+	}), nil
+}
+
+// applyFile makes the file or folder the only truth for its objects, and deletes the objects that have left it.
 func (f *follower) applyFile(ctx context.Context, d store, files *document.Snapshot) error {
 	h := f.host
-	want, err := mountedObjects(files)
+	want, err := f.fileObjects(ctx, d, files)
 	if err != nil {
 		return err
 	}
-	f.progress.Init.keepOffDNS(want)
-	base, err := h.objectsOf(ctx, d, *f.progress.Init)
+	folds, err := files.Folds.Review(func(key directory.Key) (*directoryv1.Object, error) {
+		o, _, err := lookedUp(d.Get(ctx, key.Kind, key.Name))
+		return o, err
+	})
 	if err != nil {
 		return err
-	}
-	for _, o := range base {
-		stored, err := find(ctx, d, o)
-		if err != nil {
-			return err
-		}
-		if own := counterpart(want, o); own != nil {
-			keepProtections(own, stored)
-		} else if isMounted(stored) {
-			want = append(want, o)
-		}
 	}
 	changes, _, warnings, err := d.ApplyLabelled(f.asMounted(ctx, h.File, len(want)), want, directory.MountedLabel, true, false)
 	if err != nil {
@@ -132,9 +136,10 @@ func (f *follower) applyFile(ctx context.Context, d store, files *document.Snaps
 		h.tellOfChange(c)
 		h.adviseOnKey(c.After)
 	}
-	for _, w := range warnings {
-		h.say("Warning: %v", w)
+	for _, w := range folds {
+		h.say("Warning: %s", w)
 	}
+	h.printWarnings(ApplyWarnings(ctx, d, changes, warnings))
 	h.say("Applied %s.", h.File)
 	kept, err := labelled(ctx, d, directory.KindDKIMKey, directory.KindSRS)
 	for _, o := range kept {
@@ -169,16 +174,6 @@ func (f *follower) claim(ctx context.Context, d store, own []*directoryv1.Object
 	}
 	_, _, _, err := d.ApplyLabelled(f.asMounted(ctx, f.host.File, len(own)), own, directory.MountedLabel, false, false)
 	return err
-}
-
-// keepOffDNS gives the file's virtual servers the setting by which a relay for inside recipients refuses other mail.
-// One virtual server without it would send that mail straight to the MX hosts.
-func (a Answers) keepOffDNS(objs []*directoryv1.Object) {
-	for _, o := range objs {
-		if v := o.GetVirtualServer(); v != nil && a.InsideOnly() {
-			v.ConnectorsOnly = true
-		}
-	}
 }
 
 // adviseOnKey says what a DKIM key of the file still needs before it signs. Other objects need nothing.

@@ -80,13 +80,13 @@ func TestChangedFlagKeepsTheDefaultsOfTheStoredObjects(t *testing.T) {
 
 func TestOnlyANewReleaseGetsTheNewerDefaults(t *testing.T) {
 	older := onRelay(Answers{Provider: "google-relay", Sender: devices})
-	olderObjects, err := older.RelayObjects(t.Context())
+	noError(t, new(prompter).complete(t.Context(), &older))
+	olderObjects, err := older.objects(organizationFile)
 	noError(t, err)
 	for isNew, stored := range map[bool][]*directoryv1.Object{true: nil, false: olderObjects} {
 		for range 2 { // The second round is the next upgrade.
 			a := onRelay(Answers{Provider: "google-relay", Sender: devices})
-			a.KeepDefaults(stored)
-			stored, err = a.RelayObjects(t.Context())
+			stored, err = a.RelayObjects(t.Context(), stored)
 			noError(t, err)
 			reserves := counterpart(stored, objectOf(t, "SMTPConnector", "internet", "")).GetSmtpConnector().GetReserveQuota()
 			if spares := sparesSigned(counterpart(stored, objectOf(t, "MailRule", senderRule, ""))); spares != isNew || reserves != isNew {

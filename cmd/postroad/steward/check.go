@@ -7,15 +7,18 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/postroad/postroad/cmd/postroad/setup"
 	"github.com/postroad/postroad/cmd/postroad/steward/kube"
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/etcd"
 )
 
 // The chart's hook mounts what it needs in these folders below checkFolder, because it has no token for Kubernetes.
@@ -44,7 +47,8 @@ type proposal struct {
 	Subchart bool `json:"subchart"`
 }
 
-// Check returns the reason for which the stewards would refuse the values that Helm is about to install. It changes nothing.
+// Check returns the reason for which the stewards would refuse the values that Helm is about to install.
+// It logs the warnings that they would log, and changes nothing.
 func Check(ctx context.Context, log io.Writer) error {
 	if err := check(ctx, log, checkFolder, secretsFolder); err != nil {
 		// Helm prints the log as one quoted line.
@@ -137,7 +141,12 @@ func (s *steward) checkAlone(ctx context.Context, organization string) error {
 	if err != nil {
 		return err
 	}
-	return directory.Invalid(directory.Validate(append(objs, s.newServer(organization))))
+	objs = append(objs, s.newServer(organization))
+	if err := directory.Invalid(directory.Validate(objs)); err != nil {
+		return err
+	}
+	s.sayWarnings(slices.Concat(setup.FirstWarnings(objs), directory.Strays(objs), directory.WeakPasswords(objs)))
+	return nil
 }
 
 func (s *steward) checkWithEtcd(ctx context.Context) (err error) {
@@ -153,6 +162,11 @@ func (s *steward) checkWithEtcd(ctx context.Context) (err error) {
 		return err
 	}
 	defer d.Close()
+	return s.checkAgainst(ctx, d)
+}
+
+// checkAgainst is a dry run of the stewards' apply.
+func (s *steward) checkAgainst(ctx context.Context, d *etcd.Directory) error {
 	reach, cancel := context.WithTimeout(ctx, reachWithin)
 	defer cancel()
 	stored, err := storedObjects(reach, d)
@@ -162,12 +176,8 @@ func (s *steward) checkWithEtcd(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	objs, err := s.values.objects(ctx, s.release, s.charter.organization, stored...)
-	if err != nil {
-		return err
-	}
 	ctx, cancel = context.WithTimeout(ctx, applyWithin)
 	defer cancel()
-	_, _, _, err = d.ApplyLabelled(s.byValues(ctx, len(objs), "the values of the chart"), objs, directory.MountedLabel, true, true)
+	_, err = s.store(ctx, d, stored, true)
 	return err
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/cmd/postroad/setup"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/etcd"
@@ -45,7 +46,7 @@ func (s *steward) followValues(ctx context.Context, d *etcd.Directory) error {
 	if !taken {
 		return last.err
 	}
-	err := s.applyValues(ctx, d)
+	digests, err := s.applyValues(ctx, d)
 	applied := s.values.digest
 	if err != nil {
 		applied = ""
@@ -53,28 +54,30 @@ func (s *steward) followValues(ctx context.Context, d *etcd.Directory) error {
 	if !errors.Is(err, directory.ErrUnavailable) {
 		s.attempt = attempt{values: s.values.digest, secrets: secrets, at: time.Now(), err: err}
 	}
-	return errors.Join(err, s.update(ctx, func(r *roster) { r.endTurn(s.self, applied) }))
+	return errors.Join(err, s.update(ctx, func(r *roster) {
+		r.endTurn(s.self, applied)
+		if err == nil {
+			r.Objects = digests
+		}
+	}))
 }
 
 // applyValues reads the ConfigMap again, because another steward may have applied a newer one before this turn began.
-func (s *steward) applyValues(ctx context.Context, d *etcd.Directory) error {
+func (s *steward) applyValues(ctx context.Context, d *etcd.Directory) (digests []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, applyWithin)
 	defer cancel()
 	if err := s.readValues(ctx); err != nil {
-		return errors.Join(directory.ErrUnavailable, err)
+		return nil, errors.Join(directory.ErrUnavailable, err)
 	}
 	stored, err := storedObjects(ctx, d)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	objs, err := s.values.objects(ctx, s.release, s.charter.organization, stored...)
-	if err == nil {
-		err = s.store(ctx, d, objs)
-	}
+	digests, err = s.store(ctx, d, stored, false)
 	if err == nil || errors.Is(err, directory.ErrUnavailable) {
-		return err
+		return digests, err
 	}
-	return errors.Join(err, s.rotatePasswords(ctx, d))
+	return nil, errors.Join(err, s.rotatePasswords(ctx, d))
 }
 
 // storedObjects returns the objects of etcd on which the meaning of the values depends.
@@ -96,16 +99,36 @@ func (r release) byValues(ctx context.Context, objects int, reason string) conte
 		Apply: &directoryv1.ApplyRequest{Files: []*directoryv1.File{file}}})
 }
 
-// store makes objs the only objects that come from the values.
-func (s *steward) store(ctx context.Context, d *etcd.Directory, objs []*directoryv1.Object) error {
-	changes, _, warnings, err := d.ApplyLabelled(s.byValues(ctx, len(objs), "the values of the chart"), objs, directory.MountedLabel, true, false)
-	if err == nil {
+// store applies the values, deletes the objects that have left them, and logs the warnings. stored are those of [storedObjects].
+// It returns the digests for the roster.
+func (s *steward) store(ctx context.Context, d *etcd.Directory, stored []*directoryv1.Object, dryRun bool) ([]string, error) {
+	digests, unchanged, err := s.compareValues(ctx)
+	if err != nil {
+		return nil, err
+	}
+	objs, err := s.values.objects(ctx, s.release, s.charter.organization, stored...)
+	if err != nil {
+		return nil, err
+	}
+	objs, patched, err := withoutPatched(ctx, d, objs, unchanged)
+	if err != nil {
+		return nil, err
+	}
+	changes, _, warnings, err := d.ApplyLabelled(s.byValues(ctx, len(objs), "the values of the chart"), objs, directory.MountedLabel, true, dryRun)
+	if err != nil {
+		return nil, err
+	}
+	if !dryRun {
 		s.sayChanges(changes)
 	}
+	s.sayWarnings(append(patched, setup.ApplyWarnings(ctx, d, changes, warnings)...))
+	return digests, nil
+}
+
+func (s *steward) sayWarnings(warnings []directory.Problem) {
 	for _, w := range warnings {
 		s.say("Warning: %v", w)
 	}
-	return err
 }
 
 func (s *steward) sayChanges(changes []directory.Change) {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/postroad/postroad/cmd/postroad/setup"
 	"github.com/postroad/postroad/cmd/postroad/steward/kube"
 	"github.com/postroad/postroad/node/authority/recovery"
 	"github.com/postroad/postroad/node/authority/trust"
@@ -155,22 +156,27 @@ func (s *steward) loadValues(ctx context.Context, d *etcd.Directory) error {
 	}
 	origin, err := d.Origin(ctx)
 	if err == nil && origin.GetIdentity() == "" {
-		for _, o := range objs {
-			o.Metadata.Label = directory.MountedLabel // as the values will be applied from now on
-		}
-		s.say("Founding the organisation %s.", s.charter.organization)
-		var warnings []directory.Problem
-		_, _, warnings, err = d.Apply(ctx, append(objs, s.newServer(s.charter.organization)), false)
-		for _, w := range warnings {
-			if w.Has(directory.CodeSmallSizeLimit) {
-				s.say("Warning: %v", w)
-			}
-		}
+		err = s.storeFirst(ctx, d, objs)
 	}
 	if err != nil {
 		return err
 	}
 	return d.PutEscrow(ctx, escrow.Encode())
+}
+
+// storeFirst writes the first configuration, and logs its warnings.
+func (s *steward) storeFirst(ctx context.Context, d *etcd.Directory, objs []*directory.Object) error {
+	for _, o := range objs {
+		o.Metadata.Label = directory.MountedLabel // as the values will be applied from now on
+	}
+	s.say("Founding the organisation %s.", s.charter.organization)
+	objs = append(objs, s.newServer(s.charter.organization))
+	warnings := setup.FirstWarnings(objs)
+	_, _, _, err := d.Apply(ctx, objs, false)
+	if err == nil {
+		s.sayWarnings(warnings)
+	}
+	return err
 }
 
 func (s *steward) loadBackup(ctx context.Context, d *etcd.Directory) error {

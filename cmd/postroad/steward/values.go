@@ -1,7 +1,6 @@
 package steward
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -93,40 +92,16 @@ func (v values) objects(ctx context.Context, r release, organization string, sto
 		return nil, err
 	}
 	a := v.answers(r, organization)
-	a.KeepDefaults(stored)
-	basic, errBasic := v.basicObjects(ctx, a)
+	basic, errBasic := v.basicObjects(ctx, a, stored)
 	own, errOwn := v.ownObjects(r)
 	if err := errors.Join(errBasic, errOwn); err != nil {
 		return nil, err
 	}
-	keepAddresses(basic, stored)
-	v.keepUnmentioned(organizationOf(own), organizationOf(basic), organizationOf(stored))
-	// The safety of mail rests on second copies, so an Organization that changes another setting keeps them.
-	if o := organizationOf(own).GetOrganization(); o != nil {
-		o.SecondCopy = cmp.Or(o.SecondCopy, organizationOf(basic).GetOrganization().GetSecondCopy())
-	}
 	if name := organizationIn(own); name != "" && name != organizationIn(basic) {
 		return nil, fmt.Errorf("objects: the Organization is called %s, and not %s", organizationIn(basic), name)
 	}
-	all := a.Overlay(basic, own)
+	all := a.Wanted(setup.Sources{Basic: basic, Own: own, Written: document.OrganizationFields([]byte(v.own)), Stored: stored})
 	return all, errors.Join(directory.CheckRequest(all), checkSignIns(all, stored))
-}
-
-// keepAddresses takes completeAddresses out of the basic objects of a release that was installed without it, so that
-// an upgrade does not change where mail goes.
-func keepAddresses(basic, stored []*directoryv1.Object) {
-	completes := func(o *directoryv1.Object) bool {
-		isBasic := slices.ContainsFunc(basic, func(b *directoryv1.Object) bool { return directory.KeyOf(b) == directory.KeyOf(o) })
-		return isBasic && o.GetVirtualServer().GetCompleteAddresses()
-	}
-	if len(stored) == 0 || slices.ContainsFunc(stored, completes) {
-		return
-	}
-	for _, o := range basic {
-		if listener := o.GetVirtualServer(); listener != nil {
-			listener.CompleteAddresses = false
-		}
-	}
 }
 
 func (v values) answers(r release, organization string) *setup.Answers {
@@ -137,8 +112,8 @@ func (v values) answers(r release, organization string) *setup.Answers {
 }
 
 // basicObjects are those of `postroad init` for a relay, without its Server.
-func (v values) basicObjects(ctx context.Context, a *setup.Answers) ([]*directoryv1.Object, error) {
-	objs, err := a.RelayObjects(ctx)
+func (v values) basicObjects(ctx context.Context, a *setup.Answers, stored []*directoryv1.Object) ([]*directoryv1.Object, error) {
+	objs, err := a.RelayObjects(ctx, stored)
 	if err != nil {
 		return nil, errors.New(flagName().ReplaceAllStringFunc(err.Error(), valueName))
 	}

@@ -3,7 +3,6 @@ package steward
 import (
 	"strings"
 
-	"google.golang.org/protobuf/reflect/protoreflect"
 	"sigs.k8s.io/yaml"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -11,8 +10,8 @@ import (
 	"github.com/postroad/postroad/store/directory/document"
 )
 
-// written is an entry of the value objects as its author wrote it. Unlike a decoded object, it tells
-// a field that is left out from one that is false, and it can be read although it has a mistake.
+// written is an entry of the value objects as its author wrote it. Unlike a decoded object, it
+// can be read although it has a mistake.
 type written struct {
 	Kind, Name string
 	Spec       map[string]any
@@ -37,36 +36,6 @@ func specOf(all []written, o *directoryv1.Object) map[string]any {
 		}
 	}
 	return nil
-}
-
-// keepUnmentioned gives the user's own Organization the defaults of the basic one that it does not mention.
-// A default that the stored Organization lacks stays out, so that an upgrade changes no existing release.
-func (v values) keepUnmentioned(own, basic, stored *directoryv1.Object) {
-	if own == nil {
-		return
-	}
-	if stored == nil {
-		stored = basic
-	}
-	fillIn(own.GetOrganization().ProtoReflect(), basic.GetOrganization().ProtoReflect(), stored.GetOrganization().ProtoReflect(), specOf(v.written(), own))
-}
-
-func fillIn(own, basic, stored protoreflect.Message, mentioned map[string]any) {
-	basic.Range(func(f protoreflect.FieldDescriptor, value protoreflect.Value) bool {
-		text, isMentioned := mentioned[f.JSONName()]
-		if !isMentioned {
-			text, isMentioned = mentioned[f.TextName()]
-		}
-		fields, hasFields := text.(map[string]any)
-		switch {
-		case !stored.Has(f):
-		case !isMentioned && !own.Has(f):
-			own.Set(f, value)
-		case hasFields && f.Message() != nil && !f.IsMap():
-			fillIn(own.Mutable(f).Message(), value.Message(), stored.Get(f).Message(), fields)
-		}
-		return true
-	})
 }
 
 // putPasswords gives each stored Account the password that its file has now, and reports whether there was any.

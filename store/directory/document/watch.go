@@ -35,6 +35,8 @@ type Snapshot struct {
 	Objects []*directoryv1.Object
 	Folds   Folds
 	Err     error
+	// Organization has the fields that are written in the Organization among the objects.
+	Organization WrittenFields
 
 	listing fingerprint
 	files   map[string]fingerprint
@@ -104,6 +106,9 @@ func (s *Snapshot) decodeWithSecrets(path string, read func(string) ([]byte, err
 		return nil, err
 	}
 	s.Folds = append(s.Folds, folds...)
+	if slices.ContainsFunc(objs, func(o *directoryv1.Object) bool { return o.GetOrganization() != nil }) {
+		s.Organization = OrganizationFields(text)
+	}
 	anchorSecretFiles(objs, path)
 	for _, o := range objs {
 		err = errors.Join(err, readSecret(o, read))
