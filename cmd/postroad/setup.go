@@ -80,7 +80,7 @@ while it runs. A variable with a mistyped name is reported, also by doctor. Outs
 
 func reconfigureCommand() *cobra.Command {
 	var a setup.Answers
-	var overwrite bool
+	var options setup.ReconfigureOptions
 	cmd := &cobra.Command{
 		Use:   "reconfigure",
 		Short: "Change the provider, its secret, or another setting of init",
@@ -91,11 +91,13 @@ a setting. With another --provider, the user, tenant, client ID, region and smar
 provider are removed.
 
 The command first signs in with the new provider or secret. If that fails, it changes nothing. It then
-makes the whole change at once, and lets waiting mail leave. If the node reaches the provider through
-a proxy, give this command the same HTTPS_PROXY.
+prints the same diff, warnings and route preview as "postroadctl patch", makes the whole change at
+once, and retries queued mail. It refuses a change that would bounce queued mail, unless you add
+--force. If the node reaches the provider through a proxy, give this command the same HTTPS_PROXY.
 
-A field that somebody has changed with postroadctl or in the console keeps its value. If the flags
-change that same field, the command names both values and changes nothing, unless you add --overwrite.
+A field that somebody has changed with postroadctl or in the console keeps its value. If a flag
+asks for another value, the command names both values and changes nothing, unless you add --overwrite.
+--relay-networks is the whole list.
 
 Run the command on the host on which init ran. It names the files that further hosts need. With only
 --provider-secret-file, it also works on those hosts. A container follows its variables instead.`,
@@ -105,14 +107,29 @@ Run the command on the host on which init ran. It names the files that further h
   postroad reconfigure --relay-networks 10.1.0.0/16,10.2.0.0/16`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return setup.Reconfigure(cmd.Context(), &setup.Host{Out: cmd.OutOrStdout(), Log: cmd.ErrOrStderr()}, a, overwrite)
+			if err := refuseEmptyFlags(cmd.Flags()); err != nil {
+				return err
+			}
+			return setup.Reconfigure(cmd.Context(), &setup.Host{Out: cmd.OutOrStdout(), Log: cmd.ErrOrStderr()}, a, options)
 		},
 	}
 	f := cmd.Flags()
 	changeableFlags(f, &a)
 	f.Lookup("admin").Usage = "user name of the person who gets the postmaster's mail of a relay"
-	f.BoolVar(&overwrite, "overwrite", false, "give up changes by hand that conflict with the flags")
+	f.BoolVar(&options.Overwrite, "overwrite", false, "give up changes by hand that conflict with the flags")
+	f.BoolVar(&options.Force, "force", false, "make the change even if queued mail would bounce")
+	f.BoolVar(&options.DryRun, "dry-run", false, "change nothing; test the provider, and show the change and its effect on mail")
 	return cmd
+}
+
+// refuseEmptyFlags keeps an empty value, as from an unset shell variable, from passing for a flag that was left out.
+func refuseEmptyFlags(flags *pflag.FlagSet) (err error) {
+	flags.Visit(func(f *pflag.Flag) {
+		if f.Value.Type() == "string" && strings.TrimSpace(f.Value.String()) == "" {
+			err = errors.New("--" + f.Name + ": the value is empty; give none to remove the setting, or leave the flag out to keep it")
+		}
+	})
+	return err
 }
 
 // changeableFlags adds the flags that init and reconfigure share.

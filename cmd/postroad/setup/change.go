@@ -28,6 +28,13 @@ type change struct {
 	overwrite bool
 	// test may refuse the connector that the change leads to. secrets are the new copies, which are not yet written. It may be nil.
 	test func(ctx context.Context, connector *directoryv1.Object, secrets map[string]string) error
+	// typed are the flags that an administrator has just typed. They must take effect even if they repeat the last answers.
+	// A container has none, because an unchanged variable must not override a patch.
+	typed Answers
+	// review is nil in a container.
+	review *review
+	// dryRun stops the change before it writes anything.
+	dryRun bool
 }
 
 // plan holds the objects that one transaction writes and deletes.
@@ -63,6 +70,11 @@ func (c *change) follow(ctx context.Context, given Answers) ([]directory.Change,
 	if err := c.check(ctx, p, next); err != nil {
 		return nil, err
 	}
+	if c.review != nil {
+		if err := c.review.show(ctx, p); err != nil || c.dryRun {
+			return nil, err
+		}
+	}
 	return c.commit(ctx, p, next)
 }
 
@@ -80,6 +92,9 @@ func (c *change) settle(ctx context.Context) error {
 		c.progress.Init = c.progress.Pending
 	}
 	c.progress.Pending = nil
+	if c.dryRun {
+		return nil
+	}
 	return c.host.writeProgress(*c.progress)
 }
 
@@ -120,7 +135,7 @@ func (c *change) commit(ctx context.Context, p plan, next Answers) (changes []di
 		if err := c.host.writeProgress(*c.progress); err != nil {
 			return nil, err
 		}
-		if changes, err = c.store.ApplyAndDelete(ctx, p.want, p.unwanted, false); err != nil {
+		if changes, err = c.write(ctx, p); err != nil {
 			return nil, err
 		}
 	}
@@ -130,6 +145,14 @@ func (c *change) commit(ctx context.Context, p plan, next Answers) (changes []di
 		c.host.tellOfChange(ch)
 	}
 	return changes, c.host.writeProgress(*c.progress)
+}
+
+// write stores a plan in one transaction. The node's apply cannot delete, so a plan with a deletion goes straight to etcd.
+func (c *change) write(ctx context.Context, p plan) ([]directory.Change, error) {
+	if c.review != nil && len(p.unwanted) == 0 {
+		return c.review.apply(ctx, p.want)
+	}
+	return c.store.ApplyAndDelete(ctx, p.want, p.unwanted, false)
 }
 
 // plan compares what the answers asked for with what they ask for now, and with what is stored.
@@ -142,24 +165,36 @@ func (c *change) plan(ctx context.Context, now, next Answers) (p plan, err error
 	if err != nil {
 		return p, err
 	}
+	typed, err := c.typedFields(ctx, next, before, after)
+	if err != nil {
+		return p, err
+	}
+	removed, err := c.typedRemovals(ctx, now)
+	if err != nil {
+		return p, err
+	}
 	refusal := new(conflictError)
-	for _, o := range overlay(before, after) {
+	for _, o := range overlay(removed, overlay(before, after)) {
 		m := merge{was: counterpart(before, o), next: counterpart(after, o)}
 		if o.GetSmtpConnector() != nil {
 			m.tied = tiedFields(now, next)
 		}
-		if proto.Equal(m.was, m.next) && m.tied == nil {
+		m.tied = append(m.tied, typed[directory.KeyOf(o)]...)
+		if proto.Equal(m.was, m.next) && m.tied == nil && m.next != nil {
 			continue
 		}
 		if m.stored, err = find(ctx, c.store, o); err != nil {
 			return p, err
+		}
+		if m.stored == nil && directory.KeyOf(o) == port25() && c.typed.RelayNetworks+c.typed.ACME+c.typed.ACMEURL != "" {
+			return p, fmt.Errorf("nothing was changed, because %s has been deleted; change your own virtual servers with 'postroadctl patch'", port25())
 		}
 		if left, err := c.leftToFile(&m); err != nil {
 			return p, err
 		} else if left || m.stored == nil && m.was.GetVirtualServer() != nil { // No flag opens a port that a person has closed.
 			continue
 		}
-		switch merged := m.result(); {
+		switch merged := m.withTypedNetworks(m.result()); {
 		case proto.Equal(merged, m.stored):
 		case merged == nil:
 			p.unwanted = append(p.unwanted, m.stored)
@@ -180,14 +215,20 @@ func tiedFields(now, next Answers) []string {
 	if now.identity() == next.identity() && (next.providerSecret == "" || !next.restatesProvider) {
 		return nil
 	}
-	tied := []string{"preset", "region", "credentials.user", "credentials.passwordFile"}
-	for _, field := range []string{"tenant", "clientId", "secretFile", "certificateFile", "keyFile", "serviceAccountFile"} {
-		tied = append(tied, "credentials.oauth."+field)
-	}
+	tied := credentialFields()
 	if now.destination() != next.destination() || next.restatesProvider {
 		tied = append(tied, "smartHosts")
 	}
 	return tied
+}
+
+// credentialFields say as whom a connector authenticates, and to which provider.
+func credentialFields() []string {
+	fields := []string{"preset", "region", "credentials.user", "credentials.passwordFile"}
+	for _, field := range []string{"tenant", "clientId", "secretFile", "certificateFile", "keyFile", "serviceAccountFile"} {
+		fields = append(fields, "credentials.oauth."+field)
+	}
+	return fields
 }
 
 var errOfFile = errors.New("the flags do not change it")
@@ -198,7 +239,7 @@ func (c *change) leftToFile(m *merge) (bool, error) {
 	if !h.follows() {
 		return false, nil
 	}
-	o := cmp.Or(m.next, m.was)
+	o := cmp.Or(m.next, m.was, m.stored)
 	inFile := counterpart(h.followed().Read().Objects, o) != nil // The watch reports a bad file.
 	switch {
 	case inFile && m.next == nil: // The object has moved from the flags to the file.

@@ -35,8 +35,14 @@ func (m *memory) Get(_ context.Context, kind, name string) (*directoryv1.Object,
 	return nil, directory.ErrNotFound
 }
 
-func (*memory) Read(context.Context, string, int64, func([]*directoryv1.Object, int64) error) (int64, error) {
-	return 0, nil
+func (m *memory) Read(_ context.Context, kind string, _ int64, fn func([]*directoryv1.Object, int64) error) (int64, error) {
+	var page []*directoryv1.Object
+	for key, o := range m.objects {
+		if key.Kind == kind {
+			page = append(page, o)
+		}
+	}
+	return 0, fn(page, 0)
 }
 
 func (m *memory) ApplyAndDelete(_ context.Context, objs, unwanted []*directoryv1.Object, dryRun bool) (changes []directory.Change, err error) {

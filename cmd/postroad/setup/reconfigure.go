@@ -23,9 +23,23 @@ import (
 // trialLimit bounds the test of a sign-in. It is only a safety net, because each step has the timeout that mail has.
 const trialLimit = 15 * time.Minute
 
+// reconfigureCommand names the command in the log of changes.
+const reconfigureCommand = "postroad reconfigure"
+
+// ReconfigureOptions are the flags of `postroad reconfigure` that are not settings.
+type ReconfigureOptions struct {
+	// Overwrite replaces values that were set by other means.
+	Overwrite bool
+	// Force makes the change even if queued mail would bounce.
+	Force bool
+	// DryRun tests and shows the change without making it.
+	DryRun bool
+}
+
 // reconfigurer is one run of [Reconfigure].
 type reconfigurer struct {
 	*Host
+	options  ReconfigureOptions
 	progress progress
 	store    store
 	// renewed are the files that get a new secret under their old name.
@@ -34,8 +48,8 @@ type reconfigurer struct {
 
 // Reconfigure changes what the flags of `postroad init` have set up, while the node runs. A flag that is left out keeps its value.
 // It tests a new provider or secret first, and changes nothing if that fails.
-func Reconfigure(ctx context.Context, h *Host, given Answers, overwrite bool) error {
-	r := &reconfigurer{Host: h}
+func Reconfigure(ctx context.Context, h *Host, given Answers, options ReconfigureOptions) error {
+	r := &reconfigurer{Host: h, options: options}
 	release, err := r.begin(given)
 	if err != nil {
 		return err
@@ -46,7 +60,7 @@ func Reconfigure(ctx context.Context, h *Host, given Answers, overwrite bool) er
 		err = r.replaceSecret(ctx, given.ProviderSecretFile)
 	}
 	if !onlySecret || errors.Is(err, errOtherKind) && r.progress.Init != nil {
-		err = r.followFlags(ctx, given, overwrite)
+		err = r.followFlags(ctx, given)
 	}
 	if refusal, ok := errors.AsType[*conflictError](err); ok {
 		return fmt.Errorf("nothing was changed, because that would undo somebody's change:\n%w\nTo give that change up, add --overwrite", refusal)
@@ -87,7 +101,7 @@ func (r *reconfigurer) begin(given Answers) (release func(), err error) {
 }
 
 // followFlags changes the objects, which takes the first host's answers and its administrator.
-func (r *reconfigurer) followFlags(ctx context.Context, given Answers, overwrite bool) (err error) {
+func (r *reconfigurer) followFlags(ctx context.Context, given Answers) (err error) {
 	if r.progress.Init == nil {
 		return errors.New("this host has no record of the flags of 'postroad init', so only --" + secretFlag + " works here; " +
 			"run the command on the first host, or use 'postroadctl patch'")
@@ -108,7 +122,13 @@ func (r *reconfigurer) followFlags(ctx context.Context, given Answers, overwrite
 	}
 	given.restatesProvider = given.ProviderSecretFile != ""
 	r.progress.First = cmp.Or(r.progress.First, &now)
-	c := change{host: r.Host, store: r.store, progress: &r.progress, command: "postroad reconfigure", overwrite: overwrite, test: r.test}
+	conn, err := r.dialNode(now)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	c := change{host: r.Host, store: r.store, progress: &r.progress, command: reconfigureCommand, test: r.test, typed: given,
+		overwrite: r.options.Overwrite, dryRun: r.options.DryRun, review: &review{host: r.Host, store: r.store, conn: conn, options: r.options}}
 	changes, err := c.follow(ctx, given)
 	if err != nil {
 		if r.progress.Pending != nil {
@@ -116,13 +136,29 @@ func (r *reconfigurer) followFlags(ctx context.Context, given Answers, overwrite
 		}
 		return err
 	}
-	r.say("The host follows the flags.")
+	if r.options.DryRun {
+		r.say(dryRunEnd)
+		return nil
+	}
 	if given.ChannelURLFile != "" {
 		r.renewed = append(r.renewed, r.etc(r.progress.Init.channelCopy()))
+	}
+	if len(changes)+len(r.renewed) == 0 {
+		r.say("No changes.")
+		return nil
+	}
+	for _, path := range r.renewed {
+		r.say("Wrote %s.", path)
+	}
+	if given.ProviderSecretFile != "" {
+		connector, _ := r.store.Get(ctx, directory.KindSMTPConnector, connectorName) // The change is made even without the reminder.
+		r.remindOfExpiry(connector)
 	}
 	r.finish(ctx, newCopies(changes))
 	return nil
 }
+
+const dryRunEnd = "Nothing was changed (dry run)."
 
 var errOtherKind = errors.New("the connector signs in with another kind of secret, or with none")
 
@@ -162,12 +198,27 @@ func (r *reconfigurer) replaceSecret(ctx context.Context, file string) error {
 	if err := r.test(ctx, connector, copies); err != nil {
 		return err
 	}
+	if r.options.DryRun {
+		r.say(dryRunEnd)
+		return nil
+	}
 	if _, err := r.writeCopies(copies); err != nil {
 		return err
 	}
 	r.say("Replaced %s.", path)
+	r.remindOfExpiry(connector)
 	r.finish(ctx, nil)
 	return nil
+}
+
+// remindOfExpiry explains why a new secret does not end the finding about the old one. The date is kept, because
+// other hosts may still have the old secret, and because without a date nobody would be warned next time.
+func (r *reconfigurer) remindOfExpiry(connector *directoryv1.Object) {
+	if day := connector.GetSmtpConnector().GetCredentials().GetExpires(); day != "" {
+		r.say("The connector still has the expiry date %s, because Postroad cannot read that date from a secret.\n"+
+			"'postroadctl doctor' and alerts use it until you set the date of the new secret:\n  %s",
+			day, directory.PatchCommand(directory.KeyOf(connector), "credentials.expires=YYYY-MM-DD"))
+	}
 }
 
 // signInOf returns as much of the answers as it takes to tell which secret fits a stored connector.
@@ -242,7 +293,15 @@ func (r *reconfigurer) test(ctx context.Context, connector *directoryv1.Object, 
 
 // configurationWith returns the stored configuration with one object replaced.
 func configurationWith(ctx context.Context, d store, o *directoryv1.Object) (*directory.Configuration, error) {
-	var objs []*directoryv1.Object
+	objs, err := readConfigured(ctx, d)
+	if err != nil {
+		return nil, err
+	}
+	return directory.NewConfiguration(0, overlay(objs, []*directoryv1.Object{o}))
+}
+
+// readConfigured returns all stored objects except the recipients.
+func readConfigured(ctx context.Context, d store) (objs []*directoryv1.Object, err error) {
 	for _, kind := range slices.DeleteFunc(directory.Kinds(), func(k string) bool { return k == directory.KindRecipient }) {
 		if _, err := d.Read(ctx, kind, 0, func(page []*directoryv1.Object, _ int64) error {
 			objs = append(objs, page...)
@@ -251,7 +310,7 @@ func configurationWith(ctx context.Context, d store, o *directoryv1.Object) (*di
 			return nil, err
 		}
 	}
-	return directory.NewConfiguration(0, overlay(objs, []*directoryv1.Object{o}))
+	return objs, nil
 }
 
 // finish lets waiting mail leave, and says what the other hosts need.
