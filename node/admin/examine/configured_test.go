@@ -38,6 +38,7 @@ func provocations() map[string]string {
 		doctor.LoginWithoutHost:  with(provider, "tls: required"),
 		doctor.UnsignedOrders:    with(second, ", hashedRecipients: true"),
 		doctor.SmallSizeLimit:    withSettings("limits: {maxMessageSize: 2048}"),
+		doctor.OpenRelay:         with(second, ", perimeter: true") + "---\n{kind: VirtualServer, name: edge, spec: {server: paris-2, relay: {networks: [10.0.0.0/8]}}}",
 		doctor.NoSecondCopy:      with(second, ""),
 		doctor.FailedMailNotKept: withSettings(""),
 	}
