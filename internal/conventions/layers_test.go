@@ -34,7 +34,7 @@ var layers = [][]string{
 	{"movein/"},
 	{"node/admin/examine"},
 	{"node/admin", "node/admin/console", "node/admin/operator", "node/notice"},
-	{"node/admin/client", "node/admin/takeaway", "node/admin/view", "node/notice/troubles"},
+	{"node/admin/client", "node/admin/bounces", "node/admin/takeaway", "node/admin/view", "node/notice/troubles"},
 	{"node/admin/doctor"},
 	{"node/admin/draw", "node/admin/verify"},
 	{"node/pipeline"},
