@@ -92,7 +92,7 @@ func TestProgramInALoop(t *testing.T) {
 	harness.Must(t, s.submit(t, ups, signed, 1))
 	s.run(t, command+" --yes") // a frozen queue keeps all 700
 	harness.Must(t, s.submit(t, script, early, 1))
-	harness.Shows(t, time.Minute, oneLine("postroadctl queue limits"), "1,800 1,800 701 reached")
+	harness.Shows(t, time.Minute, oneLine("postroadctl queue messages --filter 'state = frozen and recipient = "+early+"'"), early)
 	s.run(t, "postroadctl message freeze --reason test --yes --filter 'recipient = "+early+"'").OK(t)
 	s.run(t, "postroadctl queue thaw --connector internet --yes").OK(t)
 	harness.Has(t, s.run(t, command+" --yes").OK(t).Stdout, "700 messages")
