@@ -22,7 +22,8 @@ func OrganizationFields(text []byte) WrittenFields {
 			break
 		}
 		m, _ := e.value.(map[string]any)
-		if respell(m); m["kind"] == directory.KindOrganization {
+		respell(m)
+		if m["kind"] == directory.KindOrganization {
 			return writtenFields(directory.SpecField(directory.KindOrganization), m["spec"])
 		}
 	}
