@@ -105,7 +105,9 @@ func (s *source) folded(ranges Folds, file string) (folds Folds) {
 		if s.breaks == nil {
 			s.breaks = s.findBreaks()
 		}
-		if f.file, f.line = file, s.breaks[f.text]; f.line > 0 {
+		f.file = file
+		f.line = s.breaks[f.text]
+		if f.line > 0 {
 			folds = append(folds, f)
 		}
 	}
