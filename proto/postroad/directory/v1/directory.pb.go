@@ -7132,7 +7132,7 @@ type Outbound struct {
 	// Default: 1000. Range: 1 or more. Example: 200.
 	MaxConnections int32 `protobuf:"varint,1,opt,name=max_connections,json=maxConnections,proto3" json:"max_connections,omitempty"`
 	// The maximum number of simultaneous connections to one next hop.
-	// Default: 8. Range: 1 or more. Example: 20.
+	// Default: 20. Range: 1 or more. Example: 50.
 	MaxConnectionsPerLink int32 `protobuf:"varint,2,opt,name=max_connections_per_link,json=maxConnectionsPerLink,proto3" json:"max_connections_per_link,omitempty"`
 	// The TCP port to connect to on outside hosts.
 	// Default: 25. Range: 1 to 65535. Example: 2525.
