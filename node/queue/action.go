@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -138,8 +139,9 @@ type actionRun struct {
 	pending map[*inFlight]struct{} // the actions that later counts, on messages in flight
 	counted map[mail.ID]bool       // messages in several queues that were already counted
 
-	details *details // cached for the latest message
-	walked  mail.ID  // walk has handled all messages up to this ID
+	details *details          // cached for the latest message
+	bounced map[spool.ID]bool // entry has handled these messages in all their queues
+	walked  mail.ID           // walk has handled all messages up to this ID
 }
 
 func (r *Runner) actionRun(ctx context.Context, sel Selection, o Action, dry bool) *actionRun {
@@ -153,6 +155,7 @@ func (r *Runner) actionRun(ctx context.Context, sel Selection, o Action, dry boo
 func (a *actionRun) prepare() error {
 	a.pending = map[*inFlight]struct{}{}
 	a.quarantined = map[mail.ID]bool{}
+	a.bounced = map[spool.ID]bool{}
 	a.counted = map[mail.ID]bool{}
 	if a.dry {
 		// A dry run must not write.
@@ -231,7 +234,7 @@ const walkTargets = 4096
 func (a *actionRun) walk() error {
 	for more := true; more; {
 		more = false
-		var chosen []chosenEntry
+		var chosen [][]chosenEntry // by message
 		targets := 0
 		err := a.c.Store.Walk(spool.ID(a.walked), func(at spool.ID, st *spool.Stored) (bool, error) {
 			id := mail.ID(at)
@@ -242,21 +245,21 @@ func (a *actionRun) walk() error {
 				more = true
 				return false, nil
 			}
-			for _, e := range st.Entries {
-				c, err := a.choose(e.Queue, spool.QueueEntry{ID: at, Due: e.Due, Tag: bytes.Clone(e.Tag)}, st)
-				if err != nil {
-					return false, err
-				}
-				if len(c.targets) > 0 {
-					chosen = append(chosen, c)
-					targets = targets + len(c.targets)
-				}
+			list, err := a.chooseAll(id, st)
+			if err != nil {
+				return false, err
+			}
+			for _, c := range list {
+				targets += len(c.targets)
+			}
+			if len(list) > 0 {
+				chosen = append(chosen, list)
 			}
 			a.walked = id
 			return true, a.ctx.Err()
 		})
-		for _, c := range chosen {
-			if err := a.give(c); err != nil {
+		for _, list := range chosen {
+			if err := a.give(list...); err != nil {
 				return err
 			}
 		}
@@ -294,12 +297,25 @@ func (a *actionRun) messages(ids []mail.ID) error {
 
 // planned applies the action to all entries of a message.
 func (a *actionRun) planned(id mail.ID, st spool.Stored) error {
+	list, err := a.chooseAll(id, &st)
+	if err != nil {
+		return err
+	}
+	return a.give(list...)
+}
+
+// chooseAll returns the selected entries of a message.
+func (a *actionRun) chooseAll(id mail.ID, st *spool.Stored) (list []chosenEntry, err error) {
 	for _, e := range st.Entries {
-		if err := a.entry(e.Queue, spool.QueueEntry{ID: spool.ID(id), Due: e.Due, Tag: e.Tag}); err != nil {
-			return err
+		c, err := a.choose(e.Queue, spool.QueueEntry{ID: spool.ID(id), Due: e.Due, Tag: bytes.Clone(e.Tag)}, st)
+		if err != nil {
+			return nil, err
+		}
+		if len(c.targets) > 0 {
+			list = append(list, c)
 		}
 	}
-	return nil
+	return list, nil
 }
 
 func (a *actionRun) refuse(err error) {
@@ -366,9 +382,18 @@ func (a *actionRun) actionFor(name string) *Action {
 
 // entry applies the action to one entry, or only counts it in a dry run.
 func (a *actionRun) entry(name string, e spool.QueueEntry) error {
+	if a.bounced[e.ID] {
+		return nil
+	}
 	c, err := a.choose(name, e, nil)
 	if err != nil || len(c.targets) == 0 {
 		return err
+	}
+	if c.ref.Multi && a.action.bounces() { // its entries in the other selected queues share the bounce
+		if st, err := a.c.Store.Load(e.ID); err == nil {
+			a.bounced[e.ID] = true
+			return a.planned(c.ref.ID, st)
+		}
 	}
 	return a.give(c)
 }
@@ -476,20 +501,37 @@ func (a *actionRun) look(key ondisk.Key, info schedule.Info, o *Action, ref sche
 	return mine, m.env.Size, a.details.err
 }
 
-// give passes the action to the scheduler. It blocks while outstanding changes are unwritten. Messages in flight do not
-// count, because their delivery may take long.
-func (a *actionRun) give(c chosenEntry) error {
-	ref := c.ref
-	select {
-	case a.slots <- struct{}{}:
-	case <-a.ctx.Done():
-		return a.ctx.Err()
+// give passes the action on entries of one message to the scheduler, in one step so that they share a bounce. It blocks while
+// outstanding changes are unwritten. Messages in flight do not count, because their delivery may take long.
+func (a *actionRun) give(list ...chosenEntry) error {
+	for range min(len(list), outstanding) {
+		select {
+		case a.slots <- struct{}{}:
+		case <-a.ctx.Done():
+			return a.ctx.Err()
+		}
 	}
+	var left atomic.Int64
+	left.Store(int64(len(list)))
+	free := func() {
+		if left.Add(-1) < outstanding { // the last entries to finish return the slots
+			<-a.slots
+		}
+	}
+	a.dispatcher.do(func(now int64) {
+		for _, c := range list {
+			a.start(c, sync.OnceFunc(free), now)
+		}
+	})
+	return nil
+}
+
+// start gives one entry its action, and calls free when that is no longer outstanding. The caller holds the dispatcher's lock.
+func (a *actionRun) start(c chosenEntry, free func(), now int64) {
+	ref := c.ref
 	given := *c.action
 	later := false
 	wait := &inFlight{id: ref.ID, targets: c.targets}
-	var once sync.Once
-	free := func() { once.Do(func() { <-a.slots }) }
 	given.done = func(res Result) {
 		a.mu.Lock()
 		switch {
@@ -515,21 +557,17 @@ func (a *actionRun) give(c chosenEntry) error {
 		a.mu.Unlock()
 		free()
 	}
-	var got schedule.Receipt
-	a.dispatcher.do(func(now int64) {
-		// The dispatcher's lock is held, so done cannot run before later is set.
-		if got = a.dispatcher.sched.Act(c.queue, ref, &given, now); got == schedule.ActionPending {
-			a.mu.Lock()
-			later = true
-			a.later++
-			a.pending[wait] = struct{}{}
-			a.mu.Unlock()
-		}
-	})
+	got := a.dispatcher.sched.Act(c.queue, ref, &given, now)
+	if got == schedule.ActionPending { // the dispatcher's lock is held, so done cannot run before later is set
+		a.mu.Lock()
+		later = true
+		a.later++
+		a.pending[wait] = struct{}{}
+		a.mu.Unlock()
+	}
 	if got != schedule.ActionStarted {
 		free()
 	}
-	return nil
 }
 
 // itemOf describes an entry, without any of its recipients.

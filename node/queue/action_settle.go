@@ -204,11 +204,36 @@ func (se *settler) perform(e schedule.Effect) {
 		return
 	}
 	s.commit.Notes = se.c.actionNotes(w.msg.env, o, w.targets)
+	recipients, octets := len(w.mine), w.msg.env.Size // a result that waits for its round must not keep w in memory
 	s.done = func(err error) {
-		o.settled(Result{Err: err, Recipients: len(w.mine), Octets: w.msg.env.Size, Unreported: o.Verb == VerbDelete &&
-			o.Report && unreported(w.msg.env, w.targets, s.commit.Reports)})
+		o.settled(Result{Err: err, Recipients: recipients, Octets: octets, Unreported: s.unreported})
 	}
-	se.committer.submit([]*settled{s})
+	if o.bounces() {
+		se.bounceDeleted(s, w, o)
+	} else {
+		se.committer.submit([]*settled{s})
+	}
+}
+
+// bounces reports whether the action returns mail to its sender.
+func (o *Action) bounces() bool { return o.Verb == VerbDelete && o.Report && !o.Diverts }
+
+// bounceDeleted commits a deletion with its bounce, which the entries of a message share.
+func (se *settler) bounceDeleted(s *settled, w *opened, o *Action) {
+	res := &reportable{settled: s, suspect: w.msg.env.Quarantine}
+	if suspect(w.tag.Note) {
+		res.suspect = w.tag.Note.Reason
+	}
+	outcome := mail.Delete(o.Status, deletedText(o))
+	outcome.Exit = w.exit
+	for _, t := range w.targets {
+		res.add(t, outcome)
+	}
+	if w.ref.Multi {
+		se.dispatcher.collectResult(schedule.RoundDeletion, res)
+		return
+	}
+	se.reportRound(&round{roundKey: roundKey{w.ref.ID, schedule.RoundDeletion}, entries: []schedule.Taken{s.taken()}, results: []*reportable{res}})
 }
 
 // keepsClass reports whether o sorts mail by size and would leave the entry in its present size class.
@@ -347,7 +372,7 @@ func withoutHold(t ondisk.Tag, now int64) ondisk.Tag {
 	return t
 }
 
-// deleted prepares the result of deleting the selected recipients, with the bounce if one is wanted.
+// deleted prepares the result of deleting the selected recipients.
 func (se *settler) deleted(queue string, w *opened, o *Action) (*settled, error) {
 	s := &settled{ref: w.ref, commit: spool.Settlement{ID: spool.ID(w.ref.ID), Queue: queue, Due: w.ref.Due}}
 	if len(w.others) > 0 {
@@ -367,23 +392,7 @@ func (se *settler) deleted(queue string, w *opened, o *Action) (*settled, error)
 	s.commit.Ends = post(nil, line, len(w.mine))
 	e := se.actionEvent(w, o, mail.EventFail, "deleted")
 	e.Status = o.Status.String()
-	if o.Report {
-		text := deletedText(o)
-		outcomes := make([]mail.Outcome, len(w.mine))
-		for i := range outcomes {
-			outcomes[i] = mail.Delete(o.Status, text)
-			outcomes[i].Exit = w.exit
-		}
-		env := w.msg.env
-		if suspect(w.tag.Note) {
-			env = withQuarantine(env, w.tag.Note.Reason)
-		}
-		var err error
-		content := &content{store: se.c.Store, id: spool.ID(w.ref.ID), size: w.msg.env.Size}
-		if s.commit.Reports, err = se.c.write(ReportFailure, env, w.targets, outcomes, content); err != nil {
-			return nil, err
-		}
-	} else {
+	if !o.Report {
 		e.Detail += ", no report"
 	}
 	s.events = []mail.Event{e}

@@ -29,6 +29,11 @@ type settled struct {
 	why    string        // the reason for a deferral
 	done   func(error)
 	events []mail.Event
+
+	// reportIn is the result that carries the report about this one, or nil. It comes first, so a commit may end between the two.
+	reportIn   *settled
+	rejected   error // why the spool has not stored this result
+	unreported bool  // its bounce was suppressed
 }
 
 // requeue replaces the entry by one with another tag and due time.
@@ -137,6 +142,9 @@ func (cm *committer) nextBatch(ctx context.Context) []*settled {
 
 // commitBatch tries until the batch is on disk. It returns false if ctx ended first.
 func (cm *committer) commitBatch(ctx context.Context, batch []*settled) bool {
+	if batch = cm.withoutUnreported(batch); len(batch) == 0 {
+		return true
+	}
 	list := make([]spool.Settlement, len(batch))
 	for i, s := range batch {
 		list[i] = s.commit
@@ -176,6 +184,21 @@ func (cm *committer) commitBatch(ctx context.Context, batch []*settled) bool {
 	}
 }
 
+// withoutUnreported gives up the results whose report the spool has rejected, and returns the others.
+func (cm *committer) withoutUnreported(batch []*settled) []*settled {
+	return slices.DeleteFunc(batch, func(s *settled) bool {
+		switch {
+		case s.reportIn == nil || s.reportIn.rejected == nil:
+			return false
+		case damaged(s.reportIn.rejected):
+			cm.lost(s, s.reportIn.rejected)
+		default:
+			cm.refused(s, s.reportIn.rejected)
+		}
+		return true
+	})
+}
+
 // blamesOneResult reports whether a commit failed because of one result in the batch, and not because of the spool as a whole.
 func blamesOneResult(err error) bool {
 	return errors.Is(err, spool.ErrInvalid) || errors.Is(err, spool.ErrUnreadable) || damaged(err)
@@ -183,6 +206,7 @@ func blamesOneResult(err error) bool {
 
 // lost quarantines an entry whose message the spool cannot read.
 func (cm *committer) lost(s *settled, err error) {
+	s.rejected = err
 	if s.to != "" {
 		cm.dispatcher.do(func(now int64) { cm.dispatcher.sched.Abandon(s.to, s.ref.ID, now) })
 	}
@@ -194,6 +218,7 @@ func (cm *committer) lost(s *settled, err error) {
 
 // refused defers an entry whose result the spool rejects as invalid.
 func (cm *committer) refused(s *settled, err error) {
+	s.rejected = err
 	cm.log.Error("outcome_refused", zap.Stringer("id", s.ref.ID), zap.String("queue", s.commit.Queue), zap.Error(err))
 	cm.dispatcher.do(func(now int64) {
 		if s.to != "" {
@@ -217,6 +242,7 @@ func (cm *committer) committed(batch []*settled, finished []bool) {
 	}
 	cm.dispatcher.do(func(now int64) {
 		for _, s := range batch {
+			cm.dispatcher.rounds.touch(s.ref.ID, false)
 			if s.to != "" {
 				cm.dispatcher.sched.Moved(s.commit.Queue, s.to, *s.next, s.rest, now)
 			} else if s.next != nil {
@@ -230,6 +256,8 @@ func (cm *committer) committed(batch []*settled, finished []bool) {
 		for _, e := range s.events {
 			cm.c.Events(e)
 		}
+	}
+	for _, s := range batch { // a report follows the events of all its recipients
 		cm.accepted(s.commit.Reports, s.ref.ID)
 		if s.done != nil {
 			s.done(nil)

@@ -60,6 +60,7 @@ func (se *settler) connect(dial schedule.Effect) *connection {
 type delivery struct {
 	mail.Transaction
 	parts    []part
+	planned  int    // the number of targets in the plan
 	admitted bool   // it counts against the limits of an account
 	serial   uint64 // numbers the transactions in the order in which they began
 	transfer mail.Transfer
@@ -76,6 +77,8 @@ type part struct {
 	plan     []int
 	// earlier and later are the entry's other targets, if its attempt takes several transactions.
 	earlier, later []int
+	// failedIn is the entry in which its failed targets wait for the end of their round, or nil.
+	failedIn *schedule.Taken
 	schedule.Fate
 }
 
@@ -359,7 +362,7 @@ func (se *settler) assemble(taken []schedule.Taken) (*delivery, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &delivery{parts: make([]part, 0, len(taken))}
+	d := &delivery{parts: make([]part, 0, len(taken)), planned: len(m.targets)}
 	d.Envelope = aged(m.env, taken[0].Ref)
 	if told(taken) != m.env.Notified {
 		later := *d.Envelope

@@ -37,6 +37,7 @@ type dispatcher struct {
 	links       []schedule.Effect // EffectLink, EffectSilent and EffectVerdict, to be reported in order
 	armed       int64             // when clockLoop will next call Tick, or 0
 	seen        observed
+	rounds      rounds
 	slowdowns   int64 // see Throttling
 	paced       time.Duration
 
@@ -67,6 +68,7 @@ func newDispatcher(c *Config, in *intake) *dispatcher {
 		ring: make(chan struct{}, 1), told: make(chan struct{}, 1), rerouted: make(chan struct{}, 1), sized: make(chan struct{}, 1),
 		disk: make(chan struct{}, diskReaders), alarmed: make(chan struct{}, 1),
 	}
+	d.rounds = rounds{open: map[roundKey]*round{}, changed: map[roundKey]*round{}, wake: make(chan struct{}, 1)}
 	d.quiet = sync.NewCond(&d.mu)
 	d.seen.began = time.Now()
 	d.seen.said = c.now()
@@ -135,6 +137,8 @@ func (d *dispatcher) release() {
 				d.log.Warn("connection_given_up", zap.String("next_hop", e.Hop.Name), zap.String("reason", e.Reason))
 				f.abort(errors.New(e.Reason))
 			}
+		case schedule.EffectReport:
+			d.rounds.touch(e.Ref.ID, true)
 		case schedule.EffectVoid:
 			e.Action.(*Action).settled(Result{Void: true})
 		default:
@@ -165,13 +169,20 @@ func (d *dispatcher) background(f func()) bool {
 
 // fetch performs the effects that read the spool.
 func (d *dispatcher) fetch(e schedule.Effect) {
+	d.withDisk(func() {
+		if e.Kind == schedule.EffectFill {
+			d.fill(e)
+		} else {
+			d.settle(e)
+		}
+	})
+}
+
+// withDisk runs f as one of the diskReaders.
+func (d *dispatcher) withDisk(f func()) {
 	d.disk <- struct{}{}
 	defer func() { <-d.disk }()
-	if e.Kind == schedule.EffectFill {
-		d.fill(e)
-	} else {
-		d.settle(e)
-	}
+	f()
 }
 
 func (d *dispatcher) fill(e schedule.Effect) {

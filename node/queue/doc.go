@@ -26,6 +26,7 @@
 //   - intake holds the unrouted messages (intake.go, stage.go), and planner queues them (categorize.go, plan.go).
 //   - dispatcher calls the scheduler and performs its effects (dispatcher.go, connection.go).
 //   - settler turns outcomes, expirations and actions into results (outcome.go, action_settle.go, suspect.go).
+//   - A round collects the results that share a report (round.go, round_split.go, round_report.go).
 //   - committer writes the results (commit.go).
 //   - webhooks.go turns results into delivery events, which are written with them.
 //   - quarantine sets aside messages that are unreadable or cause crashes (quarantine.go, crash.go).
@@ -43,6 +44,7 @@
 //
 // # Commits
 //
-// One goroutine commits the results of all connections, so that many share a sync. A report is written in the same
-// transaction as its outcomes. A crash repeats only the deliveries in flight and the few whose results were not yet synced.
+// One goroutine commits the results of all connections, so that many share a sync. No outcome is written before its
+// report. A crash repeats only the deliveries in flight, the few whose results were not yet synced, and the failed attempts of
+// open rounds.
 package queue

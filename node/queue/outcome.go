@@ -51,6 +51,9 @@ func (se *settler) finish(d *delivery, outcomes []mail.Outcome, f *connection) {
 	if slices.ContainsFunc(outcomes, func(o mail.Outcome) bool { return o.Result == mail.Deferred }) {
 		se.giveUp(d, outcomes, se.dispatcher.retryPolicy(f.hop).Of(d.Envelope.Priority, schedule.IsLocal(f.hop)))
 	}
+	if d.sharesBounce(outcomes) {
+		se.placeFailures(d, outcomes)
+	}
 	reports, err := se.report(d, outcomes, f.hop)
 	if err != nil && se.quarantine.contentDamaged(d, outcomes) {
 		return
@@ -64,18 +67,32 @@ func (se *settler) finish(d *delivery, outcomes []mail.Outcome, f *connection) {
 		se.log.Error("report_not_written", zap.Stringer("id", d.Envelope.ID), zap.Error(err))
 		d.postpone(outcomes, err)
 	}
-	var batch []*settled
-	for _, p := range d.parts {
-		if s := se.settlement(d, p, outcomes, f.hop, now); s != nil {
-			batch = append(batch, s)
-		}
-	}
+	batch := se.settlements(d, outcomes, f.hop, now)
 	if len(batch) == 0 {
 		discard(reports)
 		return
 	}
 	batch[0].commit.Reports = reports
 	se.committer.submit(batch)
+}
+
+// settlements returns the results of a transaction that are written at once. The first is to carry the reports.
+func (se *settler) settlements(d *delivery, outcomes []mail.Outcome, hop mail.Hop, now time.Time) (batch []*settled) {
+	for _, p := range d.parts {
+		settle := se.settlement
+		if p.failedIn != nil {
+			settle = se.collectFailures
+		}
+		s := settle(d, p, outcomes, hop, now)
+		if s == nil {
+			continue
+		}
+		batch = append(batch, s)
+		if p.failedIn == nil && slices.ContainsFunc(outcomes[p.from:p.to], bounces) {
+			s.reportIn = batch[0]
+		}
+	}
+	return batch
 }
 
 // reached reports whether any recipient was delivered.
@@ -206,7 +223,7 @@ func (se *settler) report(d *delivery, outcomes []mail.Outcome, hop mail.Hop) ([
 		for i := p.from; i < p.to; i++ {
 			o := outcomes[i]
 			switch {
-			case o.Result == mail.Failed && !o.Discarded:
+			case bounces(o) && p.failedIn == nil:
 				failed.add(d.Targets[i], o)
 			case o.Result == mail.Delivered && successReportDue(&d.Targets[i], &o, hop):
 				done.add(d.Targets[i], o)
@@ -301,42 +318,36 @@ func (se *settler) settlement(d *delivery, p part, outcomes []mail.Outcome, hop 
 // reportWait is how long a report that could not be written waits.
 const reportWait = time.Minute
 
-// overdue performs EffectDelay and EffectExpire. It builds the delay notice or the bounce, and requeues or removes the entry.
+// overdue performs EffectDelay and EffectExpire.
 func (se *settler) overdue(e schedule.Effect) {
-	taken := []schedule.Taken{{Queue: e.Queue, Ref: e.Ref}}
-	st, err := se.c.Store.Load(spool.ID(e.Ref.ID))
-	if err != nil {
-		se.quarantine.unreadable(taken, nil, err)
+	kind := schedule.RoundFailure
+	if e.Kind == schedule.EffectDelay {
+		kind = schedule.RoundDelay
+	}
+	if e.Ref.Multi {
+		se.dispatcher.collectOverdue(kind, e)
 		return
 	}
-	m, err := decodeMessage(st)
-	if err != nil {
-		se.quarantine.unreadable(taken, nil, err)
-		return
-	}
+	se.reportRound(&round{roundKey: roundKey{e.Ref.ID, kind}, entries: []schedule.Taken{{Queue: e.Queue, Ref: e.Ref}}, overdue: []schedule.Effect{e}})
+}
+
+// overdueResult requeues a late entry, or removes an expired one. last has the stored attempt of each target.
+func (se *settler) overdueResult(e schedule.Effect, m *message, last map[int][]byte) (*reportable, error) {
 	plan, err := targetsOf(e.Ref, len(m.targets))
 	if err != nil {
-		se.quarantine.unreadable(taken, nil, err)
-		return
+		return nil, err
 	}
 	now := se.c.Now()
 	d := &delivery{parts: []part{{queue: e.Queue, ref: e.Ref, to: len(plan), plan: plan}}}
 	d.Envelope = aged(m.env, e.Ref)
-	d.Content = &content{store: se.c.Store, id: spool.ID(e.Ref.ID), size: m.env.Size}
 	aged := se.dispatcher.aged(e.Ref.Created)
 	outcomes := make([]mail.Outcome, 0, len(plan))
-	last := make(map[int][]byte, len(st.Outcomes))
-	for _, rec := range st.Outcomes {
-		last[int(rec.Target)] = rec.Payload
-	}
 	for _, i := range plan {
 		d.Targets = append(d.Targets, m.targets[i])
 		outcomes = append(outcomes, lastOutcome(last[i], e))
 	}
 	s := &settled{ref: e.Ref, commit: spool.Settlement{ID: spool.ID(e.Ref.ID), Queue: e.Queue, Due: e.Ref.Due}}
-	kind := ReportDelay
 	if e.Kind == schedule.EffectExpire {
-		kind = ReportFailure
 		for i, o := range outcomes {
 			if e.Ref.Return && e.Ref.Late(aged) {
 				outcomes[i] = missed(o)
@@ -369,22 +380,7 @@ func (se *settler) overdue(e schedule.Effect) {
 		}
 		s.requeue(t, e.Ref.Due)
 	}
-	s.commit.Reports, err = se.c.write(kind, d.Envelope, d.Targets, outcomes, d.Content)
-	if err != nil {
-		if se.quarantine.contentDamaged(d, nil) {
-			return
-		}
-		if err = se.controlRecord.countCrash(e.Ref.ID, err); errors.Is(err, errCrashed) {
-			se.quarantine.unreadable(taken, m.env, err)
-			return
-		}
-		se.log.Error("report_not_written", zap.Stringer("id", e.Ref.ID), zap.Error(err))
-		se.dispatcher.do(func(now int64) {
-			se.dispatcher.sched.Postpone(e.Queue, e.Ref.ID, "", now+reportWait.Milliseconds(), now)
-		})
-		return
-	}
-	se.committer.submit([]*settled{s})
+	return &reportable{settled: s, selection: selection{d.Targets, outcomes}}, nil
 }
 
 // lastOutcome rebuilds a target's last outcome from its stored attempt. If record is nil, the outcome says why the queue is not moving.
@@ -467,8 +463,11 @@ func (se *settler) move(from string, ref schedule.Ref, key ondisk.Key, t ondisk.
 	next := schedule.RefOf(ref.ID, due, t, t.Encode())
 	for ok := true; ok && s.to == ""; key.Part++ {
 		name := key.Name()
-		if len(name) > ondisk.MaxName || name == from || key.Part == math.MaxUint8 {
+		if len(name) > ondisk.MaxName || key.Part == math.MaxUint8 {
 			break
+		}
+		if name == from {
+			continue
 		}
 		se.dispatcher.do(func(now int64) {
 			if !se.dispatcher.sched.Has(name) { // the hop is computed under the lock, so no reroute is missed

@@ -113,6 +113,11 @@ func (r *Runner) Run(ctx context.Context) error {
 	base, stop := context.WithCancel(context.Background())
 	defer stop()
 	var service, supply sync.WaitGroup
+	collecting, endRounds := context.WithCancel(base)
+	service.Go(func() {
+		r.roundLoop(collecting, r.reportRound)
+		stop() // only now, so that the last reports are committed
+	})
 	service.Go(func() { r.commitLoop(base) })
 	service.Go(func() { r.tellLoop(base) })
 	service.Go(func() { r.forgetLoop(base) })
@@ -141,7 +146,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	err := r.Drain(limit)
 	r.abort()
 	r.awaitConnections()
-	stop()
+	endRounds()
 	service.Wait()
 	return err
 }

@@ -44,9 +44,8 @@ type Input struct {
 	ReportingMTA string // FQDN of this server
 	Organization string // for the human part; may be empty
 
-	ID    mail.ID // of the report
-	Now   time.Time
-	Until time.Time // Delay: when it will be given up; zero: not said
+	ID  mail.ID // of the report
+	Now time.Time
 
 	// Original begins the message: all of it if Complete, else at least its
 	// header. nil: nothing is returned with the report.

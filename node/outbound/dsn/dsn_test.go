@@ -73,7 +73,7 @@ func cases() map[string]Input {
 	two.Recipients[0].Target.Address = mail.Address{Local: "bob+list", Domain: "far.example"}
 	two.sentTo(0, "RFC822;Bob+2Blist+40far.example")
 	delay := input(Delay, to(bob, mail.Defer(mail.StatusNoAnswer, "the host is not responding: connection refused")))
-	delay.Until = accepted.Add(48 * time.Hour)
+	delay.Recipients[0].Outcome.Until = accepted.Add(48 * time.Hour)
 	success := input(Success, to(bob, mail.Outcome{Result: mail.Delivered, Status: mail.StatusDelivered}))
 	success.Recipients[0].Target.Notify = mail.NotifySuccess
 	relayed := input(Relayed, to(bob, mail.FromReply(mail.Reply{Code: 250, Lines: []string{"taken"}}, "mx.far.example [192.0.2.1]:25")))
@@ -101,7 +101,7 @@ func cases() map[string]Input {
 	redirected.Recipients[1].Target.Recipient = 1
 	timed := input(Delay, to(bob, mail.Defer(mail.StatusExpired, "not delivered by the time that its sender set; last: 451 4.7.1 greylisted")))
 	timed.Envelope.DeliverBy = mail.DeliverBy{Deadline: accepted.Add(time.Hour)}
-	timed.Envelope.HoldUntil, timed.Until = accepted.Add(10*time.Minute), accepted.Add(48*time.Hour)
+	timed.Envelope.HoldUntil, timed.Recipients[0].Outcome.Until = accepted.Add(10*time.Minute), accepted.Add(48*time.Hour)
 	timed.Envelope.ClientHost = "192.0.2.44"
 	held := input(Failure, to(bob, refused()))
 	held.Envelope.HoldUntil = accepted.Add(10 * time.Minute)

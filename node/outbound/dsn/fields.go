@@ -112,8 +112,8 @@ func (w *writer) recipient(field func(name, value string, more ...string), r *Re
 		field("Last-Attempt-Date", date(o.At))
 	}
 	field("Final-Log-ID", w.in.Envelope.ID.String())
-	if w.in.Kind == Delay && !w.in.Until.IsZero() {
-		field("Will-Retry-Until", date(w.in.Until))
+	if w.in.Kind == Delay && !o.Until.IsZero() {
+		field("Will-Retry-Until", date(o.Until))
 	}
 	if actual != final {
 		field("X-Actual-Recipient", actual) // RFC 3464 section 2.4

@@ -319,7 +319,9 @@ func codeCases() map[string]Input {
 		}
 		in := input(kind, to(bob, o))
 		in.Original = []byte(trace + "Date: Wed, 4 Mar 2026 06:06:01 +0100\r\nSubject: =?utf-8?Q?D=C3=A9jeuner?=\r\n\r\nAt noon?\r\n")
-		in.Until = accepted.Add(48 * 3600e9)
+		for i := range in.Recipients {
+			in.Recipients[i].Outcome.Until = accepted.Add(48 * 3600e9)
+		}
 		all["code-"+s.String()] = in
 	}
 	return all

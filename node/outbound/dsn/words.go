@@ -2,6 +2,7 @@ package dsn
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/node/mail"
@@ -57,10 +58,7 @@ func (w *writer) opening() string {
 	switch w.in.Kind {
 	case Delay:
 		s := "Your message has not been delivered yet to " + them + ". You need not send it again: the server goes on trying"
-		if !w.in.Until.IsZero() {
-			s += " until " + date(w.in.Until)
-		}
-		return s + "."
+		return s + w.until() + "."
 	case Success:
 		return "Your message was delivered to " + them + "."
 	case Expanded:
@@ -80,6 +78,20 @@ func (w *writer) opening() string {
 			" and cannot be returned to anybody. It is kept in the badmail folder of this server; you are told as its postmaster."
 	}
 	return "Your message could not be delivered to " + them + ". The server has given up."
+}
+
+// until says how long delayed mail is tried. Recipients on different routes may expire at different times.
+func (w *writer) until() string {
+	byEnd := func(a, b Recipient) int { return a.Outcome.Until.Compare(b.Outcome.Until) }
+	first := slices.MinFunc(w.in.Recipients, byEnd).Outcome.Until
+	last := slices.MaxFunc(w.in.Recipients, byEnd).Outcome.Until
+	switch {
+	case first.IsZero():
+		return ""
+	case first.Equal(last):
+		return " until " + date(first)
+	}
+	return " at least until " + date(first)
 }
 
 // traced says whether the report is due for the trace alone (RFC 2852 section 4).

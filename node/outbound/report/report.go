@@ -173,9 +173,6 @@ func (r *Writer) one(kind dsn.Kind, env *mail.Envelope, list []dsn.Recipient, co
 		ID: newID(now), Now: now, Original: original, Complete: complete, Postmaster: postmaster,
 		HeaderOnly: conf.Organization().Spec.GetReturnHeadersOnly(),
 	}
-	if kind == dsn.Delay {
-		in.Until = list[0].Outcome.Until
-	}
 	text, report, ok := dsn.Report(in)
 	if !ok {
 		return nil, false, nil

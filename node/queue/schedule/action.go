@@ -24,11 +24,13 @@ func (s *Scheduler) Act(name string, ref Ref, o Action, now int64) Receipt {
 		// cannot change while the runner carries out the action.
 		e = &entry{Ref: ref, queue: q, state: inFlight}
 		s.keep(e)
+		s.join(e)
 		s.effect(Effect{Kind: EffectAction, Queue: name, Ref: e.Ref, Hop: q.hop, Action: o})
 		return ActionStarted
 	}
 	e.actions = append(e.actions, o)
 	if e.state != waiting {
+		s.hurryReport(e)
 		return ActionPending
 	}
 	s.withdraw(e)

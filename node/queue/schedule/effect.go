@@ -48,6 +48,8 @@ const (
 	EffectVerdict
 	// EffectTrial: make Trial over the connector of Hop, then call Tried.
 	EffectTrial
+	// EffectReport: an action waits for Ref, which is collected; end the rounds of its message.
+	EffectReport
 )
 
 // Effect is an instruction to the caller. The scheduler assumes that every effect is performed.

@@ -33,6 +33,8 @@ type entry struct {
 	hop           int   // queue.hops when a connection took it
 	orphanedSince int64 // when the watchdog first saw it in flight without a connection (Unix ms)
 	onDisk        *Ref  // what a fill found on disk while it was reserved
+	collected     bool  // it is in flight, and waits for a report; see round.go
+	sibling       int32 // its index in entries.multi plus one, or 0
 	// actions wait here while the entry is in flight or being written.
 	actions []Action
 }
@@ -299,15 +301,10 @@ func (m *entries) keep(e *entry) {
 
 // join adds an entry to multi if its message is in several queues.
 func (m *entries) join(e *entry) {
-	if !e.Multi {
-		return
+	if e.Multi && e.sibling == 0 {
+		m.multi[e.ID] = append(m.multi[e.ID], e)
+		e.sibling = int32(len(m.multi[e.ID]))
 	}
-	for _, o := range m.multi[e.ID] {
-		if o == e {
-			return
-		}
-	}
-	m.multi[e.ID] = append(m.multi[e.ID], e)
 }
 
 // drop forgets an entry that is not in the window.
@@ -321,17 +318,19 @@ func (m *entries) drop(e *entry) {
 		m.effect(Effect{Kind: EffectVoid, Action: o})
 	}
 	e.actions = nil
-	if !e.Multi {
+	m.part(e)
+}
+
+// part undoes join.
+func (m *entries) part(e *entry) {
+	if e.sibling == 0 {
 		return
 	}
 	list := m.multi[e.ID]
-	for i, o := range list {
-		if o == e {
-			list[i] = list[len(list)-1]
-			list = list[:len(list)-1]
-			break
-		}
-	}
+	last := list[len(list)-1]
+	list[e.sibling-1], last.sibling = last, e.sibling
+	e.sibling = 0
+	list = slices.Delete(list, len(list)-1, len(list))
 	if len(list) == 0 {
 		delete(m.multi, e.ID)
 		return

@@ -49,6 +49,9 @@ func (c *conn) activity(now int64) (text string, since int64) {
 
 // progressOf says what the attempt of an entry in flight waits for. It is empty while the attempt is young.
 func (cs *connections) progressOf(e *entry, now int64) string {
+	if e.collected {
+		return collectedText
+	}
 	c := cs.conns[e.conn]
 	if c == nil || c.transactionOf(e.ID) == nil {
 		return ""

@@ -21,6 +21,8 @@ type queue struct {
 	lanes  *lanes             // the same entries by client; nil unless the link is limited
 	cursor Position
 	more   bool // there are entries on disk beyond the cursor
+	// collected counts the entries that wait for a report. They must not keep other mail on disk.
+	collected int
 	// filling is set while an EffectFill is unanswered. addedBehind lists the entries that were queued beyond the cursor meanwhile.
 	filling bool
 	// fillNo numbers the EffectFills; fillSeen and fillSince are for the watchdog.
@@ -386,7 +388,7 @@ func (m *entries) FillFailed(name string, now, wait int64) {
 // needsFill reports whether a queue should be filled from disk. A queue whose link is not sending needs only its oldest
 // entries until the startGrace ends. At most two windows are read in search of entries that are due early.
 func (s *Scheduler) needsFill(q *queue, now int64) bool {
-	if len(q.refs) >= 2*s.limits.Window {
+	if len(q.refs)-q.collected >= 2*s.limits.Window {
 		return false
 	}
 	return q.window.len() == 0 || now >= s.began+startGrace && s.hidesNotices(q, now) ||

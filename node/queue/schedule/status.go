@@ -93,6 +93,8 @@ func (s *Scheduler) explain(q *queue, i *Info, now int64) {
 	case l.nextTry > now && l.verdict == nil:
 		i.WaitingFor = fmt.Sprintf("%s at %s: %s", l.phase(), TimeText(l.nextTry), l.lastErr)
 		i.retry(max(head, l.nextTry))
+	case q.collected > 0 && q.collected == len(q.refs):
+		i.WaitingFor, i.LastError = collectedText, "" // no error keeps this mail here
 	case head > now && q.window.front().Returned():
 		i.WaitingFor = fmt.Sprintf("mail that came back, at %s: %s", TimeText(head), returnText)
 		i.retry(head)

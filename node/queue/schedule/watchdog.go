@@ -178,7 +178,7 @@ func (s *Scheduler) watchQueue(q *queue, committing bool, now int64) []Stall {
 	lost := 0
 	for _, e := range q.refs {
 		switch {
-		case e.state != inFlight || committing || s.conns[e.conn] != nil:
+		case e.state != inFlight || e.collected || committing || s.conns[e.conn] != nil:
 			e.orphanedSince = 0
 		case e.orphanedSince == 0:
 			e.orphanedSince = now
