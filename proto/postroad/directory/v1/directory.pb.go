@@ -2879,7 +2879,7 @@ func (x *SecondCopy) GetInsideOnly() bool {
 
 // Rate limits for the bounces and other reports that one server sends. They protect people whose
 // address was forged from backscatter. When a report would exceed a limit, the original message
-// goes to the badmail folder instead.
+// is kept as failed mail instead (see failedMail), or else in the badmail folder.
 type ReportLimits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The maximum number of reports per hour to one address.
