@@ -5,6 +5,7 @@ package console
 import (
 	"fmt"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -82,23 +83,32 @@ func TestAViewerSeesADegradedExit(t *testing.T) {
 	tab.Wait(laneIs("internet", "good"))
 
 	// The first message meets the fault, and the second finds the link degraded.
-	usual.Change(func(b *sickhost.Behaviour) { b.Rcpt = sickhost.Always(sickhost.OwnTrouble) })
+	usual.Change(func(b *sickhost.Behaviour) { b.Rcpt = sickhost.Always(reason + " <private.person.long.name@a.test>: local error") })
 	passes(spare, "first")
 	passes(spare, "second")
 
 	// The open page shows the change without being loaded again.
 	tab.Wait(laneIs("internet", "degraded") + " && " + laneIs("spare", "good") + " && " + laneIs("paris-berlin", "good"))
-	tab.See("1 connector degraded", "paris-1: "+reason)
+	tab.See("1 connector degraded", "paris-1: "+reason+" <(hidden)")
 	tab.Fill("[name=address]", "pat@partner.test")
 	tab.Submit("[name=address]")
 	tab.Wait(laneIs("internet", "degraded") + " && " + laneIs("spare", "lit") + " && " + laneIs("paris-berlin", "lit"))
 
 	asViewer := func(args ...string) func() string {
-		return func() string { return harness.OneLine(d.Ctl(append(args, viewer...)...).Stdout) }
+		args = append(args, "--endpoint", d.Node("berlin-1").Admin) // the socket would ignore the certificate
+		return func() string { return harness.OneLine(harness.Ctl(t, "", append(args, viewer...)...).Stdout) }
 	}
 	harness.Shows(t, time.Minute, asViewer("status"), "Connector internet is degraded ("+reason)
 	harness.Shows(t, time.Minute, asViewer("route", "explain", "pat@partner.test"),
 		"connector internet is degraded at paris-1", reason, "mail goes round that link", "over spare")
+
+	// Link state has cut off the address of the reply before its "@".
+	for _, command := range []string{"status", "linkstate list", "linkstate list -o json", "topology show", "route log", "route explain pat@partner.test"} {
+		if out := asViewer(strings.Fields(command)...)(); !strings.Contains(out, "internet") || strings.Contains(out, "private.person") {
+			t.Errorf("%s shows a viewer: %s", command, out)
+		}
+	}
+	harness.Has(t, d.Ctl("topology", "show").Stdout, "private.person")
 
 	// A second copy that outlived its message would be sent again after a takeover.
 	harness.Shows(t, time.Minute, d.Metrics("paris-2"), "postroad_second_copy_kept_messages 0\n")
