@@ -14,6 +14,8 @@
 // Then things happen:
 //
 //	mail [N every TIME] [from ADDRESS] [to ADDRESS,...]    the messages are m1, m2 and so on, by default to m1@example.net and so on
+//	reports                  later messages ask for bounces and delay notices
+//	client N                 further mail comes from the address 198.51.100.N
 //	wait TIME
 //	host HOST at STAGE [for TEXT] [once | every N] waits TIME | hangs | disconnects | replies REPLY
 //	host HOST stops          it closes its connections and refuses new ones

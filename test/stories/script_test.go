@@ -94,6 +94,10 @@ func (w *world) act(c *command) {
 	switch {
 	case c.has("mail"):
 		w.mail(c)
+	case c.has("reports"):
+		w.reports = true
+	case c.has("client"):
+		w.client.Store(int32(c.number()))
 	case c.has("wait"):
 		w.wait(c.duration())
 	case c.has("host"):

@@ -159,7 +159,7 @@ func (s *session) readData() {
 func (s *session) finish() {
 	defer s.reset()
 	s.eventful = true
-	name := subjectOf(s.content.String())
+	name := subjectOf(s.content.String()) + reportedIn(s.content.String())
 	r := s.host.react(atDot, s.node+s.from+strings.Join(s.to, ","))
 	heard := s.pause(atDot, r)
 	if r.reply == "" && !r.disconnects && (heard || r.until == nil) {
@@ -219,6 +219,16 @@ func (s *session) pause(at stage, r reaction) bool {
 func (s *session) say(reply string) {
 	time.Sleep(latency) // The relay deals with each pipelined reply before it gets the next.
 	_, _ = io.WriteString(s.conn, reply+"\r\n")
+}
+
+// reportedIn lists the recipients that a report names.
+func reportedIn(content string) (list string) {
+	for line := range strings.Lines(content) {
+		if address, ok := strings.CutPrefix(line, "Final-Recipient: rfc822;"); ok {
+			list += " <" + strings.TrimSpace(address) + ">"
+		}
+	}
+	return list
 }
 
 func subjectOf(content string) string {

@@ -1,14 +1,16 @@
 package stories
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
 	"net/textproto"
 	"strings"
+	"sync/atomic"
 )
 
-// send submits a message at the first node. It asks for no reports, which would be more mail for the hosts.
+// send submits a message at the first node. By default it asks for no reports, which would be more mail for the hosts.
 func (w *world) send(from string, to ...string) (name string) {
 	w.sent++
 	name = messageName(w.sent)
@@ -17,8 +19,12 @@ func (w *world) send(from string, to ...string) (name string) {
 	}
 	w.journal.submitted(name, to)
 	lines := []string{"EHLO scanner.example.com", "MAIL FROM:<" + from + ">"}
+	notify := "NEVER"
+	if w.reports {
+		notify = "FAILURE,DELAY"
+	}
 	for _, a := range to {
-		lines = append(lines, "RCPT TO:<"+a+"> NOTIFY=NEVER")
+		lines = append(lines, "RCPT TO:<"+a+"> NOTIFY="+notify)
 	}
 	text := fmt.Sprintf("From: %s\r\nTo: %s\r\nSubject: %s\r\nMessage-ID: <%[3]s@example.com>\r\n\r\nA page.\r\n.", from, strings.Join(to, ", "), name)
 	conn, err := w.devices.DialContext(w.t.Context(), "tcp", "198.51.100.1:2525")
@@ -36,18 +42,22 @@ func (w *world) send(from string, to ...string) (name string) {
 
 func (w *world) listen(binding string) (net.Listener, error) {
 	if strings.HasSuffix(binding, ":2525") {
-		return port{w.devices.Listen(binding)}, nil
+		return port{w.devices.Listen(binding), &w.client}, nil
 	}
-	return port{w.lan.Listen(binding)}, nil
+	return port{w.lan.Listen(binding), new(atomic.Int32)}, nil
 }
 
 // port gives its clients an address that may relay.
-type port struct{ net.Listener }
+type port struct {
+	net.Listener
+	client *atomic.Int32
+}
 
 func (p port) Accept() (net.Conn, error) {
 	conn, err := p.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return socket{conn, netip.MustParseAddrPort("198.51.100.99:1024"), func() {}}, nil
+	from := netip.AddrFrom4([4]byte{198, 51, 100, byte(cmp.Or(p.client.Load(), 99))})
+	return socket{conn, netip.AddrPortFrom(from, 1024), func() {}}, nil
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,6 +37,8 @@ type world struct {
 	microsoft *microsoft
 	relays    []*relay
 	sent      int
+	client    atomic.Int32 // the last octet of the address that submits mail, or 0 for the usual one
+	reports   bool         // senders want them
 }
 
 type connector struct{ name, fields string }
