@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"time"
 
@@ -185,7 +186,8 @@ func (n *Node) watchPressure(p *parts, s *spool.Spool, c *catalog.Catalog) *pres
 			self, _ := c.Config().Server(n.cfg.Name)
 			return pressureLimits(self)
 		},
-		Logger: n.log.Named("pressure"),
+		ReleaseMemory: debug.FreeOSMemory,
+		Logger:        n.log.Named("pressure"),
 	})
 	p.run("pressure", sampler.Run)
 	return sampler

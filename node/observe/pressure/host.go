@@ -22,7 +22,7 @@ func InodesFree(dir string) int64 {
 	return int64(float64(st.Ffree) / float64(st.Files) * 100_00)
 }
 
-// MemoryUsed is the process's resident memory as a share of what it may use: the
+// MemoryUsed is the process's unreclaimable memory as a share of what it may use: the
 // tightest limit of its cgroups, or the machine's memory. In hundredths of a
 // percent; Unknown where /proc does not say.
 func MemoryUsed() int64 { return memoryUsed("/") }
@@ -31,7 +31,7 @@ func MemoryUsed() int64 { return memoryUsed("/") }
 func MemoryLimit() int64 { return memoryLimit("/") }
 
 func memoryUsed(root string) int64 {
-	used := resident(root)
+	used := unreclaimable(root)
 	limit := memoryLimit(root)
 	if used < 0 || limit <= 0 {
 		return Unknown
@@ -39,29 +39,35 @@ func memoryUsed(root string) int64 {
 	return int64(float64(used) / float64(limit) * 100_00)
 }
 
-func resident(root string) int64 {
-	b, err := os.ReadFile(filepath.Join(root, "proc/self/statm"))
-	f := strings.Fields(string(b))
-	if err != nil || len(f) < 2 {
+// unreclaimable is the resident memory without file pages, in octets. Those pages are mostly the
+// program itself, and the kernel drops them when memory is short.
+func unreclaimable(root string) int64 {
+	status, _ := os.ReadFile(filepath.Join(root, "proc/self/status"))
+	resident, ok := sizeField(status, "VmRSS:")
+	if !ok {
 		return Unknown
 	}
-	pages, err := strconv.ParseInt(f[1], 10, 64)
-	if err != nil {
-		return Unknown
+	files, _ := sizeField(status, "RssFile:") // if the kernel does not say, all pages count
+	return resident - files
+}
+
+// sizeField reads a line such as "MemTotal: 1024 kB".
+func sizeField(text []byte, name string) (octets int64, ok bool) {
+	for line := range strings.Lines(string(text)) {
+		if f := strings.Fields(line); len(f) == 3 && f[0] == name {
+			kb, err := strconv.ParseInt(f[1], 10, 64)
+			return kb << 10, err == nil
+		}
 	}
-	return pages * int64(os.Getpagesize())
+	return 0, false
 }
 
 // memoryLimit is in octets; 0 if nobody knows.
 func memoryLimit(root string) int64 {
-	limit := int64(math.MaxInt64)
 	b, _ := os.ReadFile(filepath.Join(root, "proc/meminfo"))
-	for line := range strings.Lines(string(b)) {
-		if f := strings.Fields(line); len(f) == 3 && f[0] == "MemTotal:" {
-			if kb, err := strconv.ParseInt(f[1], 10, 64); err == nil {
-				limit = kb << 10
-			}
-		}
+	limit, ok := sizeField(b, "MemTotal:")
+	if !ok {
+		limit = math.MaxInt64
 	}
 	b, _ = os.ReadFile(filepath.Join(root, "proc/self/cgroup"))
 	for line := range strings.Lines(string(b)) {

@@ -129,8 +129,7 @@ func TestMemoryIsThatOfTheTightestLimit(t *testing.T) {
 	if got := memoryUsed(root); got != Unknown {
 		t.Errorf("without /proc: %d", got)
 	}
-	pages := int64(1<<30) / int64(os.Getpagesize())
-	write("proc/self/statm", "999999 "+strconv.FormatInt(pages, 10)+" 0 0 0 0 0\n")
+	write("proc/self/status", "VmRSS:\t 1048576 kB\n") // gVisor does not say how much of it is files
 	write("proc/meminfo", "MemTotal:        4194304 kB\nMemFree: 1 kB\n")
 	if got := memoryUsed(root); got != 25_00 {
 		t.Errorf("of the machine's memory: %d", got)
@@ -146,7 +145,11 @@ func TestMemoryIsThatOfTheTightestLimit(t *testing.T) {
 	if got := memoryUsed(root); got != 100_00 {
 		t.Errorf("of the memory of a cgroup of version 1: %d", got)
 	}
-	if MemoryUsed() == 0 || InodesFree("/nowhere") != Unknown {
+	write("proc/self/status", "VmRSS:\t 1048576 kB\nRssAnon:\t 524288 kB\nRssFile:\t 262144 kB\nRssShmem:\t 262144 kB\n")
+	if got := memoryUsed(root); got != 75_00 {
+		t.Errorf("with a quarter in file pages: %d", got)
+	}
+	if unreclaimable("/") <= 0 || InodesFree("/nowhere") != Unknown {
 		t.Error("this process uses no memory, or a folder that is not there has inodes")
 	}
 }

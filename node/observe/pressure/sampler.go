@@ -13,13 +13,19 @@ import (
 // Every is how often a node is measured.
 const Every = 2 * time.Second
 
-// Config of a Sampler. All but Logger are needed.
+// releaseEvery limits the cost of releasing memory, which takes a full garbage collection.
+const releaseEvery = 10 * time.Second
+
+// Config of a Sampler. Measure and Limits are needed.
 type Config struct {
 	// Measure gives a measurement; it is called by one goroutine at a time.
 	Measure func() Sample
 	// Limits are asked for each measurement, so that a change of them is live.
 	Limits func() Limits
 	Logger *zap.Logger // nil: none
+	// ReleaseMemory returns garbage to the kernel, and is called while memory is low. A node that refuses
+	// mail allocates little, so the next garbage collection could otherwise be two minutes away.
+	ReleaseMemory func()
 }
 
 // State is one resource at one instant.
@@ -53,7 +59,14 @@ func New(c Config) *Sampler {
 
 // Run measures until ctx ends.
 func (s *Sampler) Run(ctx context.Context) error {
-	pace.Every(ctx, Every, func() { s.Look() })
+	var released time.Time
+	pace.Every(ctx, Every, func() {
+		if s.c.ReleaseMemory != nil && s.States()[Memory].Level > Normal && time.Since(released) >= releaseEvery {
+			s.c.ReleaseMemory()
+			released = time.Now()
+		}
+		s.Look()
+	})
 	return nil
 }
 
