@@ -294,6 +294,14 @@ groups:
           description: 'Read the files in the folder badmail of the data folder. They may include journal reports.'
           manual: /usr/share/doc/postroad/rules.md#journal-mail-to-an-archive
 
+      - alert: PostroadBouncesSuppressed
+        expr: increase(postroad_reports_suppressed_total{kind="failure"}[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'The node {{ $labels.instance }} has suppressed bounces, because they exceeded a rate limit.'
+          description: 'Senders do not know that their mail has failed. A program may be in a loop. Run `postroadctl doctor` to find the mail.'
+          manual: /usr/share/doc/postroad/queues.md#resend-failed-mail
+
       - alert: PostroadTrackingIncomplete
         expr: increase(postroad_tracking_dropped_total[1h]) > 0
         labels: {severity: warning}

@@ -7,15 +7,17 @@ import (
 )
 
 // keepFailed keeps a message for [Pipeline.Resend]. Our own reports go to badmail instead.
-func (p *Pipeline) keepFailed(env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, content mail.Content) error {
+func (p *Pipeline) keepFailed(env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, content mail.Content, suppressed bool) (bool, error) {
 	if env.System || !p.Catalog.Config().FailedMail().Keep {
-		return nil
+		return false, nil
 	}
-	m := (&failed.Message{Targets: targets, Outcomes: outcomes}).Only(func(i int) bool { return !outcomes[i].Deleted })
+	m := &failed.Message{Envelope: env, Targets: targets, Outcomes: outcomes, BounceSuppressed: suppressed}
+	m = m.Only(func(i int) bool { return !outcomes[i].Deleted })
 	if len(m.Targets) == 0 {
-		return nil
+		return false, nil
 	}
-	return p.Failed.Keep(env, m.Targets, m.Outcomes, content)
+	kept, err := p.Failed.Keep(m, content)
+	return kept && len(m.Targets) == len(targets), err
 }
 
 // Resend accepts a new message for the recipients of a failed one. why goes into tracking.

@@ -24,7 +24,8 @@ var failedChecks = []Check{
 		Impact: Endangers, Title: "failed mail waits to be sent again",
 		Explanation: "Mail has failed or expired, and the node keeps it so that `postroadctl message resend` can send it again. The warning " +
 			"ends when the mail is sent again, is deleted, or reaches `failedMail.maxAge`. The check also warns if the disk had no room for failed mail. " +
-			"It passes if a node keeps at most 20 messages, and all have failed because of a wrong address or a full or closed mailbox."},
+			"It passes if a node keeps at most 20 messages, all have failed because of a wrong address or a full or closed mailbox, " +
+			"and no rate limit has suppressed their bounces."},
 	{Code: FailedMailNotKept, Area: Cluster, Limit: localLimit, Passed: "Mail that fails is kept, so it can be sent again.",
 		Impact: Advice, Title: "failed mail is not kept",
 		Explanation: "The Organization does not set `failedMail.keep`, so a bounced message cannot be sent again. Printers and programs " +
@@ -47,6 +48,8 @@ type FailedMail struct {
 	LastError string
 	// BadRecipients says that the messages are few, and that all have failed because of their recipients.
 	BadRecipients bool
+	// BouncesSuppressed says that a rate limit has stopped the bounce of a kept message.
+	BouncesSuppressed bool
 	// Lost is the number of messages for which there was no room.
 	Lost int
 	// Unreadable says why the folder cannot be read.
@@ -79,14 +82,17 @@ func (f FailedMail) Judge() (found []Finding) {
 		return found
 	}
 	on := " --node " + shellWord(f.Node)
-	if f.BadRecipients {
+	suppressed := ""
+	if f.BouncesSuppressed {
+		suppressed = " Some senders were not told, because a rate limit (`reports` of the Organization) suppressed their bounces."
+	} else if f.BadRecipients {
 		return append(found, Finding{Code: MailFailed, Result: Pass, Object: "failed mail of " + f.Node,
 			Text: syntax.CountOf(f.Messages, "message has", "messages have") + " failed only because of a wrong address or a full or closed mailbox. " +
 				"`postroadctl queue messages failed" + on + "` lists the mail."})
 	}
 	return append(found, Finding{Code: MailFailed, Result: Warn, Object: "failed mail of " + f.Node,
-		Text: fmt.Sprintf("%s and can be sent again, the oldest until %s. The latest failure: %s",
-			syntax.CountOf(f.Messages, "message has failed", "messages have failed"), date(f.Oldest.Add(f.Settings.MaxAge)), sentence(f.LastError)),
+		Text: fmt.Sprintf("%s and can be sent again, the oldest until %s.%s The latest failure: %s",
+			syntax.CountOf(f.Messages, "message has failed", "messages have failed"), date(f.Oldest.Add(f.Settings.MaxAge)), suppressed, sentence(f.LastError)),
 		Cure: "`postroadctl queue messages failed" + on + "` lists the mail, and `postroadctl queue delete failed --no-ndr --reason TEXT" + on +
 			"` discards it. Remove the cause, then send it again:",
 		Paste: "postroadctl message resend --all" + on, Remedy: &Remedy{Kind: Resend, Node: f.Node}})

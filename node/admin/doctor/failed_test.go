@@ -13,10 +13,12 @@ func TestFailedMailIsNamed(t *testing.T) {
 		result Result
 		paste  string
 	}{
-		"declined":   {FailedMail{Settings: directory.FailedMail{Decided: true}}, Skip, ""},
-		"demo":       {FailedMail{Demo: true}, Skip, ""},
-		"kept mail":  {FailedMail{Node: "paris-1", Settings: keeps, Messages: 2, LastError: "550 no"}, Warn, "postroadctl message resend --all --node paris-1"},
-		"mistyped":   {FailedMail{Settings: keeps, Messages: 1, BadRecipients: true}, Pass, ""},
+		"declined":  {FailedMail{Settings: directory.FailedMail{Decided: true}}, Skip, ""},
+		"demo":      {FailedMail{Demo: true}, Skip, ""},
+		"kept mail": {FailedMail{Node: "paris-1", Settings: keeps, Messages: 2, LastError: "550 no"}, Warn, "postroadctl message resend --all --node paris-1"},
+		"mistyped":  {FailedMail{Settings: keeps, Messages: 1, BadRecipients: true}, Pass, ""},
+		"not bounced": {FailedMail{Node: "a", Settings: keeps, Messages: 1, BadRecipients: true, BouncesSuppressed: true}, Warn,
+			"postroadctl message resend --all --node a"},
 		"no room":    {FailedMail{Settings: keeps, Lost: 1}, Warn, ""},
 		"unreadable": {FailedMail{Settings: keeps, Unreadable: "failed mail: permission denied"}, Fail, ""},
 	} {

@@ -21,6 +21,7 @@ func (n *Node) failedMail() []doctor.Finding {
 	}
 	f.Messages, f.Oldest = kept.Messages, kept.Oldest
 	f.BadRecipients = n.Stages.Failed.OnlyBadRecipients()
+	f.BouncesSuppressed = n.Stages.Failed.HasSuppressedBounce()
 	if err != nil {
 		f.Unreadable = err.Error()
 	} else if m, err := n.Stages.Failed.Load(kept.Latest); err == nil {

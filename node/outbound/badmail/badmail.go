@@ -10,7 +10,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -33,8 +32,8 @@ type Entry struct {
 
 // Keep writes a message into a folder, which it makes if it has to. When it
 // returns nil both files are on the disk for good; on an error neither is there
-// under its name. A message that is there already is replaced by itself, its
-// recipients and reasons are added to those there.
+// under its name. A message that is there already is not written again: only its new
+// recipients and reasons are added. Calls for one message must not overlap.
 func Keep(folder string, e *mail.Envelope, reason string, content io.Reader, now time.Time) error {
 	return keep(safefile.SyncFolder, folder, e, reason, content, now)
 }
@@ -59,7 +58,7 @@ func keep(sync func(string) error, folder string, e *mail.Envelope, reason strin
 	if err != nil {
 		return fmt.Errorf("badmail: %w", err)
 	}
-	if err := write(filepath.Join(folder, id+".eml"), content); err != nil {
+	if err := writeOnce(filepath.Join(folder, id+".eml"), content); err != nil {
 		return err
 	}
 	// The envelope comes last, so a reader that finds it finds the message too.
@@ -77,8 +76,13 @@ func (e *Entry) add(path string) {
 	if err != nil || json.Unmarshal(b, &before) != nil {
 		return
 	}
+	known := make(map[string]bool, len(before.Recipients))
+	for _, r := range before.Recipients {
+		known[r] = true
+	}
 	for _, r := range e.Recipients {
-		if !slices.Contains(before.Recipients, r) {
+		if !known[r] {
+			known[r] = true
 			before.Recipients = append(before.Recipients, r)
 		}
 	}
@@ -88,6 +92,14 @@ func (e *Entry) add(path string) {
 	} else if before.Reason != "" {
 		e.Reason = before.Reason + "; " + e.Reason
 	}
+}
+
+// writeOnce trusts a file that exists, because a file gets its name only after its sync.
+func writeOnce(path string, content io.Reader) error {
+	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
+		return nil
+	}
+	return write(path, content)
 }
 
 // write makes a file appear whole or not at all.

@@ -77,7 +77,7 @@ func (s *Store) Inherit(record []byte, at time.Time, size int64, content io.Read
 	if now := time.Now(); at.After(now) { // the clock of the other node must not keep the message for longer
 		at = now
 	}
-	return s.add(m.Envelope, m.Targets, m.Outcomes, &arriving{io.LimitedReader{R: content, N: size}, size}, at)
+	return s.add(m, &arriving{io.LimitedReader{R: content, N: size}, size}, at)
 }
 
 func (s *Store) hasRoom(size int64) bool {

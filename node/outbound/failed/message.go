@@ -21,6 +21,8 @@ type Message struct {
 	Outcomes []mail.Outcome
 	// Failed is the time of the latest failure.
 	Failed time.Time
+	// BounceSuppressed says that a rate limit has stopped a bounce of the message, so its sender may not know of the failure.
+	BounceSuppressed bool
 
 	path string // of the content
 }
@@ -66,6 +68,8 @@ type record struct {
 	Envelope []byte    `json:"envelope"`
 	Targets  []byte    `json:"targets"`
 	Failures []failure `json:"failures"`
+
+	BounceSuppressed bool `json:"bounceSuppressed,omitempty"`
 }
 
 type failure struct {
@@ -76,7 +80,7 @@ type failure struct {
 }
 
 func (m *Message) encode() ([]byte, error) {
-	r := record{Envelope: codec.EncodeEnvelope(m.Envelope), Targets: codec.EncodePlan(m.Targets)}
+	r := record{Envelope: codec.EncodeEnvelope(m.Envelope), Targets: codec.EncodePlan(m.Targets), BounceSuppressed: m.BounceSuppressed}
 	for _, o := range m.Outcomes {
 		r.Failures = append(r.Failures, failure{o.Status.String(), o.Text, o.Connector, o.Command})
 	}
@@ -94,6 +98,7 @@ func (m *Message) decode(text []byte) (err error) {
 	if m.Targets, err = codec.DecodePlan(r.Targets); err != nil {
 		return err
 	}
+	m.BounceSuppressed = r.BounceSuppressed
 	stray := func(t mail.Target) bool { return t.Recipient >= len(m.Envelope.Recipients) }
 	if len(m.Targets) == 0 || len(r.Failures) != len(m.Targets) || slices.ContainsFunc(m.Targets, stray) {
 		return errors.New("the recipients do not fit the envelope")

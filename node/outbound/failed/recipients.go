@@ -37,3 +37,18 @@ func mayBeOurFault(o mail.Outcome) bool {
 	meaning := codes.Read(mail.Reply{Code: 550, Status: o.Status, Lines: []string{o.Text}}, o.Command).Meaning()
 	return !slices.Contains([]codes.Meaning{codes.NoRecipient, codes.MailboxFull, codes.MailboxClosed}, meaning)
 }
+
+// HasSuppressedBounce reports whether a message is kept whose bounce was suppressed. Of the messages from before the node's
+// start it reads only the newest, which include all that [Store.OnlyBadRecipients] can excuse.
+func (s *Store) HasSuppressedBounce() bool {
+	if s.load() != nil { // Summary reports the error
+		return false
+	}
+	s.mu.Lock()
+	candidates := append([]entry{{id: s.lastSuppressed}}, s.index[max(0, len(s.index)-mostMistyped):]...)
+	s.mu.Unlock()
+	return slices.ContainsFunc(candidates, func(e entry) bool {
+		m, err := s.Load(e.id)
+		return err == nil && m.BounceSuppressed
+	})
+}

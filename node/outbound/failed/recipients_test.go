@@ -29,7 +29,7 @@ func TestOnlyTheRecipientsFaultIsExcused(t *testing.T) {
 		o.Command = c.command
 		a := mail.Address{Local: "ada", Domain: "far.test"}
 		env := &mail.Envelope{ID: mail.ID{2}, Size: 4, Recipients: []mail.Recipient{{Address: a}}}
-		if err := r.Keep(env, []mail.Target{{Address: a}}, []mail.Outcome{o}, text("scan")); err != nil {
+		if _, err := r.Keep(&Message{Envelope: env, Targets: []mail.Target{{Address: a}}, Outcomes: []mail.Outcome{o}}, text("scan")); err != nil {
 			t.Fatal(err)
 		}
 		if got := r.OnlyBadRecipients(); got != c.excused {
@@ -45,5 +45,26 @@ func TestManyUnknownRecipientsAreNotExcused(t *testing.T) {
 		if got := r.OnlyBadRecipients(); got != (n <= mostMistyped) {
 			t.Errorf("%d messages: got %v", n, got)
 		}
+	}
+}
+
+func TestSuppressedBounceIsRemembered(t *testing.T) {
+	r := newRig(t)
+	r.keep(1, "scan", "a")
+	if r.HasSuppressedBounce() {
+		t.Error("a bounce that was sent counts as suppressed")
+	}
+	r.keep(1, "scan", "suppressed")
+	r.keep(1, "scan", "b")
+	r.open(r.folder)
+	if !r.HasSuppressedBounce() {
+		t.Error("it is forgotten after another recipient and a restart")
+	}
+	r.keep(2, "scan", "suppressed")
+	for n := range byte(mostMistyped) {
+		r.keep(3+n, "scan", "a")
+	}
+	if !r.HasSuppressedBounce() {
+		t.Error("later failures hide it")
 	}
 }

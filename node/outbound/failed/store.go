@@ -67,6 +67,8 @@ type Store struct {
 	index  []entry // in the order of IDs
 	bytes  int64
 	lost   Losses
+
+	lastSuppressed mail.ID // the last message that was written with BounceSuppressed
 }
 
 type entry struct {
@@ -89,12 +91,13 @@ func (s *Store) Run(ctx context.Context) {
 	})
 }
 
-// Keep stores a message, or adds recipients to one that is stored. When it returns nil, the message
-// is on disk, or the log says that there was no room for it.
-func (s *Store) Keep(env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, content mail.Content) error {
+// Keep stores a message, or adds recipients to one that is stored. kept says that the message
+// is on disk. A lack of room is logged, and is no error.
+func (s *Store) Keep(m *Message, content mail.Content) (kept bool, err error) {
 	if err := s.load(); err != nil {
-		return err
+		return false, err
 	}
+	env := m.Envelope
 	s.mu.Lock()
 	_, known := s.find(env.ID)
 	s.mu.Unlock()
@@ -102,13 +105,15 @@ func (s *Store) Keep(env *mail.Envelope, targets []mail.Target, outcomes []mail.
 		s.lose(1)
 		s.log.Warn("failed_mail_not_kept", zap.Stringer("id", env.ID), zap.Int64("size", content.Size()),
 			zap.String("cure", "free disk space, or raise failedMail.maxDiskPercent of the Organization"))
-		return nil
+		return false, nil
 	}
-	return s.add(env, targets, outcomes, content, time.Now())
+	err = s.add(m, content, time.Now())
+	return err == nil, err
 }
 
 // add stores recipients that have failed at some time. It reads the content only if the message is new.
-func (s *Store) add(env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, content mail.Content, at time.Time) error {
+func (s *Store) add(more *Message, content mail.Content, at time.Time) error {
+	env := more.Envelope
 	defer s.lock(env.ID)()
 	s.mu.Lock()
 	_, known := s.find(env.ID)
@@ -121,9 +126,10 @@ func (s *Store) add(env *mail.Envelope, targets []mail.Target, outcomes []mail.O
 			return fmt.Errorf("failed mail: %w", err)
 		}
 	}
-	m = m.without(targets) // they fail a second time if the node stops before the spool has their outcome
-	m.Targets = append(m.Targets, targets...)
-	m.Outcomes = append(m.Outcomes, outcomes...)
+	m = m.without(more.Targets) // they fail a second time if the node stops before the spool has their outcome
+	m.Targets = append(m.Targets, more.Targets...)
+	m.Outcomes = append(m.Outcomes, more.Outcomes...)
+	m.BounceSuppressed = m.BounceSuppressed || more.BounceSuppressed
 	m.Failed = at
 	if err = s.writeRecord(m); err != nil && first && !known {
 		_ = s.remove(env.ID) // no limit counts content that is not in the index
@@ -295,6 +301,9 @@ func (s *Store) writeRecord(m *Message) error {
 	now := entry{id, m.Failed.UnixMilli(), charge(m.Size() + int64(len(text)))}
 	s.bytes += now.charge - s.index[i].charge
 	s.index[i] = now
+	if m.BounceSuppressed {
+		s.lastSuppressed = id
+	}
 	return nil
 }
 

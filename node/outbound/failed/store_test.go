@@ -42,8 +42,10 @@ func (r *rig) keep(n byte, content text, to string) {
 	r.t.Helper()
 	a := mail.Address{Local: to, Domain: "far.test"}
 	env := &mail.Envelope{ID: mail.ID{n}, Size: content.Size(), Recipients: []mail.Recipient{{Address: a}}}
-	if err := r.Keep(env, []mail.Target{{Address: a}}, []mail.Outcome{mail.Fail(mail.StatusUnknownUser, "no "+to)}, content); err != nil {
-		r.t.Fatal(err)
+	outcomes := []mail.Outcome{mail.Fail(mail.StatusUnknownUser, "no "+to)}
+	kept, err := r.Keep(&Message{Envelope: env, Targets: []mail.Target{{Address: a}}, Outcomes: outcomes, BounceSuppressed: to == "suppressed"}, content)
+	if _, missing := r.Load(env.ID); err != nil || kept != (missing == nil) {
+		r.t.Fatalf("kept: %v, %v; reading it: %v", kept, err, missing)
 	}
 }
 
@@ -165,7 +167,7 @@ func TestAFailedWriteLeavesNoContent(t *testing.T) {
 	if err := os.MkdirAll(r.path(id, recordSuffix), 0o700); err != nil { // a folder is in the way of the record
 		t.Fatal(err)
 	}
-	if err := r.Keep(&mail.Envelope{ID: id}, []mail.Target{{}}, []mail.Outcome{{}}, text("scan")); err == nil {
+	if _, err := r.Keep(&Message{Envelope: &mail.Envelope{ID: id}, Targets: []mail.Target{{}}, Outcomes: []mail.Outcome{{}}}, text("scan")); err == nil {
 		t.Error("Keep reports no error")
 	}
 	if _, err := os.Stat(r.path(id, contentSuffix)); !errors.Is(err, fs.ErrNotExist) {

@@ -1,5 +1,5 @@
 // Package report decides which bounces, notices and journal copies a node sends, and to whom.
-// It limits their rate, and keeps as badmail what cannot be returned. Package dsn writes the text.
+// It limits their rate, and keeps the mail that cannot be returned. Package dsn writes the text.
 package report
 
 import (
@@ -10,6 +10,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -20,7 +21,6 @@ import (
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
 	"github.com/postroad/postroad/node/mail/header"
-	"github.com/postroad/postroad/node/outbound/badmail"
 	"github.com/postroad/postroad/node/outbound/dsn"
 	"github.com/postroad/postroad/store/counts"
 	"github.com/postroad/postroad/store/directory"
@@ -47,8 +47,9 @@ type Config struct {
 
 	// Addressee is who gets a report, and whether an administrator has named the address; nil: the sender.
 	Addressee func(*mail.Envelope, []mail.Target, []mail.Outcome, mail.Content) (_ mail.Address, named bool)
-	// KeepFailed keeps failed mail so that it can be sent again; nil: nothing does.
-	KeepFailed func(*mail.Envelope, []mail.Target, []mail.Outcome, mail.Content) error
+	// KeepFailed keeps failed mail so that it can be sent again, and reports whether it is on disk with all these
+	// recipients. suppressed says that a rate limit has stopped its bounce. nil: nothing keeps failed mail.
+	KeepFailed func(_ *mail.Envelope, _ []mail.Target, _ []mail.Outcome, _ mail.Content, suppressed bool) (kept bool, _ error)
 }
 
 // Writer writes delivery status notifications. They are submitted like any message, in the
@@ -57,6 +58,8 @@ type Writer struct {
 	Config
 	bound   dsn.Bound
 	metrics *reportMetrics
+
+	badmailLocks [64]sync.Mutex // by message
 }
 
 // New goes on with the counts of the last run, so that a restart gives a flood of reports no new
@@ -75,7 +78,7 @@ func (r *Writer) Report(kind dsn.Kind, env *mail.Envelope, targets []mail.Target
 		return nil, nil // NOTIFY=NEVER is lost at a virtual server that does not offer DSN.
 	}
 	var all []spool.Incoming
-	lost := kind == dsn.Failure && env.From.IsZero()
+	unreported := false
 	about := *env
 	if r.Addressee != nil {
 		var named bool
@@ -89,17 +92,12 @@ func (r *Writer) Report(kind dsn.Kind, env *mail.Envelope, targets []mail.Target
 			return nil, err
 		}
 		all = append(all, in...)
-		lost = lost || suppressed && kind == dsn.Failure
+		unreported = unreported || suppressed
 	}
-	var err error
-	if lost {
-		err = r.keep(env, targets, outcomes, content)
+	if kind != dsn.Failure {
+		return all, nil
 	}
-	// This comes last, because after an error the message is tried again and may still arrive.
-	if err == nil && kind == dsn.Failure && r.KeepFailed != nil {
-		err = r.KeepFailed(env, targets, outcomes, content)
-	}
-	if err != nil {
+	if err := r.keep(env, targets, outcomes, content, unreported); err != nil {
 		discard(all)
 		return nil, err
 	}
@@ -110,31 +108,6 @@ func discard(list []spool.Incoming) {
 	for _, i := range list {
 		i.Body.Discard()
 	}
-}
-
-// keep saves a message that can be neither delivered nor returned in the badmail folder. On
-// an error it stays in its queue.
-func (r *Writer) keep(env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, content mail.Content) error {
-	rd, err := content.Open()
-	if err != nil {
-		return err
-	}
-	defer rd.Close()
-	copied := *env
-	copied.Recipients = nil
-	var why []string
-	for i, t := range targets {
-		copied.Recipients = append(copied.Recipients, mail.Recipient{Address: t.Address})
-		why = append(why, t.Address.String()+": "+outcomes[i].Status.String()+" "+outcomes[i].Text)
-	}
-	folder := cmp.Or(r.Directory().Undeliverable(r.Server, env.VirtualServer).BadmailDirectory, r.Badmail)
-	if err := badmail.Keep(folder, &copied, strings.Join(why, "; "), rd, time.Now()); err != nil {
-		return err
-	}
-	r.metrics.kept.Inc()
-	r.Logger.Warn("message_kept_as_badmail", zap.Stringer("id", env.ID), zap.Stringer("sender", env.From),
-		zap.String("folder", folder), zap.Strings("why", why))
-	return nil
 }
 
 // byKind sorts recipients into reports: a success at a host that does not report
@@ -302,13 +275,17 @@ type reportMetrics struct {
 }
 
 func newReportMetrics(r prometheus.Registerer) *reportMetrics {
-	return &reportMetrics{
+	m := &reportMetrics{
 		made: promauto.With(r).NewCounterVec(prometheus.CounterOpts{Name: "postroad_reports_total",
 			Help: "Bounces and other reports that the node wrote, by kind."}, []string{"kind"}),
 		suppressed: promauto.With(r).NewCounterVec(prometheus.CounterOpts{Name: "postroad_reports_suppressed_total",
 			Help: "Bounces and other reports that were not sent because a rate limit was reached."}, []string{"kind", "bound"}),
 		kept: promauto.With(r).NewCounter(prometheus.CounterOpts{Name: "postroad_badmail_total", Help: "Messages put into the badmail folder."}),
 	}
+	for _, bound := range []string{dsn.BySender, dsn.BySource, dsn.ByTotal} { // an alert rule sees no increase in a new series
+		m.suppressed.WithLabelValues(dsn.Failure.String(), bound)
+	}
+	return m
 }
 
 // suppressed says whether a report to that address is one too many. It is counted

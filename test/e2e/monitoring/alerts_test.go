@@ -99,6 +99,8 @@ var stories = map[string]struct {
 	"OutboundDisabled": {121, `postroad_outbound_disabled 1x130`, []string{`postroad_outbound_disabled 1x60 0x70`}},
 	"SecondCopyMissing": {16, `postroad_second_copy_missing_messages 0x20; postroad_second_copy_unavailable 1x20`,
 		[]string{`postroad_second_copy_missing_messages 3 3 0x20`}},
+	"BouncesSuppressed": {2, `postroad_reports_suppressed_total{kind="failure"} 0 0 1`,
+		[]string{`postroad_reports_suppressed_total{kind="delay"} 0 0 1`}},
 	"RateLimitExceeded":  {1, `postroad_rate_limit_exceeded{action="hold"} 1x2`, []string{`postroad_rate_limit_exceeded{action="dry run"} 1x2`}},
 	"ImportStopped":      {31, `postroad_source_failed 0x40; postroad_source_held 1x40`, []string{`postroad_source_failed 1x15 0x25; postroad_source_held 0x40`}},
 	"Badmail":            {2, `postroad_badmail_total 0 0 1`, []string{`postroad_badmail_total 4 4 0`}}, // a restart resets a counter

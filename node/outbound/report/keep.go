@@ -1,0 +1,54 @@
+package report
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/outbound/badmail"
+)
+
+// keep stores a message whose recipients have failed. After an error the message stays in its queue and may still arrive,
+// so the copy that can be sent again is the last thing that is written.
+func (r *Writer) keep(env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, content mail.Content, suppressed bool) (err error) {
+	if env.From.IsZero() && !suppressed { // the postmaster's notice points to the badmail folder
+		err = r.keepAsBadmail(env, targets, outcomes, content)
+	}
+	kept := false
+	if err == nil && r.KeepFailed != nil {
+		kept, err = r.KeepFailed(env, targets, outcomes, content, suppressed)
+	}
+	if err == nil && suppressed && !kept {
+		err = r.keepAsBadmail(env, targets, outcomes, content)
+	}
+	return err
+}
+
+func (r *Writer) keepAsBadmail(env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, content mail.Content) error {
+	mu := &r.badmailLocks[int(env.ID[len(env.ID)-1])%len(r.badmailLocks)]
+	mu.Lock()
+	defer mu.Unlock()
+	rd, err := content.Open()
+	if err != nil {
+		return err
+	}
+	defer rd.Close()
+	copied := *env
+	copied.Recipients = nil
+	var why []string
+	for i, t := range targets {
+		copied.Recipients = append(copied.Recipients, mail.Recipient{Address: t.Address})
+		why = append(why, t.Address.String()+": "+outcomes[i].Status.String()+" "+outcomes[i].Text)
+	}
+	folder := cmp.Or(r.Directory().Undeliverable(r.Server, env.VirtualServer).BadmailDirectory, r.Badmail)
+	if err := badmail.Keep(folder, &copied, strings.Join(why, "; "), rd, time.Now()); err != nil {
+		return err
+	}
+	r.metrics.kept.Inc()
+	r.Logger.Warn("message_kept_as_badmail", zap.Stringer("id", env.ID), zap.Stringer("sender", env.From),
+		zap.String("folder", folder), zap.Strings("why", why))
+	return nil
+}
