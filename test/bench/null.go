@@ -32,7 +32,7 @@ type keeper interface {
 }
 
 const (
-	nullOut    = 8   // connections to the next hop, as many as Postroad opens by default
+	nullOut    = 8   // connections to the next hop
 	nullWindow = 64  // messages on their way in one of them
 	nullRoom   = 256 // messages between in and out
 )
