@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -48,7 +49,11 @@ func listenerWarnings(stored []*Object, changes []Change) (warnings []Problem) {
 	servers := map[accessChange][]string{}
 	anywhere := sync.OnceValue(func() trust {
 		var all []trust
+		distinct := map[portsID]ports{}
 		for _, p := range was {
+			distinct[p.id()] = p
+		}
+		for _, p := range distinct {
 			all = append(all, p.trusted()...)
 		}
 		return sumTrust(all)
@@ -57,6 +62,7 @@ func listenerWarnings(stored []*Object, changes []Change) (warnings []Problem) {
 	devicesChange := slices.ContainsFunc(changes, func(ch Change) bool {
 		return ch.Key().Kind == KindDevice || Exposed(ch.Before.GetServer()) != Exposed(ch.After.GetServer())
 	})
+	reviews := portReviews{}
 	for _, o := range after {
 		key := KeyOf(o)
 		old, next := was[key.Name], is[key.Name]
@@ -67,7 +73,7 @@ func listenerWarnings(stored []*Object, changes []Change) (warnings []Problem) {
 		case before[key] == nil:
 			all = relayOpenings(anywhere(), next)
 		case devicesChange || !old.equal(next):
-			all = slices.Concat(closings(old, next), openings(old, next), relayOpenings(sumTrust(old.trusted()), next))
+			all = reviews.of(old, next)
 		}
 		for _, found := range all {
 			servers[found] = append(servers[found], key.Name)
@@ -103,6 +109,32 @@ func portsByServer(objs []*Object) map[string]ports {
 		grantDevices(list, index, func(name string) *directoryv1.Server { return servers[name] })
 	}
 	return byServer
+}
+
+// portsID is the same for the servers of one configuration that give the same access, as those of a routing group do.
+type portsID [sha256.Size]byte
+
+func (p ports) id() portsID {
+	sum := sha256.New()
+	for _, v := range p {
+		spec := proto.CloneOf(v.Spec)
+		spec.Server = ""
+		encoded, _ := proto.MarshalOptions{Deterministic: true}.Marshal(spec) // it has been decoded
+		sum.Write(fmt.Appendln(nil, v.Name, v.Devices != nil && v.Devices.byDefault, len(encoded)))
+		sum.Write(encoded)
+	}
+	return portsID(sum.Sum(nil))
+}
+
+// portReviews caches the review of a server by its ports before and after a change.
+type portReviews map[[2]portsID][]accessChange
+
+func (r portReviews) of(old, next ports) []accessChange {
+	key := [2]portsID{old.id(), next.id()}
+	if _, done := r[key]; !done {
+		r[key] = slices.Concat(closings(old, next), openings(old, next), relayOpenings(sumTrust(old.trusted()), next))
+	}
+	return r[key]
 }
 
 func (p ports) equal(other ports) bool {

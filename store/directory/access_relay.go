@@ -65,12 +65,44 @@ func (p ports) clientsAt(binding string, index int) *netipx.IPSet {
 	chooser := NewChooser(p)
 	local := localAddress(ParseBinding(binding))
 	var clients netipx.IPSetBuilder
-	for _, r := range chooser.stretches() {
-		if chosen, _ := chooser.Choose(local, r.From()); chosen == index {
+	stretches := chooser.stretches()
+	narrowed := *chooser
+	for i, entries := range chooser.decidingEntries(local, stretches) {
+		r := stretches[i]
+		narrowed.entries = entries
+		if chosen, _ := narrowed.Choose(local, r.From()); chosen == index {
 			clients.AddRange(r)
 		}
 	}
 	return built(&clients)
+}
+
+// decidingEntries returns the first entry that matches each stretch, if any, so that no choice has to search all entries.
+func (c *Chooser) decidingEntries(local netip.AddrPort, stretches []netipx.IPRange) [][]clientEntry {
+	deciding := make([][]clientEntry, len(stretches))
+	skipTo := make([]int, len(stretches)) // past a run of stretches that have their entry
+	position := func(ip netip.Addr, end func(netipx.IPRange) netip.Addr) int {
+		i, _ := slices.BinarySearchFunc(stretches, ip, func(r netipx.IPRange, ip netip.Addr) int { return end(r).Compare(ip) })
+		return i
+	}
+	for n, e := range c.entries {
+		if !c.Listens(e.owner, local) {
+			continue
+		}
+		i, end := 0, len(stretches)
+		if e.text != "" {
+			i, end = position(e.First, netipx.IPRange.From), position(e.Last, netipx.IPRange.To)+1
+		}
+		for i < end {
+			if deciding[i] == nil {
+				deciding[i] = c.entries[n : n+1]
+			}
+			next := max(i+1, skipTo[i])
+			skipTo[i] = max(next, end)
+			i = next
+		}
+	}
+	return deciding
 }
 
 // stretches divides all addresses at both ends of each entry and each device.

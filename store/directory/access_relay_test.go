@@ -1,6 +1,7 @@
 package directory_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -37,8 +38,10 @@ func TestReviewCountsRelayAddresses(t *testing.T) {
 		"blocked device":      {blocking, blocking + device("[10.1.0.0/24]"), "128 more addresses"},
 		"shared port":         {relay("") + lab, relay("") + lab + device("[10.1.0.0/24]"), "252 more addresses"},
 		"device as a client":  {lab + other, lab + other + device("[10.1.0.0/24], virtualServers: [other]"), "252 more addresses"},
-		"proxy":               {relay("10.0.0.1"), mx("relay: {only: true}, protocol: {proxyNetworks: [10.2.0.0/24]}"), "256 more addresses"},
-		"one more server":     {relay("10.0.0.0/8"), relay("10.0.0.0/8") + second, ""},
+		"nested clients": {mx("") + lab, mx("") + lab + object("VirtualServer", "wide", "server: a, preset: relay, clients: [10.1.0.1, 10.1.0.2-10.1.0.9, 10.1.0.0/24]"),
+			"253 more addresses"},
+		"proxy":           {relay("10.0.0.1"), mx("relay: {only: true}, protocol: {proxyNetworks: [10.2.0.0/24]}"), "256 more addresses"},
+		"one more server": {relay("10.0.0.0/8"), relay("10.0.0.0/8") + second, ""},
 		"server with a network": {lab, lab + second + object("VirtualServer", "b", "server: b, relay: {networks: [10.0.0.0/24]}"),
 			"256 more addresses"},
 	} {
@@ -53,5 +56,26 @@ func TestReviewCountsRelayAddresses(t *testing.T) {
 		if got := strings.Join(counts, " | "); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+// largeReview returns the review of one more Device among 2,000 clients and 2,000 Devices.
+func largeReview(t *testing.T, servers int) []directory.Problem {
+	var clients, objects []string
+	for i := range 2000 {
+		clients = append(clients, fmt.Sprintf("10.1.%d.%d", i/100, i%100*2))
+		objects = append(objects, fmt.Sprintf("{kind: Device, name: d%d, spec: {addresses: [10.2.%d.%d], virtualServers: [mx]}}", i, i/100, i%100*2))
+	}
+	for i := range servers {
+		objects = append(objects, fmt.Sprintf("{kind: Server, name: s%d, spec: {routingGroup: paris}}", i))
+	}
+	objects = append(objects, "{kind: VirtualServer, name: mx, spec: {routingGroup: paris, preset: relay, clients: ["+strings.Join(clients, ", ")+"]}}")
+	all := decodeAll(t, strings.Join(objects, "\n---\n"))
+	return directory.AccessWarnings(all[1:], []directory.Change{{After: all[0]}})
+}
+
+func TestReviewOfALargeOrganization(t *testing.T) {
+	if got := largeReview(t, 200); len(got) != 1 || !strings.Contains(got[0].Rule, "197 more, this change lets 10.2.0.0 relay") {
+		t.Errorf("got %v", got)
 	}
 }

@@ -2,12 +2,13 @@ package directory
 
 import (
 	"slices"
+	"sync"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
 // perimeterRelay finds the private networks that may relay at an exposed server's port for Internet mail.
-// A single address is a host that somebody has chosen, whereas a network includes its load balancers unnoticed.
+// A network includes its load balancers unnoticed. A single address is a deliberate choice, unless it was copied from inside.
 func (c *Configuration) perimeterRelay(v VirtualServer, siblings []VirtualServer) []Finding {
 	server, _ := c.Server(v.Spec.GetServer())
 	onPublicPort := slices.ContainsFunc(siblings, func(other VirtualServer) bool {
@@ -18,9 +19,10 @@ func (c *Configuration) perimeterRelay(v VirtualServer, siblings []VirtualServer
 		return nil
 	}
 	private := relayClients(v, privateAddresses())
+	internal := sync.OnceValue(c.internalRelayEntries)
 	networks := slices.DeleteFunc(slices.Clone(v.Spec.GetRelay().GetNetworks()), func(text string) bool {
 		p, err := ParseNetwork(text)
-		return err != nil || p.IsSingleIP() || !private.OverlapsPrefix(p.Masked())
+		return err != nil || !private.OverlapsPrefix(p.Masked()) || p.IsSingleIP() && !internal()[text]
 	})
 	if len(networks) == 0 {
 		return nil
@@ -28,11 +30,24 @@ func (c *Configuration) perimeterRelay(v VirtualServer, siblings []VirtualServer
 	f := Finding{Code: CodeOpenRelay, Field: "relay.networks",
 		Text: "The server is in the perimeter, and relays for " + firstFew(networks) + ". It is an open relay if source NAT, " +
 			"or a load balancer without the PROXY protocol, gives Internet clients such an address.",
-		Cure: "Remove these networks. Your own nodes do not need them. If other hosts must relay here, list their single addresses first."}
+		Cure: "Remove these networks. Your own nodes do not need them. If other hosts must relay here, first add each as a Device that names this virtual server."}
 	if v.Spec.GetPreset() == directoryv1.Preset_PRESET_UNSPECIFIED { // the preset relay may have its networks from clients
 		for _, network := range networks {
 			f.Patch = append(f.Patch, "relay.networks-="+network)
 		}
 	}
 	return []Finding{f}
+}
+
+// internalRelayEntries returns the entries that `node add --perimeter` of 0.7.0 may have copied.
+func (c *Configuration) internalRelayEntries() map[string]bool {
+	entries := map[string]bool{}
+	for _, v := range c.VirtualServers() {
+		if server, _ := c.Server(v.Spec.GetServer()); !Exposed(server.Spec) && !v.Spec.GetRelay().GetAllExcept() {
+			for _, text := range v.Spec.GetRelay().GetNetworks() {
+				entries[text] = true
+			}
+		}
+	}
+	return entries
 }

@@ -11,6 +11,7 @@ import (
 func TestPrivateNetworksOnAPerimeterServer(t *testing.T) {
 	const exposed, inside = "perimeter: true", "relay: {networks: [10.0.0.0/8]}"
 	const second = "}}, {kind: VirtualServer, name: apps, spec: {server: edge, preset: relay, clients: [10.0.0.0/8], bindings: "
+	const hub = "}}, {kind: VirtualServer, name: lan, spec: {server: hub, relay: {networks: [127.0.0.1, 10.0.0.7, 10.1.0.0/16]}"
 	for _, c := range []struct {
 		server, listener string
 		warns            bool
@@ -20,6 +21,8 @@ func TestPrivateNetworksOnAPerimeterServer(t *testing.T) {
 		{exposed, "relay: {networks: ['fd00::/8']}", true},
 		{exposed, second + "[':25']", true},
 		{exposed, second + "[':2525']", false},
+		{exposed, "relay: {networks: [10.0.0.7]}" + hub, true},
+		{exposed, "relay: {networks: [127.0.0.1, 10.1.0.7]}" + hub, false},
 		{"", inside, false},
 		{exposed, "relay: {networks: [10.0.0.7, 10.0.0.9/32, 127.0.0.0/8, 192.0.2.0/24]}", false},
 		{exposed, inside + ", bindings: ['127.0.0.1:25']", false},

@@ -2,6 +2,8 @@ package directory
 
 import (
 	"fmt"
+	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -58,10 +60,25 @@ func (c *Configuration) mayLeadToScanner(to string) bool {
 	if strings.HasPrefix(to, ConnectorPrefix) {
 		return false
 	}
-	return slices.ContainsFunc(c.Servers(), func(s Server) bool { return HasLocalScanner(s.Spec) }) ||
+	target, _ := HostPort(to) // validation reports a wrong one
+	host, _, _ := net.SplitHostPort(target)
+	ip, _ := netip.ParseAddr(host)
+	local := IsSocket(to) || ip.IsLoopback() || host == "localhost" ||
+		slices.ContainsFunc(c.Servers(), func(s Server) bool { return strings.EqualFold(s.Spec.GetFqdn(), host) })
+	return local && slices.ContainsFunc(c.Servers(), func(s Server) bool { return HasLocalScanner(s.Spec) }) ||
 		slices.ContainsFunc(c.VirtualServers(), func(v VirtualServer) bool {
-			return v.Spec.GetRelay().GetScanner() != directoryv1.Scanner_SCANNER_UNSPECIFIED
+			relay := v.Spec.GetRelay()
+			return relay.GetScanner() != directoryv1.Scanner_SCANNER_UNSPECIFIED && (local || mayReturnFrom(relay, ip))
 		})
+}
+
+// mayReturnFrom reports whether another host can be a relay client. Its address is zero if only its name is known.
+func mayReturnFrom(relay *directoryv1.RelayPolicy, ip netip.Addr) bool {
+	if relay.GetAllExcept() || len(relay.GetDomains()) > 0 || len(relay.GetNetworks()) == 0 {
+		return true
+	}
+	remote := without(setOf(relay.GetNetworks()...), setOf("127.0.0.0/8", "::1"))
+	return remote.Contains(ip.Unmap()) || !ip.IsValid() && len(remote.Ranges()) > 0
 }
 
 func (r redirectRule) sharesServer(other redirectRule) bool {

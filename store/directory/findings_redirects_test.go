@@ -43,3 +43,26 @@ func TestRouteRuleThatCancelsARedirect(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyARuleForTheScannerMayPrecedeARedirect(t *testing.T) {
+	for _, c := range []struct {
+		scanner, to string
+		warns       bool
+	}{
+		{"10.0.0.9", "10.0.0.9:10024", false},
+		{"10.0.0.9", "scan.example.com:10024", false},
+		{"10.0.0.9", "192.0.2.1:25", true},
+		{"127.0.0.1", "localhost:10024", false},
+		{"127.0.0.1", "unix:/run/scan", false},
+		{"127.0.0.1", "smtp.example.net:587", true},
+	} {
+		warnings := fmt.Sprint(directory.Warnings(decodeAll(t, fmt.Sprintf(`[{kind: Organization, name: example}, {kind: RoutingGroup, name: g},
+{kind: Server, name: a, spec: {routingGroup: g, fqdn: a.example.com}},
+{kind: VirtualServer, name: scanned, spec: {server: a, preset: relay, relay: {networks: [%s], scanner: inbound}}},
+{kind: MailRule, name: first, spec: {match: submitter = relay, action: redirect, to: %q}},
+{kind: MailRule, name: staging, spec: {match: size > 1, action: redirect, to: qa@example.com}}]`, c.scanner, c.to))))
+		if strings.Contains(warnings, "sorts before") != c.warns {
+			t.Errorf("%+v: the warnings are %s", c, warnings)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -110,4 +111,21 @@ func (h History) LockingFile() *directoryv1.File {
 		return nil
 	}
 	return h.File()
+}
+
+// Patched returns a function that reports whether a person made the last change of a field of a stored object, or of
+// one of its entries. The changes of the command except do not count.
+func (h History) Patched(stored *Object, except string) func(field string) bool {
+	last := h.lastEdits()
+	patched := func(field string) bool {
+		e := last(field, false)
+		return isByPerson(e) && e.Scope == 0 && e.How != except
+	}
+	lists := map[string]bool{}
+	for _, d := range differences(nil, stored) {
+		if list, _, isEntry := strings.Cut(d.field, "["); isEntry && patched(d.field) {
+			lists[list] = true
+		}
+	}
+	return func(field string) bool { return lists[field] || patched(field) }
 }

@@ -50,6 +50,15 @@ func (d *Directory) LockingFile(ctx context.Context, account directory.Key) (*di
 	return h.LockingFile(), nil
 }
 
+// History returns who last changed each field of an object.
+func (d *Directory) History(ctx context.Context, key directory.Key) (directory.History, error) {
+	h, err := d.storedHistory(ctx, key)
+	if err != nil {
+		return directory.History{}, err
+	}
+	return h.History, nil
+}
+
 func (d *Directory) storedHistory(ctx context.Context, key directory.Key) (*history, error) {
 	resp, err := d.get(ctx, d.keys.History(key))
 	if err != nil {
