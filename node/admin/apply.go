@@ -64,7 +64,7 @@ func (s *Server) sideEffects(changes []directory.Change) []directory.Problem {
 type applying func(context.Context) (changes []directory.Change, revision int64, warnings []directory.Problem, err error)
 
 // applyInParts is [answerInParts] for the kinds of apply, which share their author and warnings.
-func (d *directoryService) applyInParts(ctx context.Context, req *directoryv1.ApplyRequest, objs []*directory.Object,
+func (d *directoryService) applyInParts(ctx context.Context, req *directoryv1.ApplyRequest, objs []*directory.Object, pruned string,
 	send func(*directoryv1.ApplyResponse) error, apply applying,
 ) error {
 	ctx, err := d.applyContext(ctx, req)
@@ -72,7 +72,7 @@ func (d *directoryService) applyInParts(ctx context.Context, req *directoryv1.Ap
 		return err
 	}
 	return answerInParts(send, func() ([]directory.Change, int64, []directory.Problem, error) {
-		changes, revision, warnings, err := d.s.checkedApply(ctx, objs, apply)
+		changes, revision, warnings, err := d.s.checkedApply(ctx, objs, pruned, apply)
 		return changes, revision, d.applyWarnings(ctx, warnings, changes), err
 	})
 }

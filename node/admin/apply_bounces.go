@@ -14,16 +14,38 @@ import (
 const bounceScanTimeout = 3 * time.Second
 
 // checkedApply adds the checks that must come before an apply. Afterwards, the mail that it bounces has left the queues.
-func (s *Server) checkedApply(ctx context.Context, objs []*directory.Object, apply applying) ([]directory.Change, int64, []directory.Problem, error) {
+// pruned is the label whose other objects the apply deletes, or "".
+func (s *Server) checkedApply(ctx context.Context, objs []*directory.Object, pruned string, apply applying,
+) ([]directory.Change, int64, []directory.Problem, error) {
 	var bouncing []directory.Problem
-	if slices.ContainsFunc(objs, bounces.AffectedBy) {
+	if pruned != "" || slices.ContainsFunc(objs, bounces.AffectedBy) {
 		before := s.cfg.Catalog.Configured()
 		if after, err := directory.Overlay(before, objs); err == nil { // The apply reports invalid objects.
-			bouncing = s.bounceWarnings(ctx, before, after)
+			bouncing = s.bounceWarnings(ctx, before, withoutPruned(after, objs, pruned))
 		}
 	}
 	changes, revision, warnings, err := s.mindingOlderNodes(ctx, objs, apply)
 	return changes, revision, append(warnings, bouncing...), err
+}
+
+func withoutPruned(all, applied []*directory.Object, label string) []*directory.Object {
+	kept := map[directory.Key]bool{}
+	for _, o := range applied {
+		kept[directory.KeyOf(o)] = true
+	}
+	return slices.DeleteFunc(all, func(o *directory.Object) bool {
+		return label != "" && bounces.AffectedBy(o) && o.GetMetadata().GetLabel() == label && !kept[directory.KeyOf(o)]
+	})
+}
+
+// bouncesOfUndo warns of the queued mail that an undo would bounce.
+func (s *Server) bouncesOfUndo(ctx context.Context, revision int64, force bool) []directory.Problem {
+	changes, _, err := s.cfg.Directory.Undo(ctx, revision, force, true)
+	if err != nil || !slices.ContainsFunc(changes, bounces.Affects) { // The undo reports the error.
+		return nil
+	}
+	before := s.cfg.Catalog.Configured()
+	return s.bounceWarnings(ctx, before, bounces.After(before, changes))
 }
 
 // bouncesWithout warns of the queued mail that the deletion of an object would bounce.

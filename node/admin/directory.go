@@ -26,7 +26,7 @@ func (d *directoryService) Apply(ctx context.Context, req *directoryv1.ApplyRequ
 	if err != nil {
 		return nil, err
 	}
-	changes, revision, warnings, err := d.s.checkedApply(ctx, req.GetObjects(), func(ctx context.Context) ([]directory.Change, int64, []directory.Problem, error) {
+	changes, revision, warnings, err := d.s.checkedApply(ctx, req.GetObjects(), "", func(ctx context.Context) ([]directory.Change, int64, []directory.Problem, error) {
 		return d.s.cfg.Directory.Apply(ctx, req.GetObjects(), req.GetDryRun())
 	})
 	if err != nil {
@@ -70,7 +70,7 @@ func (d *directoryService) ApplyAll(s grpc.BidiStreamingServer[directoryv1.Apply
 		return err
 	}
 	send := func(part *directoryv1.ApplyResponse) error { return s.Send(&directoryv1.ApplyAllResponse{Part: part}) }
-	return d.applyInParts(s.Context(), first.GetPart(), objs, send, func(ctx context.Context) ([]directory.Change, int64, []directory.Problem, error) {
+	return d.applyInParts(s.Context(), first.GetPart(), objs, "", send, func(ctx context.Context) ([]directory.Change, int64, []directory.Problem, error) {
 		return d.s.cfg.Directory.Apply(ctx, objs, first.GetPart().GetDryRun())
 	})
 }
@@ -84,7 +84,11 @@ func (d *directoryService) ApplyLabelled(s grpc.BidiStreamingServer[directoryv1.
 	send := func(part *directoryv1.ApplyResponse) error {
 		return s.Send(&directoryv1.ApplyLabelledResponse{Part: part})
 	}
-	return d.applyInParts(s.Context(), first.GetPart(), objs, send, func(ctx context.Context) ([]directory.Change, int64, []directory.Problem, error) {
+	pruned := ""
+	if first.GetPrune() {
+		pruned = first.GetLabel()
+	}
+	return d.applyInParts(s.Context(), first.GetPart(), objs, pruned, send, func(ctx context.Context) ([]directory.Change, int64, []directory.Problem, error) {
 		return d.s.cfg.Directory.ApplyLabelled(ctx, objs, first.GetLabel(), first.GetPrune(), first.GetPart().GetDryRun())
 	})
 }

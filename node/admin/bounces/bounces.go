@@ -36,6 +36,23 @@ func Warning(ctx context.Context, before, after []*directory.Object, list Lister
 	return f.warning(), nil
 }
 
+// Affects reports whether a change can take a route away from outbound mail.
+func Affects(ch directory.Change) bool {
+	return ch.Before != ch.After && (AffectedBy(ch.Before) || AffectedBy(ch.After))
+}
+
+// After returns the objects that the changes of a dry run lead to, without recipients.
+func After(before []*directory.Object, changes []directory.Change) (after []*directory.Object) {
+	changed := map[directory.Key]bool{}
+	for _, ch := range changes {
+		changed[ch.Key()] = true
+		if ch.After != nil && ch.After.GetRecipient() == nil {
+			after = append(after, ch.After)
+		}
+	}
+	return append(after, slices.DeleteFunc(slices.Clone(before), func(o *directory.Object) bool { return changed[directory.KeyOf(o)] })...)
+}
+
 // forecast is the result of reading the queues.
 type forecast struct {
 	// messages is a set, because a message is listed once for each of its destinations.
