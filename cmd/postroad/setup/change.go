@@ -33,6 +33,8 @@ type change struct {
 	typed Answers
 	// review is nil in a container.
 	review *review
+	// preview sees the changes before they are made. It may be nil.
+	preview func([]directory.Change)
 	// dryRun stops the change before it writes anything.
 	dryRun bool
 }
@@ -106,6 +108,9 @@ func (c *change) check(ctx context.Context, p plan, next Answers) error {
 		if err != nil {
 			return err
 		}
+		if c.preview != nil {
+			c.preview(changes)
+		}
 		for _, ch := range changes {
 			if ch.After.GetSmtpConnector() != nil {
 				connector = ch.After
@@ -130,6 +135,9 @@ func (c *change) commit(ctx context.Context, p plan, next Answers) (changes []di
 		return nil, err
 	}
 	next = next.withoutSecrets()
+	if to := c.progress.Init.ChannelTo; to != "" && next.ChannelTo == "" {
+		c.progress.RemovedChannelTo = to
+	}
 	if !p.isEmpty() {
 		c.progress.Pending = &next
 		if err := c.host.writeProgress(*c.progress); err != nil {

@@ -112,9 +112,22 @@ func (c *change) typedRemovals(ctx context.Context, now Answers) ([]*directoryv1
 	return slices.DeleteFunc(stored, func(o *directoryv1.Object) bool {
 		name := o.GetMetadata().GetName()
 		isRule := rule && o.GetMailRule() != nil && name == senderRule
-		isChannel := channel && o.GetChannel() != nil && name == written(o, "type") // init names a channel after its type.
+		isChannel := channel && o.GetChannel() != nil && c.madeChannel(o)
 		return !isRule && !isChannel
 	}), err
+}
+
+// madeChannel reports whether the flags made a channel. It is then named after its type, and has their address or their copy of the URL.
+func (c *change) madeChannel(o *directoryv1.Object) bool {
+	a := Answers{Channel: written(o, "type")}
+	if o.GetMetadata().GetName() != a.Channel {
+		return false
+	}
+	if a.Channel == channelMail {
+		return slices.Equal(o.GetChannel().GetTo(), []string{c.progress.RemovedChannelTo})
+	}
+	file := o.GetChannel().GetUrlFile()
+	return file == c.host.etc(a.channelCopy()) || file == c.host.etc(a.asLater().channelCopy())
 }
 
 // withTypedNetworks makes typed relay networks the whole list. A network that the merge has kept would go on relaying unnoticed.

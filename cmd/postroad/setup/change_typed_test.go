@@ -2,7 +2,10 @@ package setup
 
 import (
 	"errors"
+	"strings"
 	"testing"
+
+	"github.com/postroad/postroad/store/directory/document"
 )
 
 func TestATypedFlagTakesEffectOrFails(t *testing.T) {
@@ -41,9 +44,11 @@ func TestATypedFlagTakesEffectOrFails(t *testing.T) {
 
 func TestATypedNoneRemovesWhatAnUndoHasRestored(t *testing.T) {
 	f, m := freshRelay(t, newContainer(t), onRelay(Answers{SmartHost: "192.0.2.1", Sender: devices, Channel: channelMail, ChannelTo: "it@example.net"}))
-	last := f.progress.Init
-	last.Sender, last.Channel, last.ChannelTo = "", "", ""
+	before := m.objects
 	ch := change{host: f.host, store: m, progress: &f.progress, typed: Answers{Sender: none, Channel: none}}
+	_, err := ch.follow(t.Context(), ch.typed)
+	noError(t, err)
+	m.objects = before
 	if _, err := ch.follow(t.Context(), ch.typed); err == nil {
 		t.Error("without --overwrite, the change reports success")
 	}
@@ -52,5 +57,23 @@ func TestATypedNoneRemovesWhatAnUndoHasRestored(t *testing.T) {
 	noError(t, err)
 	if left := m.field("MailRule", senderRule, "match") + m.field("Channel", channelMail, "type"); left != "" {
 		t.Errorf("after %v, %q is left", changes, left)
+	}
+}
+
+func TestATypedNoneKeepsHandMadeChannels(t *testing.T) {
+	f, m := gmailRelay(t)
+	objs, err := document.DecodeYAML(strings.NewReader(`[{kind: Channel, name: mail, spec: {type: mail, to: [it@example.net]}},
+{kind: Channel, name: slack, spec: {type: slack, urlFile: /etc/slack.url}},
+{kind: Channel, name: teams, spec: {type: teams, urlFile: `+f.host.etc(channelFile)+`}}]`), "test")
+	noError(t, err)
+	_, err = m.ApplyAndDelete(t.Context(), objs, nil, false)
+	noError(t, err)
+	ch := change{host: f.host, store: m, progress: &f.progress, typed: Answers{Channel: none}, overwrite: true}
+	_, err = ch.follow(t.Context(), ch.typed)
+	noError(t, err)
+	for name, want := range map[string]string{"mail": "mail", "slack": "slack", "teams": ""} {
+		if got := m.field("Channel", name, "type"); got != want {
+			t.Errorf("Channel/%s has the type %q, want %q", name, got, want)
+		}
 	}
 }

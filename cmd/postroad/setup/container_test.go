@@ -147,7 +147,10 @@ func (*recorder) Read(context.Context, string, int64, func([]*directoryv1.Object
 	return 0, nil
 }
 
-func (r *recorder) ApplyLabelled(_ context.Context, objs []*directoryv1.Object, _ string, _, _ bool) ([]directory.Change, int64, []directory.Problem, error) {
+func (r *recorder) ApplyLabelled(_ context.Context, objs []*directoryv1.Object, _ string, _, dryRun bool) ([]directory.Change, int64, []directory.Problem, error) {
+	if dryRun {
+		return nil, 0, nil, nil
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.away {

@@ -28,6 +28,7 @@ type store interface {
 	Apply(ctx context.Context, objs []*directoryv1.Object, dryRun bool) ([]directory.Change, int64, []directory.Problem, error)
 	ApplyLabelled(ctx context.Context, objs []*directoryv1.Object, label string, prune, dryRun bool) ([]directory.Change, int64, []directory.Problem, error)
 	ApplyAndDelete(ctx context.Context, objs, unwanted []*directoryv1.Object, dryRun bool) ([]directory.Change, error)
+	History(ctx context.Context, key directory.Key) (directory.History, error)
 	Close() error
 }
 
@@ -40,9 +41,13 @@ type follower struct {
 	given Answers
 	// open connects to etcd as the first administrator.
 	open func(context.Context) (store, error)
+	node NodeDialer
 	// afterRenewal runs when a secret was replaced under the running node. It may be nil.
 	afterRenewal func(context.Context)
 }
+
+// initCommand names the changes of the flags in the log and in histories.
+const initCommand = "postroad init"
 
 // flagsSource names the flags in reports.
 const flagsSource = "The changed flags"
@@ -128,7 +133,9 @@ func (f *follower) followFlags(ctx context.Context) bool {
 	err = cmp.Or(err, refused)
 	if err == nil && (next.withoutSecrets() != now || f.progress.Pending != nil) {
 		err = f.with(ctx, func(d store) error {
-			changes, err := (&change{host: h, store: d, progress: &f.progress, command: "postroad init"}).follow(ctx, f.given)
+			c := &change{host: h, store: d, progress: &f.progress, command: initCommand}
+			c.preview = func(changes []directory.Change) { h.printWarnings(BounceWarnings(ctx, d, changes, f.node)) }
+			changes, err := c.follow(ctx, f.given)
 			h.printWarnings(patchWarnings(ctx, d, changes))
 			h.adviseOfCopies(ctx, d, newCopies(changes))
 			return err

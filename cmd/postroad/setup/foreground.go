@@ -6,6 +6,8 @@ import (
 	"errors"
 	"path/filepath"
 
+	"google.golang.org/grpc"
+
 	"github.com/postroad/postroad/internal/container"
 )
 
@@ -34,6 +36,7 @@ func (f *founder) stay(ctx context.Context, l launcher, p progress, given Answer
 	}
 	a := *p.Init
 	follow := &follower{host: f.Host, progress: p, afterRenewal: f.ctl.retryConnector,
+		node: func() (*grpc.ClientConn, error) { return f.dialNode(a, a.Server) },
 		open: func(ctx context.Context) (store, error) { return f.openAsAdministrator(ctx, a) }}
 	if f.inImage {
 		follow.given = given

@@ -426,7 +426,7 @@ func (f *founder) load(ctx context.Context, l launcher, a Answers, admin context
 			Spec:     &directoryv1.Object_Account{Account: &directoryv1.Account{Password: strings.TrimSpace(string(password))}},
 		})
 	}
-	ctx = context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: a.Admin, Command: "postroad init"})
+	ctx = context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: a.Admin, Command: initCommand})
 	d, err := f.connect(ctx, a, admin)
 	if err != nil {
 		return err

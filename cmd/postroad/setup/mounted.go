@@ -108,8 +108,19 @@ func (f *follower) fileObjects(ctx context.Context, d store, files *document.Sna
 			s.Stored = append(s.Stored, stored)
 		}
 	}
+	want := f.progress.Init.Wanted(s)
+	for _, stored := range s.Stored {
+		if stored.GetOrganization() == nil {
+			continue
+		}
+		history, err := d.History(ctx, directory.KeyOf(stored))
+		if err != nil {
+			return nil, err
+		}
+		keepPatches("", specLike(counterpart(want, stored), stored), specLike(stored, stored), s.Written, history.Patched(stored, initCommand))
+	}
 	// The other basic objects may have patches, so only a changed flag writes them.
-	return slices.DeleteFunc(f.progress.Init.Wanted(s), func(o *directoryv1.Object) bool {
+	return slices.DeleteFunc(want, func(o *directoryv1.Object) bool {
 		return !isMounted(o) && !isMounted(counterpart(s.Stored, o))
 	}), nil
 }
@@ -128,7 +139,13 @@ func (f *follower) applyFile(ctx context.Context, d store, files *document.Snaps
 	if err != nil {
 		return err
 	}
-	changes, _, warnings, err := d.ApplyLabelled(f.asMounted(ctx, h.File, len(want)), want, directory.MountedLabel, true, false)
+	ctx = f.asMounted(ctx, h.File, len(want))
+	preview, _, _, err := d.ApplyLabelled(ctx, want, directory.MountedLabel, true, true)
+	if err != nil {
+		return err
+	}
+	h.printWarnings(BounceWarnings(ctx, d, preview, f.node))
+	changes, _, warnings, err := d.ApplyLabelled(ctx, want, directory.MountedLabel, true, false)
 	if err != nil {
 		return err
 	}

@@ -28,6 +28,8 @@ type progress struct {
 	Pending *Answers `json:"pending,omitempty"`
 	// First are the answers before `postroad reconfigure` first changed them. A supervisor goes on starting init with their flags.
 	First *Answers `json:"first,omitempty"`
+	// RemovedChannelTo is the address of the mail channel that the flags last removed, and that an undo may bring back.
+	RemovedChannelTo string `json:"removedChannelTo,omitempty"`
 	// File is the organisation file that the first host follows, or NoFile.
 	File string `json:"file,omitempty"`
 	// Token is a hash, by which a later run recognises the token that was used.

@@ -122,7 +122,7 @@ func (r *reconfigurer) followFlags(ctx context.Context, given Answers) (err erro
 	}
 	given.restatesProvider = given.ProviderSecretFile != ""
 	r.progress.First = cmp.Or(r.progress.First, &now)
-	conn, err := r.dialNode(now)
+	conn, err := r.dialNode(now, r.progress.Server)
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ type review struct {
 }
 
 // dialNode connects to the node of this host, and signs each call as the first administrator.
-func (r *reconfigurer) dialNode(a Answers) (*grpc.ClientConn, error) {
+func (h *Host) dialNode(a Answers, server string) (*grpc.ClientConn, error) {
 	admin, err := renewContext(a, time.Now())
 	if admin == nil {
 		return nil, err
@@ -43,8 +43,8 @@ func (r *reconfigurer) dialNode(a Answers) (*grpc.ClientConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return grpc.NewClient("unix:"+r.socket(),
-		append(client.Signing(id, r.progress.Server), grpc.WithNoProxy(), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
+	return grpc.NewClient("unix:"+h.socket(),
+		append(client.Signing(id, server), grpc.WithNoProxy(), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 }
 
 // show prints the warnings, the diff and the route preview of a plan. It refuses a plan that would bounce queued mail.

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"
 )
 
@@ -68,6 +69,30 @@ func fillIn(own, basic, stored protoreflect.Message, written document.WrittenFie
 			own.Set(fd, value)
 		case block != nil:
 			fillIn(own.Mutable(fd).Message(), value.Message(), stored.Get(fd).Message(), block)
+		}
+	}
+}
+
+// keepPatches gives the fields that are not written their stored values, if a person has set those.
+func keepPatches(path string, own, stored protoreflect.Message, written document.WrittenFields, patched func(field string) bool) {
+	fields := own.Descriptor().Fields()
+	for i := range fields.Len() {
+		fd := fields.Get(i)
+		field := directory.FieldPath(path, fd.JSONName())
+		switch block, isWritten := written[fd.Name()]; {
+		case isWritten && block == nil:
+		case directory.IsBlock(fd) && !fd.IsList() && stored.Has(fd):
+			wanted := own.Has(fd) || patched(field)
+			inner := own.Mutable(fd).Message()
+			keepPatches(field, inner, stored.Get(fd).Message(), block, patched)
+			if !wanted && proto.Size(inner.Interface()) == 0 {
+				own.Clear(fd)
+			}
+		case isWritten || !patched(field):
+		case stored.Has(fd):
+			own.Set(fd, stored.Get(fd))
+		default:
+			own.Clear(fd)
 		}
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/postroad/postroad/cmd/postroad/setup"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -102,27 +104,50 @@ func (r release) byValues(ctx context.Context, objects int, reason string) conte
 // store applies the values, deletes the objects that have left them, and logs the warnings. stored are those of [storedObjects].
 // It returns the digests for the roster.
 func (s *steward) store(ctx context.Context, d *etcd.Directory, stored []*directoryv1.Object, dryRun bool) ([]string, error) {
-	digests, unchanged, err := s.compareValues(ctx)
+	p, err := s.planValues(ctx, d, stored)
 	if err != nil {
 		return nil, err
 	}
-	objs, err := s.values.objects(ctx, s.release, s.charter.organization, stored...)
+	objs := slices.Concat(p.attached, p.patched)
+	ctx = s.byValues(ctx, len(objs), "the values of the chart")
+	changes, _, warnings, err := d.ApplyLabelled(ctx, objs, directory.MountedLabel, true, true)
 	if err != nil {
 		return nil, err
 	}
-	objs, patched, err := withoutPatched(ctx, d, objs, unchanged)
-	if err != nil {
-		return nil, err
+	var node setup.NodeDialer
+	if !dryRun && s.admin != nil { // The hook has no node.
+		node = func() (*grpc.ClientConn, error) { return dialNode(s.adminAddress(s.self), s.admin) }
 	}
-	changes, _, warnings, err := d.ApplyLabelled(s.byValues(ctx, len(objs), "the values of the chart"), objs, directory.MountedLabel, true, dryRun)
-	if err != nil {
-		return nil, err
-	}
+	warnings = append(warnings, setup.BounceWarnings(ctx, d, changes, node)...)
 	if !dryRun {
+		if err := p.write(ctx, d, changes); err != nil {
+			return nil, err
+		}
 		s.sayChanges(changes)
 	}
-	s.sayWarnings(append(patched, setup.ApplyWarnings(ctx, d, changes, warnings)...))
-	return digests, nil
+	s.sayWarnings(append(p.warnings, setup.ApplyWarnings(ctx, d, changes, warnings)...))
+	return p.digests, nil
+}
+
+// write makes the changes of a dry run together. Patched objects must stay without the label, so with them a plain
+// apply makes the changes, and the labelled apply only releases these objects from the ConfigMap again.
+func (p valuesPlan) write(ctx context.Context, d *etcd.Directory, changes []directory.Change) error {
+	if len(p.patched) > 0 {
+		var pruned []*directoryv1.Object
+		for _, ch := range changes {
+			if ch.After == nil && ch.Before.GetRecipient() == nil { // Only the labelled apply can prune recipients.
+				pruned = append(pruned, ch.Before)
+			}
+		}
+		for _, o := range p.attached {
+			o.Metadata.Label = directory.MountedLabel
+		}
+		if _, err := d.ApplyAndDelete(ctx, slices.Concat(p.attached, p.patched), pruned, false); err != nil {
+			return err
+		}
+	}
+	_, _, _, err := d.ApplyLabelled(ctx, p.attached, directory.MountedLabel, true, false)
+	return err
 }
 
 func (s *steward) sayWarnings(warnings []directory.Problem) {

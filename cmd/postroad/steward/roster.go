@@ -18,7 +18,7 @@ type roster struct {
 	// Applied is the digest of the ConfigMap that etcd has.
 	Applied string `json:"applied,omitempty"`
 	Turn    turn   `json:"turn,omitzero"`
-	// Objects has the sorted digests of the objects of the values that were last applied.
+	// Objects has the [fieldDigests] of the values that were last applied.
 	Objects []string `json:"objects,omitempty"`
 	// Losses are the latest ones, the oldest first.
 	Losses []loss `json:"losses,omitempty"`

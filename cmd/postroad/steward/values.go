@@ -101,7 +101,7 @@ func (v values) objects(ctx context.Context, r release, organization string, sto
 		return nil, fmt.Errorf("objects: the Organization is called %s, and not %s", organizationIn(basic), name)
 	}
 	all := a.Wanted(setup.Sources{Basic: basic, Own: own, Written: document.OrganizationFields([]byte(v.own)), Stored: stored})
-	return all, errors.Join(directory.CheckRequest(all), checkSignIns(all, stored))
+	return all, directory.CheckRequest(all)
 }
 
 func (v values) answers(r release, organization string) *setup.Answers {

@@ -17,7 +17,11 @@ func valuesWith(settings, own string) values {
 
 // after returns the objects of values that follow the stored ones.
 func after(t *testing.T, stored []*directoryv1.Object, settings, own string) ([]*directoryv1.Object, error) {
-	return valuesWith(settings, own).objects(t.Context(), release{name: "relay", namespace: "mail"}, "", stored...)
+	objs, err := valuesWith(settings, own).objects(t.Context(), release{name: "relay", namespace: "mail"}, "", stored...)
+	if err != nil {
+		return nil, err
+	}
+	return objs, checkSignIns(objs, stored)
 }
 
 func TestAnotherSignInNeedsAnotherFile(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"html"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
@@ -26,6 +27,7 @@ import (
 
 	"github.com/postroad/postroad/test/e2e/harness"
 	"github.com/postroad/postroad/test/e2e/wan"
+	"github.com/postroad/postroad/test/standin"
 )
 
 // These tests send one table of changes through every way to change the configuration. They are in
@@ -54,9 +56,18 @@ const (
 	deviceTop    = "kind: Device\nname: scanner\nspec:\n  addresses:\n    - "
 	foldedDevice = deviceTop + "10.201.0.44\n     - 10.250.0.9\n"
 	foldedLine   = "line 6: Device/scanner: addresses[0]: two lines are joined into the range 10.201.0.44-10.250.0.9"
-	initRelay    = "sudo postroad init --foreground --type relay --domain example.test --hostname relay.example.test --admin ada --smart-host 127.0.0.1:2525"
+	initRelay    = "sudo postroad init --foreground --type relay --domain example.test --hostname relay.example.test --admin ada"
+	deadHost     = "127.0.0.1:2525"
 	setUp        = "The host is set up."
 )
+
+// hveValues change to a provider that accepts no mail for outside recipients.
+func hveValues(secretFile string) object {
+	return object{"smartHost": "", "provider": "microsoft365-hve", "sender": "devices@example.com", "providerTenant": standin.Tenant,
+		"providerClientId": standin.ClientID, "providerSecretFile": secretFile}
+}
+
+const bouncesOne = "this change bounces 1 queued message"
 
 func (c riskyChange) yaml() string {
 	if c.device != "" {
@@ -103,7 +114,7 @@ func TestReviewOfAContainersVariables(t *testing.T) {
 
 func TestReviewOfCommandsAndConsole(t *testing.T) {
 	m := newRelay(t)
-	awaitOutput(startInit(t, m, m.Command(initRelay+" --address "+m.Addr.String())), 0, setUp)
+	awaitOutput(startInit(t, m, m.Command(initRelay+" --smart-host "+deadHost+" --address "+m.Addr.String())), 0, setUp)
 	says := func(stdin, line string, code int, parts ...string) {
 		t.Helper()
 		if err := m.Run(t, stdin, line).Says(code, parts...); err != nil {
@@ -156,6 +167,65 @@ func TestReviewOfTheHook(t *testing.T) {
 		c.write(folder+"new/objects.yaml", objects)
 		harness.Must(t, c.exec(0, "postroad", "steward", "check").Says(0, change.review...))
 	}
+
+	c.smartHostDown.Store(true)
+	c.setValues(nil)
+	c.await(func() error { return c.offer(0) })
+	c.awaitCtl([]string{"queue", "list"}, 0, "SMTP:")
+	c.write("secrets/entra/value", "Correct-Horse-7")
+	hve := hveValues("/run/secrets/postroad/entra/value")
+	var settings object
+	harness.Must(t, json.Unmarshal([]byte(installed), &settings))
+	maps.Copy(settings, hve)
+	text, err := json.Marshal(settings)
+	harness.Must(t, err)
+	c.write(folder+"new/settings.yaml", string(text))
+	harness.Must(t, c.exec(0, "postroad", "steward", "check").Says(0, "this change may bounce queued mail"))
+	c.setValues(hve)
+	awaitOutput(c.pods[0].steward, 0, bouncesOne)
+}
+
+func TestReviewOfAContainersProvider(t *testing.T) {
+	m := newRelay(t)
+	p := startContainer(t, m, "POSTROAD_RELAY_NETWORKS=127.0.0.1")
+	awaitOutput(p, 0, setUp)
+	queueOutsideMail(t, m)
+	p.Stop()
+	m.Write(t, "/srv/hve.secret", "Correct-Horse-7")
+	p = startContainer(t, m, "POSTROAD_SMART_HOST=none", "POSTROAD_PROVIDER=microsoft365-hve", "POSTROAD_SENDER=devices@example.test",
+		"POSTROAD_PROVIDER_TENANT="+standin.Tenant, "POSTROAD_PROVIDER_CLIENT_ID="+standin.ClientID, "POSTROAD_PROVIDER_SECRET_FILE=/srv/hve.secret")
+	awaitOutput(p, 0, bouncesOne)
+}
+
+func TestReviewOfARemovedConnector(t *testing.T) {
+	m := newRelay(t)
+	awaitOutput(startInit(t, m, m.Command(initRelay+" --smart-host "+deadHost+" --relay-networks 127.0.0.1 --address "+m.Addr.String())), 0, setUp)
+	const (
+		apply     = "postroadctl apply --label extra -f -"
+		connector = "{kind: SMTPConnector, name: outside, spec: {routingGroup: office, addressSpaces: ['SMTP:*'], smartHosts: ['[127.0.0.1]:2525']}}"
+	)
+	for _, patch := range []string{"VirtualServer mx connectorsOnly=true", "VirtualServer submission connectorsOnly=true",
+		"SMTPConnector internet addressSpaces=SMTP:example.test"} {
+		m.Run(t, "", "postroadctl patch "+patch).OK(t)
+	}
+	m.Run(t, connector, apply).OK(t)
+	revision := regexp.MustCompile(`(?m)^\d+`).FindString(m.Run(t, "", "postroadctl directory log").OK(t).Stdout)
+	queueOutsideMail(t, m)
+	harness.Shows(t, time.Minute, func() string { return m.Run(t, "", "postroadctl queue list").Stdout }, "SMTP:")
+	harness.Must(t, errors.Join(
+		m.Run(t, connector, apply+" --prune --dry-run").Says(0, "!bounce"),
+		m.Run(t, deviceTop+"10.0.0.1", apply+" --dry-run").Says(0, "!bounce"),
+		m.Run(t, deviceTop+"10.0.0.1", apply+" --prune --dry-run").Says(0, bouncesOne),
+		m.Run(t, "", "postroadctl delete SMTPConnector outside --dry-run").Says(0, bouncesOne),
+		m.Run(t, "", "postroadctl directory undo "+revision).Says(0, bouncesOne)))
+}
+
+func queueOutsideMail(t *testing.T, m *harness.Machine) {
+	var err error
+	m.Visit(t, func() {
+		err = harness.SendLetter(t, "127.0.0.1:25", "shop@example.test", "1@example.test", "Hello.", recipient)
+	})
+	harness.Must(t, err)
 }
 
 func newRelay(t *testing.T) *harness.Machine {
@@ -168,7 +238,7 @@ func startContainer(t *testing.T, m *harness.Machine, variables ...string) *harn
 	volume := m.Path("/var/lib/postroad")
 	harness.Must(t, errors.Join(os.RemoveAll(m.Path("/etc/postroad")), os.MkdirAll(volume, 0o755), os.Chown(volume, harness.NodeUser, harness.NodeUser)))
 	cmd := m.Command(initRelay)
-	cmd.Env = append(variables, "PATH=/usr/bin", "HOME=/", "POSTROAD_CONTAINER=true")
+	cmd.Env = append([]string{"PATH=/usr/bin", "HOME=/", "POSTROAD_CONTAINER=true", "POSTROAD_SMART_HOST=" + deadHost}, variables...)
 	cmd.SysProcAttr.Credential = &syscall.Credential{Uid: harness.NodeUser, Gid: harness.NodeUser}
 	cmd.SysProcAttr.AmbientCaps = []uintptr{unix.CAP_NET_BIND_SERVICE}
 	return startInit(t, m, cmd)

@@ -20,6 +20,7 @@ func cases() map[string][]step {
 		lost     = org + "secondCopy.insideOnly= failedMail= postmaster= authservId="
 		lan      = "10.1.0.0/16"
 		narrowed = "VirtualServer mx relay.networks=[10.1.1.0/24]"
+		tuned    = org + "secondCopy.mode=require secondCopy.insideOnly= postmaster=it@example.com maxRecipients=700 "
 		public   = "{kind: Device, name: scanner, spec: {addresses: [11.1.0.7]}}"
 	)
 	spec := func(fields string) string { return "{kind: Organization, name: example, spec: {" + fields + "}}" }
@@ -44,6 +45,14 @@ func cases() map[string][]step {
 			{networks: "10.1.1.0/24", want: narrowed, objects: size, quiet: true},
 			{networks: "10.2.0.0/16", want: "VirtualServer mx relay.networks=[10.2.0.0/16]"},
 		},
+		"a patch of the Organization outlives a size": {
+			{},
+			{patch: tuned, objects: size, want: tuned + "maxMessageSize=60MiB"},
+			{want: tuned + "maxMessageSize=50MiB"},
+			{objects: spec("postmaster: bob@example.com"), want: org + "postmaster=bob@example.com secondCopy.mode=require"},
+		},
+		"a lost route": {{}, {warns: "may bounce queued mail", objects: "{kind: SMTPConnector, name: internet, spec: {routingGroup: office, " +
+			"smartHosts: ['[192.0.2.1]'], addressSpaces: ['SMTP:*'], restrictions: {maxMessageSize: 1MiB}}}"}},
 		"networks at the first start":        {{networks: "172.16.0.0/8", warns: "lets 172.0.0.0/8"}},
 		"more and fewer networks":            {{networks: lan}, {networks: lan + ",172.16.0.0/8", warns: "lets 172.0.0.0/8"}, {networks: lan, quiet: true}},
 		"a public device at the first start": {{objects: public, warns: "public"}},
