@@ -45,7 +45,7 @@ func (w *writer) accept(msgs []Incoming, commit func(*pebble.Batch) error) error
 	if err != nil {
 		return err
 	}
-	if err := commit(batch); err != nil {
+	if err := w.store.shared.accept(batch, commit); err != nil {
 		w.messages.lockAll(set)
 		w.messages.forget(msgs)
 		w.messages.unlockAll(set)

@@ -1,6 +1,11 @@
 package spool
 
-import "github.com/cockroachdb/pebble/v2"
+import (
+	"context"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+)
 
 // writer accepts, plans, settles, quarantines and removes messages. Each call is one batch: all
 // or nothing.
@@ -33,6 +38,8 @@ type change struct {
 	orphaned bool // the change may leave a body without a message
 	// dropped holds the messages whose body references this change deletes. It is non-nil while messages.references is locked.
 	dropped map[ID]struct{}
+	// shareFor is how long the change may wait for the sync of an accept.
+	shareFor time.Duration
 }
 
 func (w *writer) newChange(size int) *change {
@@ -59,7 +66,7 @@ func (c *change) run(build func() error) error {
 		err = c.posts.write(c.batch, c.touched[0])
 	}
 	if err == nil {
-		err = w.store.apply(c.batch)
+		err = c.apply()
 	}
 	if c.dropped != nil {
 		w.messages.references.Unlock()
@@ -79,8 +86,24 @@ func (c *change) run(build func() error) error {
 	return nil
 }
 
+func (c *change) apply() error {
+	if c.shareFor == 0 {
+		return c.w.store.apply(c.batch)
+	}
+	return c.w.store.commitUnsynced(c.batch)
+}
+
+func (c *change) awaitSync() error {
+	if c.shareFor == 0 {
+		return c.w.store.wait(c.batch)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), c.shareFor)
+	defer cancel()
+	return c.w.store.shared.await(ctx)
+}
+
 func (c *change) wait() error {
-	if err := c.w.store.wait(c.batch); err != nil {
+	if err := c.awaitSync(); err != nil {
 		return err
 	}
 	c.w.bodies.released(c.files)

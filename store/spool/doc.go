@@ -21,6 +21,7 @@
 // [Spool] (spool.go, types.go) consists of these parts, each with its own state and lock:
 //
 //	store       store.go, failure.go, keys.go   reads and writes Pebble until it is closed or the disk fails
+//	sharedSync  shared_sync.go                  lets settlements and notes use the sync of the next accept
 //	messages    messages.go                     caches and locks messages
 //	writer      change.go, accept.go, plan.go,  changes messages, with one batch for each call
 //	            settle.go, delete.go, transfer.go, notes.go
@@ -128,7 +129,7 @@
 //  3. messages.references, or marks.mu
 //  4. Pebble's own locks
 //  5. scheduler.mu (the scheduler of compactions), which is released while Pebble is called
-//  6. all others: quarantine, counts, space, orphans, files of bodies. Nothing else is locked,
+//  6. all others: quarantine, counts, space, orphans, sharedSync, files of bodies. Nothing else is locked,
 //     and no disk is waited for, while one of these is held, except for space.mu, which is taken only with TryLock.
 //
 // A shard may stay locked for as long as the disk is full. Calls that only read therefore try the lock, and read from disk

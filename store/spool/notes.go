@@ -1,6 +1,7 @@
 package spool
 
 import (
+	"context"
 	"errors"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -32,6 +33,21 @@ func addNotes(batch *pebble.Batch, notes []Note) (err error) {
 
 // SetNotes durably writes and deletes notes, all or none. Errors: ErrFull, ErrFailed, ErrClosed.
 func (w *writer) SetNotes(notes ...Note) error { return w.Transfer(Transfer{Notes: notes}) }
+
+// SetNotesLazily is like SetNotes, but waits for the sync of the next accepted message. It syncs by itself when ctx ends.
+func (w *writer) SetNotesLazily(ctx context.Context, notes ...Note) error {
+	if err := w.space.admitChange(); err != nil {
+		return err
+	}
+	batch := w.store.db.NewBatch()
+	if err := addNotes(batch, notes); err != nil {
+		return err
+	}
+	if err := w.store.commitUnsynced(batch); err != nil {
+		return err
+	}
+	return w.store.shared.await(ctx)
+}
 
 // Note returns the value of a note, or nil if there is none. Errors: ErrCorrupt, ErrUnreadable.
 func (l *lists) Note(key string) ([]byte, error) {

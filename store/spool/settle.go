@@ -30,6 +30,7 @@ func (w *writer) Settle(list ...Settlement) (finished []bool, err error) {
 		}
 	}
 	c := w.newChange(size)
+	c.shareFor = w.store.shared.settleWait()
 	for i := range list {
 		c.lock |= 1<<shardOf(list[i].ID) | shardsOf(list[i].Reports)
 	}

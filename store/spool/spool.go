@@ -89,6 +89,7 @@ func newSpool(dir string, o Options) *Spool {
 		o.FS = vfs.Default
 	}
 	store := &store{health: health{log: o.Logger, failed: make(chan struct{})}, faults: o.Faults, readOnly: o.ReadOnly}
+	store.shared.store = store
 	compactor := newCompactor(store, &suspects{store: store, dir: dir})
 	probeFile := o.FS.PathJoin(dir, "probe")
 	if o.ReadOnly {

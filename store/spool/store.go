@@ -18,7 +18,8 @@ type store struct {
 	readOnly bool
 	closed   atomic.Bool
 	// pins is read-locked by background jobs and snapshots, so that Close waits for them.
-	pins sync.RWMutex
+	pins   sync.RWMutex
+	shared sharedSync
 }
 
 // commitSynced makes a batch durable. Concurrent calls share a sync.

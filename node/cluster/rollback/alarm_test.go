@@ -1,6 +1,7 @@
 package rollback
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
@@ -23,6 +24,10 @@ func (s *emptySpool) SetNotes(notes ...spool.Note) error {
 		s.written = append(s.written, n.Key)
 	}
 	return nil
+}
+
+func (s *emptySpool) SetNotesLazily(_ context.Context, notes ...spool.Note) error {
+	return s.SetNotes(notes...)
 }
 
 // A keeper forgets its proof once it is answered, so a crash before the next checkpoint would end the alarm.

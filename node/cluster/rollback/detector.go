@@ -37,6 +37,9 @@ const (
 // repairMargin allows for a witness whose clock is ahead, when a checkpoint is compared with the time of a repair.
 const repairMargin = time.Minute
 
+// checkpointEvery is also how long a checkpoint waits to share the sync of new mail.
+const checkpointEvery = time.Second
+
 // Spool is the part of *spool.Spool that a Detector needs.
 type Spool interface {
 	Healed() time.Time
@@ -44,6 +47,7 @@ type Spool interface {
 	Ledger() spool.Ledger
 	ScanNotes(prefix, from string, f func(spool.Note) bool) error
 	SetNotes(...spool.Note) error
+	SetNotesLazily(context.Context, ...spool.Note) error
 }
 
 // totals count messages by the ledger.
@@ -126,27 +130,34 @@ func jsonNote(key string, value any) spool.Note {
 
 // Run writes checkpoints until ctx ends, and a last one then.
 func (d *Detector) Run(ctx context.Context) error {
-	pace.NowAndEvery(ctx, time.Second, d.save)
+	pace.NowAndEvery(ctx, checkpointEvery, func() { d.saveWithin(ctx, checkpointEvery) })
 	d.save()
 	return nil
 }
 
-// save writes what has changed. The spool itself reports a full or failed disk, and the next call tries again.
-func (d *Detector) save() {
+func (d *Detector) save() { d.saveWithin(context.Background(), 0) }
+
+// saveWithin writes what has changed. The spool itself reports a full or failed disk, and the next call tries again.
+func (d *Detector) saveWithin(ctx context.Context, wait time.Duration) {
 	d.writing.Lock()
 	defer d.writing.Unlock()
 	d.saveLoss()
-	d.saveCheckpoint()
+	d.saveCheckpoint(ctx, wait)
 }
 
-func (d *Detector) saveCheckpoint() {
+func (d *Detector) saveCheckpoint(ctx context.Context, wait time.Duration) {
 	now := totalsOf(d.spool.Ledger())
 	d.mu.Lock()
 	moved := now != d.noted
 	run := d.run
 	number := d.passed[run] + 1
 	d.mu.Unlock()
-	if !moved || d.spool.SetNotes(runNote(run, number), jsonNote(noteTotals, now)) != nil {
+	if !moved {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	if d.spool.SetNotesLazily(ctx, runNote(run, number), jsonNote(noteTotals, now)) != nil {
 		return
 	}
 	own, _ := d.spool.Identity()

@@ -160,7 +160,7 @@ func (d *Disk) vital(name string) bool {
 		return true
 	}
 	base := d.FS.PathBase(name)
-	return strings.HasSuffix(base, ".log") || strings.HasPrefix(base, "MANIFEST") || strings.HasPrefix(base, "marker.") || base == d.o.Folder
+	return isLog(base) || strings.HasPrefix(base, "MANIFEST") || strings.HasPrefix(base, "marker.") || base == d.o.Folder
 }
 
 // result returns err, unless it is an error on a vital file: then it calls Options.Failed and blocks forever.
@@ -210,6 +210,9 @@ func (d *Disk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 		d.phase.CompareAndSwap(opening, openingJobs)
 	}
 	f, err := d.file(name, func() (vfs.File, error) { return d.FS.Create(name, c) })
+	if err == nil && isLog(name) {
+		return &logFile{File: f}, nil
+	}
 	if err != nil || !IsTable(name) {
 		return f, err
 	}
