@@ -38,11 +38,16 @@ func withoutPruned(all, applied []*directory.Object, label string) []*directory.
 	})
 }
 
-// bouncesOfUndo warns of the queued mail that an undo would bounce.
-func (s *Server) bouncesOfUndo(ctx context.Context, revision int64, force bool) []directory.Problem {
-	changes, _, err := s.cfg.Directory.Undo(ctx, revision, force, true)
-	if err != nil || !slices.ContainsFunc(changes, bounces.Affects) { // The undo reports the error.
+// bouncesOfUndo warns of the queued mail that an undo would bounce. It reads the log, because in a strict
+// organisation a dry run would forward the signed request, and so make the real change.
+func (s *Server) bouncesOfUndo(ctx context.Context, revision int64) []directory.Problem {
+	_, logged, err := s.cfg.Directory.Logged(ctx, revision)
+	if err != nil || !slices.ContainsFunc(logged, bounces.Affects) { // The undo reports the error.
 		return nil
+	}
+	var changes []directory.Change
+	for _, ch := range logged {
+		changes = append(changes, directory.Change{Before: ch.After, After: ch.Before})
 	}
 	before := s.cfg.Catalog.Configured()
 	return s.bounceWarnings(ctx, before, bounces.After(before, changes))
