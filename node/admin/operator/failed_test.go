@@ -11,7 +11,7 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
-	"github.com/postroad/postroad/node/outbound/failed"
+	failedmail "github.com/postroad/postroad/node/outbound/failed"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -38,7 +38,7 @@ func withFailedMail(t *testing.T) (p *Operator, ids []string) {
 			targets = append(targets, mail.Target{Address: a, Recipient: i, Destination: mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: a.Domain}})
 		}
 		outcomes := []mail.Outcome{mail.Fail(mail.StatusUnknownUser, "unknown"), mail.Fail(mail.StatusExpired, "too late")}
-		if _, err := p.stages.Failed.Keep(&failed.Message{Envelope: env, Targets: targets[:2], Outcomes: outcomes}, content); err != nil {
+		if _, err := p.stages.Failed.Keep(&failedmail.Message{Envelope: env, Targets: targets[:2], Outcomes: outcomes}, content); err != nil {
 			t.Fatal(err)
 		}
 		ids = append(ids, env.ID.String())
