@@ -1,7 +1,9 @@
 package deliver
 
 import (
+	"bufio"
 	"time"
+	"weak"
 )
 
 // These bound one wait for mail while replies are outstanding.
@@ -14,6 +16,8 @@ const (
 // should quit. A reply may end the session, but cannot interrupt Feed.Wait. So while replies are
 // outstanding, waitForMail waits in short steps that double in length.
 func (s *session) waitForMail() bool {
+	restore := s.peer.releaseBuffer()
+	defer restore()
 	piece := firstWait
 	for left := s.peer.limits.Idle; left > 0; {
 		healthy, expects := s.state()
@@ -38,4 +42,19 @@ func (s *session) waitForMail() bool {
 		}
 	}
 	return false
+}
+
+// releaseBuffer lets the garbage collector take an empty write buffer, because mail for many domains leaves hundreds of
+// connections idle. After a short wait, restore usually finds the same buffer. Nothing may be written in between.
+func (p *peer) releaseBuffer() (restore func()) {
+	if p.out.Buffered() > 0 {
+		return func() {}
+	}
+	released := weak.Make(p.out)
+	p.out = nil
+	return func() {
+		if p.out = released.Value(); p.out == nil {
+			p.out = bufio.NewWriterSize(p.wire, writeBuffer)
+		}
+	}
 }
