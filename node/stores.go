@@ -25,7 +25,7 @@ import (
 func (n *Node) openSpool(p *parts, o *observatory) (*spool.Spool, error) {
 	s, err := spool.Open(filepath.Join(n.cfg.Data, "spool"), spool.Options{
 		Logger: n.log.Named("spool"), MinFree: uint64(n.cfg.MinFree), Recipients: queue.Recipients, FS: n.deps.Disk, DiskTimeout: n.diskTimeout,
-	})
+	}.ForMemory(pressure.MemoryLimit()))
 	if err != nil {
 		return nil, err
 	}

@@ -166,5 +166,5 @@
 //
 // A spool uses at most four memtables (Options.MemTable each), a block cache of 32 MiB, a cache of up
 // to 131,072 recently used messages (about 200 octets each), one counter for each non-empty queue, and
-// one chunk for each body that is being written or read.
+// one chunk for each body that is being written or read. An annex has smaller caches; see also Options.ForMemory.
 package spool

@@ -173,7 +173,7 @@ func (f *folder) pebbleOptions() *pebble.Options {
 		MemTableSize:                memTable,
 		MemTableStopWritesThreshold: 4,
 		// Pebble charges memtables to the cache: the active one, and one that is being flushed or kept for reuse.
-		CacheSize:             32<<20 + 2*int64(memTable),
+		CacheSize:             int64(f.o.cacheSize(32<<20)) + 2*int64(memTable),
 		MaxOpenFiles:          1000,
 		L0CompactionThreshold: 16,
 		L0StopWritesThreshold: 64,

@@ -41,6 +41,7 @@ const (
 type shard struct {
 	sync.Mutex
 	known map[ID]*message
+	limit int
 }
 
 // messages caches and locks the state of messages.
@@ -51,10 +52,11 @@ type messages struct {
 	references sync.Mutex
 }
 
-func newMessages(s *store) *messages {
+func newMessages(s *store, perShard int) *messages {
 	ms := &messages{store: s}
 	for i := range ms.shards {
 		ms.shards[i].known = make(map[ID]*message)
+		ms.shards[i].limit = perShard
 	}
 	return ms
 }
@@ -64,7 +66,7 @@ func shardOf(id ID) int { return int(id[len(id)-1]) % shardCount }
 
 // remember caches m. The shard must be locked.
 func (h *shard) remember(id ID, m *message) {
-	if len(h.known) >= shardLimit {
+	if len(h.known) >= h.limit {
 		for old := range h.known { // evict any one; it can be read again
 			delete(h.known, old)
 			break

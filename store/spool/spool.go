@@ -38,6 +38,8 @@ type Options struct {
 	// octets (default 16 MiB, at least 2 MiB; up to four exist at once). Mail that
 	// is delivered while it is still there is never written to a table.
 	MemTable uint64
+	// SmallCaches cuts the caches of blocks and of messages to a quarter.
+	SmallCaches bool
 	// Recipients counts a message's remaining recipients from its plan and the tags of its entries, or from
 	// its envelope if plan is nil. If Recipients is nil, audits compare only the numbers of messages.
 	Recipients func(envelope, plan []byte, tags [][]byte) (int, error)
@@ -103,7 +105,7 @@ func newSpool(dir string, o Options) *Spool {
 		store:      store,
 		compactor:  compactor,
 		space:      newSpace(store, dir, o),
-		messages:   newMessages(store),
+		messages:   newMessages(store, o.cacheSize(shardLimit)),
 		quarantine: &quarantine{store: store},
 		ledger:     &ledger{store: store, recipients: o.Recipients},
 		marks:      newMarks(store),

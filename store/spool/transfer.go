@@ -11,6 +11,7 @@ func (f *folder) OpenAnnex(name string, verify bool) (*Spool, error) {
 	o := f.o
 	o.Logger = o.Logger.Named(name)
 	o.Recipients = nil
+	o.SmallCaches = true // second copies are seldom read
 	o.Verify = verify
 	return Open(f.store.disk.PathJoin(f.dir, name), o)
 }
