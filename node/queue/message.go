@@ -27,13 +27,14 @@ type cache struct {
 	ring    []mail.ID // IDs in order of insertion, from first to next, both modulo its length
 	first   int
 	next    int
+	reading map[mail.ID]chan struct{} // closed when the read from the spool ends
 }
 
 // cachedTargets bounds the recipients in memory, of some 250 octets each.
 const cachedTargets = 200_000
 
 func newCache(size int) *cache {
-	return &cache{by: make(map[mail.ID]*message, size), ring: make([]mail.ID, size)}
+	return &cache{by: make(map[mail.ID]*message, size), ring: make([]mail.ID, size), reading: map[mail.ID]chan struct{}{}}
 }
 
 func (c *cache) put(id mail.ID, m *message) {
@@ -57,23 +58,42 @@ func (c *cache) drop(id mail.ID) {
 	}
 }
 
-func (c *cache) get(id mail.ID) *message {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.by[id]
-}
-
 func (c *cache) remove(id mail.ID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.drop(id)
 }
 
-// load returns a planned message, from memory or from the spool.
-func (se *settler) load(id mail.ID) (*message, error) {
-	if m := se.cache.get(id); m != nil {
+// getOrClaim returns a cached message. If there is none, the caller reads it and then calls release, while other callers wait.
+// After a restart, each connection would otherwise decode and keep its own copy of a plan with thousands of recipients.
+func (c *cache) getOrClaim(id mail.ID) (m *message, release func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.reading[id] != nil {
+		done := c.reading[id]
+		c.mu.Unlock()
+		<-done
+		c.mu.Lock()
+	}
+	if m = c.by[id]; m != nil {
 		return m, nil
 	}
+	c.reading[id] = make(chan struct{})
+	return nil, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		close(c.reading[id])
+		delete(c.reading, id)
+	}
+}
+
+// load returns a planned message, from memory or from the spool.
+func (se *settler) load(id mail.ID) (*message, error) {
+	cached, release := se.cache.getOrClaim(id)
+	if cached != nil {
+		return cached, nil
+	}
+	defer release()
 	st, err := se.c.Store.Load(spool.ID(id))
 	if err != nil {
 		return nil, err

@@ -16,7 +16,7 @@ func TestCacheIsBounded(t *testing.T) {
 	id := func(n byte) mail.ID { return mail.ID{n} }
 	kept := func() (list []byte) {
 		for n := range byte(20) {
-			if c.get(id(n)) != nil {
+			if c.by[id(n)] != nil {
 				list = append(list, n)
 			}
 		}

@@ -22,7 +22,7 @@ func Progress(st spool.Stored) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &mail.Progress{Planned: true}
+	p := &mail.Progress{Planned: true, Parts: make([]mail.Part, 0, len(st.Entries))}
 	for _, e := range st.Entries {
 		key, err := ondisk.ParseName(e.Queue)
 		if err != nil {
@@ -36,6 +36,7 @@ func Progress(st spool.Stored) ([]byte, error) {
 		if part.Indexes, err = targetsOf(schedule.Ref{Tag: e.Tag}, len(m.targets)); err != nil {
 			return nil, err
 		}
+		part.Targets = make([]mail.Target, 0, len(part.Indexes))
 		for _, i := range part.Indexes {
 			t := m.targets[i]
 			if t.Destination.Connector != key.Destination.Connector {
