@@ -14,7 +14,6 @@ import (
 
 	"github.com/postroad/postroad/node/authority/trust"
 	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
-	"github.com/postroad/postroad/store/safefile"
 )
 
 // maxWitnessRecord bounds the record of one node.
@@ -52,6 +51,8 @@ func (w *witnessService) Recall(ctx context.Context, _ *changev1.RecallRequest) 
 	if err != nil {
 		return nil, err
 	}
+	w.writing.Lock()
+	defer w.writing.Unlock()
 	record, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, status.Error(codes.Internal, err.Error())
@@ -69,7 +70,7 @@ func (w *witnessService) Remember(ctx context.Context, req *changev1.RememberReq
 	}
 	w.writing.Lock()
 	defer w.writing.Unlock()
-	if err := safefile.Write(file, req.GetRecord(), 0o600); err != nil {
+	if err := overwrite(file, req.GetRecord(), 0o600); err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
 	return &changev1.RememberResponse{}, nil
