@@ -143,6 +143,9 @@ func TestMain(m *testing.M) {
 	if next := os.Getenv(nullEnv); next != "" {
 		runNull(next)
 	}
+	if os.Getenv(slowImageEnv) != "" {
+		serveSlowImage()
+	}
 	harness.Isolate(m, harness.LocalResolver)
 }
 

@@ -55,11 +55,14 @@ type idler struct {
 	disk          *harness.Disk
 }
 
-// idlePostroad runs init with the disk as its root folder.
 func idlePostroad(b *testing.B, next string) idler {
+	return postroadOnDisk(b, harness.NewDisk(b, 16<<30), next)
+}
+
+// postroadOnDisk runs init with the disk as its root folder.
+func postroadOnDisk(b testing.TB, disk *harness.Disk, next string) idler {
 	harness.Command(b, "", "ip", "address", "add", idleAddress+"/8", "dev", "lo").OK(b)
 	b.Cleanup(func() { harness.Command(b, "", "ip", "address", "delete", idleAddress+"/8", "dev", "lo").OK(b) })
-	disk := harness.NewDisk(b, 16<<30)
 	put := func(path, text string) string {
 		path = filepath.Join(disk.Dir, path)
 		harness.Must(b, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)))
@@ -67,7 +70,7 @@ func idlePostroad(b *testing.B, next string) idler {
 	}
 	mount := func(source, at string) {
 		harness.Must(b, syscall.Mount(source, at, "", syscall.MS_BIND, ""))
-		b.Cleanup(func() { harness.Must(b, syscall.Unmount(at, syscall.MNT_DETACH)) })
+		b.Cleanup(func() { _ = syscall.Unmount(at, syscall.MNT_DETACH) }) // It is gone after a power cut.
 	}
 	put("etc/passwd", "root:x:0:0::/root:\npostroad:x:6910:6910::/var/lib/postroad:\n")
 	put("etc/hosts", "127.0.0.1 localhost\n"+idleAddress+" "+idleName+"\n")
@@ -97,7 +100,10 @@ func idlePostroad(b *testing.B, next string) idler {
 }
 
 func idlePostfix(b *testing.B, next string) idler {
-	disk := harness.NewDisk(b, 1<<30)
+	return postfixOnDisk(b, harness.NewDisk(b, 1<<30), next)
+}
+
+func postfixOnDisk(b *testing.B, disk *harness.Disk, next string) idler {
 	harness.Must(b, os.Chmod(filepath.Dir(disk.Dir), 0o755)) // for Postfix's own user
 	b.Setenv("TMPDIR", disk.Dir)
 	p := startPostfix(b, "unused.test", map[string]string{"sink.test": next})

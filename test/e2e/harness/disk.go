@@ -48,6 +48,14 @@ func (d *Disk) Erase() {
 	d.format(info.Size())
 }
 
+// Remount unmounts the disk, lets prepare work on the file of its image, and mounts it again.
+func (d *Disk) Remount(prepare func(image string)) {
+	d.t.Helper()
+	Must(d.t, syscall.Unmount(d.Dir, 0))
+	prepare(d.image)
+	d.mount()
+}
+
 func (d *Disk) format(bytes int64) {
 	d.t.Helper()
 	Must(d.t, os.WriteFile(d.image, nil, 0o600))
