@@ -292,13 +292,13 @@ func TestConcurrencyFollowsAnswers(t *testing.T) {
 			g.send(i+1, "b@x")
 			synctest.Wait()
 		}
-		if n := window(); n != 4 {
-			t.Errorf("after twenty good answers and one 451: %d connections are allowed, want 4 of 8", n)
+		if n := window(); n != 10 {
+			t.Errorf("after twenty good answers and one 451: %d connections are allowed, want 10 of 20", n)
 		}
 		g.send(100, "late@x", "b@x")
 		synctest.Wait()
-		if n := g.queue(t, schedule.KindRemote).Window; n != 4 {
-			t.Errorf("after a message of which one recipient was put off: %d, want 4", n)
+		if n := g.queue(t, schedule.KindRemote).Window; n != 10 {
+			t.Errorf("after a message of which one recipient was put off: %d, want 10", n)
 		}
 		g.stop()
 	})

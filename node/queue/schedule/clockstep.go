@@ -108,6 +108,9 @@ func (s *Scheduler) ClockStep(by, now int64) {
 			s.timers.set(&l.timer, now) // the link must check its schedule again
 		}
 	}
+	if s.uplink.timer.at != 0 {
+		s.timers.set(&s.uplink.timer, now)
+	}
 	clear(s.traffic)
 	for _, j := range s.judges {
 		j.Shift(by)

@@ -30,7 +30,8 @@ type conn struct {
 	// A leaving connection gets no more messages and will close. It is also yielding if it closes to make room for another link.
 	leaving, yielding bool
 	countedIn         []*connLimit // the limits in which it counts, the narrowest first
-	began             int64        // when it asked for its first message (Unix ms)
+	slot              slot
+	began             int64 // when it asked for its first message (Unix ms)
 
 	underway  []transaction // the oldest first
 	bulk      int64         // the sum of their octets that are left
@@ -139,7 +140,7 @@ func (s *Scheduler) Closed(id ConnID, end Ending, now int64) {
 	}
 	s.noteHosts(c, end, now)
 	s.pushedBack(l, end.Refusal, f.pushback, "", now)
-	stillForced := l.keepForced(c, end, now)
+	stillForced := l.keepForced(c, end, s.uplink.restricts(l), now)
 	if len(l.conns) == 0 && !stillForced {
 		l.forcedUntil = 0
 	}
@@ -152,6 +153,7 @@ func (s *Scheduler) Closed(id ConnID, end Ending, now int64) {
 		s.checkLateFailure(c, end, f, now)
 		s.conclude(c, end, f, now)
 	}
+	s.serveUplink(missesPerSlot, now)
 	s.serveWaitLists(c.countedIn, now) // waiting links come before the connection's own link
 	s.connect(l, now)
 	s.resumeHalfOpen(l, now)

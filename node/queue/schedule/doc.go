@@ -41,6 +41,7 @@
 //
 // Each next hop has an estimate of its times. A message gets another connection if it would wait longer for the open ones
 // than opening one takes (demand.go). A connection takes a further message only while its round trip is the limit (underway.go).
+// Connections to MX hosts share the slots of the uplink (uplink.go). Clients take turns for those, and at every limit (claims.go).
 //
 // # Retries
 //

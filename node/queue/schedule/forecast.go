@@ -191,7 +191,7 @@ func (s *Scheduler) forecastWaits(q *queue, ref Ref, at, now int64, p *Forecast)
 	} else if st := l.awaitedSite(); st != nil && len(l.conns) == l.idle {
 		p.Blocks = append(p.Blocks, st.waitCause(now).Block(BlockSite, ""))
 		open = false
-	} else if l.waitsAt != nil && len(l.conns) == 0 {
+	} else if s.waitsForRoom(l, now) {
 		p.Blocks = append(p.Blocks, Block{Kind: BlockConnection, Text: s.limitText(l)})
 		open = false
 	}

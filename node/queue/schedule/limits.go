@@ -13,14 +13,15 @@ import (
 // connection counts in all three, and also in the limits of its site and its connector if they have any.
 //
 // A link that hits a limit joins the wait list of that limit, the narrowest first. The next free slot goes to the link with
-// the fewest connections, then to the one that has waited longest. While a link without any connection is waiting, other
+// the fewest connections, then to the client whose turn it is, then to the link that has waited longest.
+// While a link without any connection is waiting, other
 // links make room: idle connections close at once, connections above their link's fair share close after the current
 // message, and the only connection of a link closes after its turn.
 
 // turn is how long (ms) a link may keep its only connection while links without one are waiting. It counts from the first message.
 const turn = int64(10 * time.Second / time.Millisecond)
 
-// shortTurn replaces turn for the limit of a connector, because another client may be waiting.
+// shortTurn replaces turn where another client may be waiting.
 const shortTurn = int64(2 * time.Second / time.Millisecond)
 
 // connLimit is one connection limit, with its current use and the links that wait for it.
@@ -35,14 +36,15 @@ type connLimit struct {
 	unserved int
 	waitList waitList
 	paused   bool // set while a site waits between two messages; the limit then counts as full
-	// choosers is set for the limits of connectors, where clients take turns.
+	// choosers is set for the limits of connectors. At the other limits, clients take turns by claims.
 	choosers *choosers
+	claims   claims
 }
 
 func (b *connLimit) full() bool { return b.paused || b.max > 0 && b.open >= b.max }
 
 func (b *connLimit) turn() int64 {
-	if b.choosers != nil {
+	if b.choosers != nil || len(b.claims.of) > 1 {
 		return shortTurn
 	}
 	return turn
@@ -101,8 +103,9 @@ type connections struct {
 	judges       map[mail.GUID]*judged // by connector
 	traffic      map[mail.GUID]traffic // by node
 	node         connLimit             // the limit for all connections to other hosts
-	arrivals     uint64                // links that ever joined a wait list
-	waitingLinks int                   // links on a wait list now
+	uplink       uplink
+	arrivals     uint64 // links that ever joined a wait list
+	waitingLinks int    // links on a wait list now
 }
 
 // Connections counts the connections to other hosts.
@@ -154,8 +157,16 @@ func (c *connections) fullLimit(l *link) *connLimit {
 	return nil
 }
 
+// waitsForRoom reports whether a link sends nothing because of a connection limit or a busy uplink.
+func (c *connections) waitsForRoom(l *link, now int64) bool {
+	return l.waitsAt != nil && len(l.conns) == 0 || l.serving(now) && c.uplink.blocks(l, now)
+}
+
 // limitText describes the limit that a link is waiting for.
 func (c *connections) limitText(l *link) string {
+	if l.waitsAt == nil {
+		return uplinkText
+	}
 	whose := " to " + l.hop.Domain + l.ofSender()
 	switch {
 	case l.line != nil && l.waitsAt == &l.line.limit:
@@ -197,6 +208,9 @@ func (c *connections) leaveOneList(l *link) {
 	heap.Remove(&b.waitList, l.waitIndex)
 	if l.open == 0 {
 		b.unserved--
+	}
+	if len(b.waitList) == 0 {
+		b.claims = claims{}
 	}
 	c.waitingLinks--
 	l.waitsAt = nil
@@ -274,6 +288,7 @@ func (cs *connections) removeConn(c *conn) {
 	l := c.link
 	delete(cs.conns, c.id)
 	delete(l.conns, c.id)
+	c.releaseSlot()
 	if c.leaving {
 		l.leaving--
 	}
@@ -351,7 +366,7 @@ type Limits struct {
 	Window       int // entries of one queue in memory (1000)
 	Held         int // entries of all queues in memory; near this number each window shrinks (100000)
 	Connections  int // connections of one virtual server (1000)
-	PerLink      int // connections to one next hop, unless the hop has its own limit (8)
+	PerLink      int // connections to one next hop, unless the hop has its own limit (20)
 	PerDomain    int // connections of one virtual server to the MX hosts of one domain (100)
 	ProblemAfter int // broken connections after which a message is deferred (2)
 	Cached       int // messages whose envelope and plan stay in memory (8192)
@@ -362,7 +377,7 @@ func (l Limits) WithDefaults() Limits {
 		v *int
 		d int
 	}{
-		{&l.Window, 1000}, {&l.Held, 100_000}, {&l.Connections, 1000}, {&l.PerLink, 8}, {&l.PerDomain, 100},
+		{&l.Window, 1000}, {&l.Held, 100_000}, {&l.Connections, 1000}, {&l.PerLink, 20}, {&l.PerDomain, 100},
 		{&l.ProblemAfter, 2}, {&l.Cached, 8192},
 	} {
 		if *f.v <= 0 {

@@ -21,6 +21,7 @@ type link struct {
 	turn         int
 	problemTurns int // how often the next entry was one that had failed before; see problemShare
 	backlog      int
+	favoured     *entry // goes next, because its client has been given a turn; see claims.go
 
 	conns map[ConnID]*conn
 	// asleep lists the connections that are waiting for an effect, and idle counts those of them that await no reply.
@@ -190,6 +191,11 @@ func (s *Scheduler) connect(l *link, now int64) {
 		s.wake(c, now)
 		return
 	}
+	s.dialAsNeeded(l, now)
+}
+
+// dialAsNeeded opens the connections that the due mail of a link needs, or lets the link wait for a limit.
+func (s *Scheduler) dialAsNeeded(l *link, now int64) {
 	for {
 		more, again := l.wantsMore(now)
 		if !more {
@@ -197,20 +203,26 @@ func (s *Scheduler) connect(l *link, now int64) {
 			s.timers.setSooner(&l.timer, again)
 			return
 		}
+		e, ok := s.askUplink(l, nil, now)
+		if !ok {
+			s.leaveWaitList(l)
+			return
+		}
 		if b := s.fullLimit(l); b != nil {
 			s.joinWaitList(l, b)
+			b.fileClaims(l, now)
 			return
 		}
 		s.leaveWaitList(l)
-		s.dial(l, now)
+		s.dial(l, e, now)
 		if s.waitingLinks > 0 { // other links may be next in line
 			return
 		}
 	}
 }
 
-// dial begins a connection, or the lookup that must come before it.
-func (s *Scheduler) dial(l *link, now int64) {
+// dial begins a connection, or the lookup that must come before it. e is the result of askUplink.
+func (s *Scheduler) dial(l *link, e *entry, now int64) {
 	verdict := l.verdict
 	if l.hop.Kind == mail.HopFail {
 		o := mail.Fail(l.hop.Status, l.hop.Reason)
@@ -225,6 +237,7 @@ func (s *Scheduler) dial(l *link, now int64) {
 		s.effect(Effect{Kind: EffectLookUp, Conn: c.id, Hop: l.hop})
 		return
 	}
+	s.uplink.reserve(c, e, now)
 	c.paid = s.pay(l, now)
 	l.lastTry = now
 	if l.judged != nil {

@@ -43,13 +43,13 @@ func (l *link) forcedAndDrained(now int64) bool {
 }
 
 // keepForced extends the forced opening of a link whose connection c ended without an error but left mail behind. That happens
-// if c was only a DNS lookup, or was subject to the limits of a site, an account or a connector's bandwidth. It reports whether
-// it extended the opening.
-func (l *link) keepForced(c *conn, end Ending, now int64) bool {
+// if c was only a DNS lookup, or was subject to the limits of a site, an account, a connector's bandwidth or the uplink.
+// It reports whether it extended the opening.
+func (l *link) keepForced(c *conn, end Ending, uplinkBusy bool, now int64) bool {
 	if l.forcedUntil == 0 || l.backlog == 0 || end.Err != "" {
 		return false
 	}
-	limited := c.site != nil || c.account != nil || c.line != nil
+	limited := uplinkBusy || c.site != nil || c.account != nil || c.line != nil
 	if !c.lookup && !limited {
 		return false
 	}

@@ -2,8 +2,8 @@ package schedule
 
 import "slices"
 
-// A connection that gets no message goes to sleep until an effect wakes it. It is idle if it awaits no reply either. Only an
-// idle connection is closed to make room for another link.
+// A connection that gets no message goes to sleep until an effect wakes it. It is idle unless it awaits a reply, or the
+// uplink for its first message. Only an idle connection is closed to make room for another link.
 
 // Rest tells a connection what to do when it has got no message.
 type Rest uint8
@@ -26,11 +26,18 @@ func (s *Scheduler) Idle(id ConnID, now int64) Rest {
 		return RestClose
 	}
 	due := l.backlog > 0 && l.serving(now) && l.due(1, now) > 0 && !l.heldHalfOpen(now)
-	if due && !c.paused() && c.hasRoom(now) {
-		return RestAgain
-	}
 	idle := len(c.underway) == 0
-	drained := !due && l.forcedAndDrained(now)
+	if due && !c.paused() && c.hasRoom(now) {
+		if _, ok := s.askUplink(l, c, now); ok {
+			return RestAgain
+		}
+		idle = idle && c.worked // if it made room, the next connection would only wait in its place
+	}
+	if len(c.underway) == 0 {
+		c.releaseSlot()
+	}
+	surplus := idle && l.needsSlots() && s.uplink.crowded()
+	drained := !due && (surplus || l.forcedAndDrained(now))
 	if drained || idle && s.mustYield(c, true, now) || c.pausedLong(now) {
 		return RestClose
 	}
@@ -106,14 +113,20 @@ func (l *link) sleeper(now int64) (best *conn) {
 	return best
 }
 
-// wake has a sleeping connection take mail, as soon as the link's site allows it.
+// wake has a sleeping connection take mail, as soon as the link's site and the uplink allow it.
 func (s *Scheduler) wake(c *conn, now int64) {
 	l := c.link
 	if st := l.pausedBy(); st != nil {
 		s.joinWaitList(l, &st.limit)
 		return
 	}
-	if c.idle {
+	e, ok := s.askUplink(l, c, now)
+	if !ok {
+		s.leaveWaitList(l)
+		return
+	}
+	s.uplink.reserve(c, e, now)
+	if len(c.underway) == 0 {
 		c.movedAt = now
 	}
 	c.rouse()

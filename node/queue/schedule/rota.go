@@ -20,6 +20,8 @@ type share struct {
 	rota       *rota
 	lanes      []*lane
 	prev, next *share
+	// In a rota of claims, these replace the lanes; see claims.go.
+	connected, claims []claim
 }
 
 func (sh *share) Len() int { return len(sh.lanes) }
@@ -95,16 +97,21 @@ func (ln *lane) takePlace() {
 		return
 	}
 	r := &ln.queue.lanes.link.rotas[rank(ln.queue.key.Class.Priority)]
-	sh := r.of[ln.client]
+	heap.Push(r.shareOf(ln.client), ln)
+}
+
+// shareOf returns the share of a client, and adds the client at the end if it is new.
+func (r *rota) shareOf(client quota.Client) *share {
+	sh := r.of[client]
 	if sh == nil {
 		if r.of == nil {
 			r.of = map[quota.Client]*share{}
 		}
-		sh = &share{client: ln.client, rota: r}
-		r.of[ln.client] = sh
+		sh = &share{client: client, rota: r}
+		r.of[client] = sh
 		r.append(sh)
 	}
-	heap.Push(sh, ln)
+	return sh
 }
 
 func (ln *lane) leavePlace() {
@@ -207,11 +214,11 @@ type choosers struct {
 type chooser struct{ since, seen uint64 }
 
 // nextLink returns the link that gets the next slot or message of a limit, among the waiting links that are eligible.
-// Without turns that is the link plain. With turns, the client that has waited longest chooses the link with its oldest message.
+// plain is the first of the wait list. At a connector, the client that has waited longest chooses the link with its oldest message.
 func (b *connLimit) nextLink(plain *link, eligible func(*link) bool, now int64) *link {
 	c := b.choosers
 	if c == nil {
-		return plain
+		return b.nextClaimed(plain, eligible, now)
 	}
 	owed := c.owed
 	c.owed = nil

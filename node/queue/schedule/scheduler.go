@@ -37,6 +37,7 @@ func NewScheduler(all Senders) *Scheduler {
 		connections: connections{effects: out, node: connLimit{max: all.Connections}, links: map[string]*link{}, conns: map[ConnID]*conn{}, judges: map[mail.GUID]*judged{}, traffic: map[mail.GUID]traffic{}},
 		entries:     entries{effects: out, queues: queues{}, limits: all.Default.Limits, least: leastWindow, multi: map[mail.ID][]*entry{}},
 	}
+	s.uplink = newUplink()
 	s.setLines()
 	return s
 }
@@ -53,6 +54,8 @@ func (s *Scheduler) Next() int64 {
 func (s *Scheduler) Tick(now int64) {
 	for tm := s.timers.pop(now); tm != nil; tm = s.timers.pop(now) {
 		switch {
+		case tm == &s.uplink.timer:
+			s.tickUplink(now)
 		case tm.queue != nil:
 			s.reportOverdue(tm.queue, now)
 			s.refresh(tm.queue, now)

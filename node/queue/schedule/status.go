@@ -110,11 +110,11 @@ func (s *Scheduler) explain(q *queue, i *Info, now int64) {
 		i.NextAttempt = mail.TimeOf(q.window.front().at) // explainShares has the words
 	case l.awaitedSite() != nil && len(l.conns) == l.idle:
 		i.WaitFor(l.awaitedSite().waitCause(now), "")
+	case s.waitsForRoom(l, now):
+		i.WaitingFor = "a free connection: " + s.limitText(l)
 	case len(l.conns) > 0:
 		i.State = Active
 		i.WaitingFor = cmp.Or(l.stallText(), l.bandwidthText(now), i.HeldUp.By)
-	case l.waitsAt != nil:
-		i.WaitingFor = "a free connection: " + s.limitText(l)
 	}
 }
 
@@ -215,7 +215,7 @@ func (s *Scheduler) delayReason(q *queue, returned bool, now int64) DelayReason 
 		t.Text = l.closedText(now)
 	case l.awaitedSite() != nil:
 		t.Text = "it waits for " + l.awaitedSite().waitText(now)
-	case l.waitsAt != nil:
+	case l.waitsAt != nil || s.waitsForRoom(l, now):
 		t.Text = "no connection is free: " + s.limitText(l)
 	case q.lastErr != "":
 		t.Text = "messages before it were put off: " + q.lastErr

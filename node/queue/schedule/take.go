@@ -37,7 +37,7 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 	}
 	paid := c.paid || c.handedOver
 	c.paid = false // a turn cannot be saved up
-	e := s.choose(l, c.onlySmall(now), now)
+	e := s.choose(c, now)
 	if e == nil {
 		return nil
 	}
@@ -46,6 +46,7 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 	}
 	l.backlog--
 	e.state = inFlight
+	s.uplink.reserve(c, e, now)
 	c.begin(e, now)
 	s.watchStall(c, now)
 	taken := []Taken{c.carry(e)}
@@ -83,9 +84,29 @@ const (
 	problemLooks  = 256
 )
 
-// choose takes the next entry of a link out of its queue, and moves the queue to the end of
-// its ring. onlySmall leaves the large entries out. Nil: nothing is due.
-func (s *Scheduler) choose(l *link, onlySmall bool, now int64) *entry {
+// choose takes a connection's next entry out of its queue, and moves the queue to the end of its ring. It returns nil if
+// nothing can be sent.
+func (s *Scheduler) choose(c *conn, now int64) *entry {
+	l := c.link
+	e := l.favourite(now)
+	if e == nil || !s.uplink.admits(c, e) {
+		e = s.nextInTurn(c, now)
+	}
+	if e == nil {
+		return nil
+	}
+	l.favoured = nil
+	e.queue.enterRing() // its timer may not have fired yet
+	s.leaveWindow(e)
+	r := &l.rings[rank(e.queue.key.Class.Priority)]
+	r.remove(e.queue)
+	r.add(e.queue)
+	return e
+}
+
+// nextInTurn returns the entry that is next by the turns of priorities, queues and clients, or nil.
+func (s *Scheduler) nextInTurn(c *conn, now int64) *entry {
+	l, onlySmall := c.link, c.onlySmall(now)
 	first := turns[l.turn%len(turns)]
 	l.turn++
 	for i := -1; i < len(l.rings); i++ {
@@ -113,12 +134,13 @@ func (s *Scheduler) choose(l *link, onlySmall bool, now int64) *entry {
 			sh := l.rotas[priority].upNext(now)
 			e = l.freshFirst(sh.front(), sh, now)
 			sh.rota.served = true
-			e.queue.enterRing() // its timer may not have fired yet
 		}
-		s.leaveWindow(e)
-		r.remove(e.queue)
-		r.add(e.queue)
-		return e
+		if !s.uplink.admits(c, e) {
+			e = s.uplink.firstAdmitted(c, l.sendableAt(priority, now), 0)
+		}
+		if e != nil {
+			return e
+		}
 	}
 	return nil
 }

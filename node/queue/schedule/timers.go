@@ -2,7 +2,8 @@ package schedule
 
 import "container/heap"
 
-// timer belongs to exactly one queue, link, connection, site or judge. at is in Unix ms, and 0 while the timer is stopped.
+// timer belongs to exactly one queue, link, connection, site or judge, or to the uplink.
+// at is in Unix ms, and 0 while the timer is stopped.
 type timer struct {
 	at     int64
 	index  int // in the heap, -1 when not set

@@ -58,6 +58,10 @@ func (s *Scheduler) land(e *entry, now int64) {
 	c.setLeft(&c.underway[i], 0)
 	c.underway = slices.Delete(c.underway, i, i+1)
 	c.movedAt = now
+	if len(c.underway) == 0 {
+		c.releaseSlot()
+		s.serveUplink(missesPerSlot, now) // waiting links come before the connection's next message
+	}
 	s.reconsider(c, now)
 	s.connect(c.link, now)
 	s.resumeHalfOpen(c.link, now)
@@ -76,6 +80,9 @@ func (s *Scheduler) ended(queue string, message mail.ID, t *mail.Transfer, now i
 		if !t.Began.IsZero() {
 			known.learn(t, e.Size, !c.measured)
 			c.measured = true
+		}
+		if c.link.needsSlots() && !t.Split {
+			s.uplink.transferred(e.Size, t.Sent.Sub(t.Began))
 		}
 		if u.alone && e.Size <= smallMessage && t.Reconnecting == 0 && !t.Split {
 			known.alone.add(span(now - u.takenAt))
@@ -122,12 +129,14 @@ func (s *Scheduler) Progressed(id ConnID, p mail.TransferProgress, now int64) (g
 		c.broken = true
 		return true
 	}
+	s.uplink.progressed(c, t, now)
+	s.serveUplink(missesPerSlot, now)
 	s.connect(c.link, now)
 	return false
 }
 
 // Sized supplies the size of an entry that a connection has just taken from disk. It returns false if the message turns out to
-// be large while the link has no place for another large one. The caller must then return the entries.
+// be large while the link or the uplink has no place for another large one. The caller must then return the entries.
 func (s *Scheduler) Sized(queue string, message mail.ID, size int64, now int64) bool {
 	e := s.queues.inFlight(queue, message)
 	if e == nil || s.conns[e.conn] == nil {
@@ -135,7 +144,7 @@ func (s *Scheduler) Sized(queue string, message mail.ID, size int64, now int64) 
 	}
 	c := s.conns[e.conn]
 	e.Size = size
-	if c.onlySmall(now) && c.link.isLarge(e) {
+	if c.onlySmall(now) && c.link.isLarge(e) || !s.uplink.resize(c, e, now) {
 		return false
 	}
 	if t := c.transactionOf(message); t != nil {

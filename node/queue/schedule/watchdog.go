@@ -144,6 +144,9 @@ func (cs *connections) shouldMove(l *link, now int64) bool {
 	if !l.serving(now) || busy || cs.noRoom(l) || l.paused() {
 		return false
 	}
+	if cs.uplink.blocks(l, now) {
+		return false
+	}
 	for q := range l.queues {
 		if q.key.Held || q.filling {
 			continue

@@ -1,0 +1,158 @@
+package schedule
+
+import (
+	"iter"
+
+	"github.com/postroad/postroad/node/queue/quota"
+)
+
+// Clients also take turns at the limits that all connectors share. Thousands of links may wait there, and their queues have no
+// lanes. So each waiting link files a claim for the clients of its due mail, and a turn needs no search through the links.
+
+// claimLooks bounds the search through the due mail of one priority.
+const claimLooks = 1024
+
+// claim asks for a turn for one client's mail on one link. Claims are never withdrawn, so one may be outdated when its turn comes.
+type claim struct {
+	link   *link
+	client quota.Client
+	// connected means that a connection has already been opened for the mail. Such claims go before the client's others.
+	connected bool
+}
+
+// claims is a rota whose shares have claims in place of lanes.
+type claims struct {
+	rota
+	filed map[claim]bool
+}
+
+// file adds a claim, unless it is waiting already.
+func (cl *claims) file(c claim) {
+	if cl.filed[c] {
+		return
+	}
+	if cl.filed == nil {
+		cl.filed = map[claim]bool{}
+	}
+	cl.filed[c] = true
+	if sh := cl.shareOf(c.client); c.connected {
+		sh.connected = append(sh.connected, c)
+	} else {
+		sh.claims = append(sh.claims, c)
+	}
+}
+
+// pop removes a client's first claim. The client keeps its turn.
+func (cl *claims) pop(sh *share) claim {
+	list := &sh.claims
+	if len(sh.connected) > 0 {
+		list = &sh.connected
+	}
+	c := (*list)[0]
+	(*list)[0] = claim{}
+	*list = (*list)[1:]
+	delete(cl.filed, c)
+	if len(sh.claims)+len(sh.connected) == 0 {
+		cl.unlink(sh)
+		delete(cl.of, sh.client)
+	}
+	return c
+}
+
+// endTurn moves a client to the end of the rota.
+func (cl *claims) endTurn(client quota.Client) {
+	if sh := cl.of[client]; sh != nil {
+		cl.unlink(sh)
+		cl.append(sh)
+	}
+}
+
+// fileClaims lets the clients of a waiting link take turns at a limit.
+func (b *connLimit) fileClaims(l *link, now int64) {
+	if b.choosers != nil || l.open > 0 {
+		return
+	}
+	for e := range l.sendable(now) {
+		b.claims.file(claim{link: l, client: e.Client})
+	}
+}
+
+// nextClaimed returns the waiting link of the client whose turn it is. While only one client waits, that is the link plain.
+func (b *connLimit) nextClaimed(plain *link, eligible func(*link) bool, now int64) *link {
+	for sh := b.claims.first; sh != nil; sh = b.claims.first {
+		l := sh.claims[0].link
+		waits := l.waitsAt == b && eligible(l)
+		if waits && len(b.claims.of) == 1 {
+			break
+		}
+		b.claims.pop(sh)
+		if waits && l.favour(func(e *entry) bool { return e.Client == sh.client }, now) {
+			b.claims.endTurn(sh.client)
+			return l
+		}
+	}
+	return plain
+}
+
+// favour gives a turn to the link's first sendable entry that matches, and reports whether there is one. If other clients' mail
+// is ahead of that entry, it passes them.
+func (l *link) favour(matches func(*entry) bool, now int64) bool {
+	var first *entry
+	for e := range l.sendable(now) {
+		if first == nil {
+			first = e
+		}
+		if !matches(e) {
+			continue
+		}
+		if e.Client != first.Client && !l.limited() { // a limited link has its own rota
+			l.favoured = e
+		}
+		return true
+	}
+	return false
+}
+
+// favourite returns the entry that has been given a turn, if it can still be sent.
+func (l *link) favourite(now int64) *entry {
+	if l.favoured != nil {
+		for e := range l.sendable(now) {
+			if e == l.favoured {
+				return e
+			}
+		}
+	}
+	return nil
+}
+
+// sendable yields the first entries that a connection of the link could take now, the highest priority first.
+func (l *link) sendable(now int64) iter.Seq[*entry] {
+	return func(yield func(*entry) bool) {
+		for priority := range l.rings {
+			for e := range l.sendableAt(priority, now) {
+				if !yield(e) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (l *link) sendableAt(priority int, now int64) iter.Seq[*entry] {
+	if l.rings[priority].first != nil && l.fullOfLarge(now) {
+		return l.smallEntries(priority, now)
+	}
+	return func(yield func(*entry) bool) {
+		looks := claimLooks
+		for q := range l.rings[priority].queues {
+			for _, e := range q.window.all() {
+				if e.at > now {
+					break
+				}
+				if looks--; looks < 0 || !yield(e) {
+					return
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,144 @@
+package schedule
+
+import "iter"
+
+// Mail that finds no slot of the uplink files a claim, and the clients get the free slots in turn.
+
+const (
+	// uplinkTick is how often (ms) leases are checked while mail waits.
+	uplinkTick = 50
+	// A link may be unable to use its turn, for example because of another limit. These bound such turns for each freed slot and each
+	// tick. Otherwise all links would move between two full limits whenever either has room.
+	missesPerSlot, missesPerTick = 4, 64
+
+	uplinkText = "the uplink is busy with mail to other domains"
+)
+
+// firstAdmitted returns the first entry that may begin on a connection, after skipping so many of them, or nil.
+func (u *uplink) firstAdmitted(c *conn, among iter.Seq[*entry], skip int) *entry {
+	for e := range among {
+		if u.admits(c, e) {
+			if skip--; skip < 0 {
+				return e
+			}
+		}
+	}
+	return nil
+}
+
+// blocks reports whether a link sends nothing because all its due mail waits for a slot.
+func (u *uplink) blocks(l *link, now int64) bool {
+	return u.restricts(l) && l.backlog > 0 && !l.inUse() && u.firstAdmitted(nil, l.sendable(now), 0) == nil
+}
+
+// inUse reports whether a connection of the link is opening or has mail.
+func (l *link) inUse() bool {
+	for _, c := range l.conns {
+		if !c.asleep || len(c.underway) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// dialling counts the connections that are not open yet.
+func (l *link) dialling() (n int) {
+	for _, c := range l.conns {
+		if !c.opened {
+			n++
+		}
+	}
+	return n
+}
+
+// crowded reports whether so many links wait that keeping their connections after use would only pile them up.
+func (u *uplink) crowded() bool {
+	return len(u.small.claims.filed)+len(u.bulky.claims.filed) > smallSlots
+}
+
+// askUplink reports whether a connection, or a new one if c is nil, may begin a message, and returns the entry to reserve a slot for.
+// It files claims for the mail that has to wait.
+func (cs *connections) askUplink(l *link, c *conn, now int64) (e *entry, ok bool) {
+	u := &cs.uplink
+	if !l.needsSlots() {
+		return nil, true
+	}
+	restricted, skip := u.restricts(l), 0
+	if restricted {
+		cs.claimSlots(l, c, now)
+		if c == nil {
+			skip = l.dialling()
+		}
+	}
+	if e = l.favourite(now); e == nil || skip > 0 || !u.admits(c, e) {
+		e = u.firstAdmitted(c, l.sendable(now), skip)
+	}
+	if e == nil && restricted {
+		l.dueSince = 0 // the next hop is not to blame for this wait
+		return nil, false
+	}
+	return e, true
+}
+
+func (cs *connections) claimSlots(l *link, c *conn, now int64) {
+	u := &cs.uplink
+	var last slot
+	for e := range l.sendable(now) {
+		wanted := slot{pool: u.poolOf(e), client: e.Client}
+		if wanted != last && !u.admits(c, e) {
+			wanted.pool.claims.file(claim{link: l, client: e.Client, connected: c != nil && c.unused()})
+			cs.timers.setSooner(&u.timer, now+uplinkTick)
+		}
+		last = wanted
+	}
+}
+
+// unused reports whether a connection has not carried any mail yet.
+func (c *conn) unused() bool { return !c.worked && len(c.underway) == 0 }
+
+func (s *Scheduler) tickUplink(now int64) {
+	u := &s.uplink
+	u.expire(now)
+	s.serveUplink(missesPerTick, now)
+	if u.small.claims.first != nil || u.bulky.claims.first != nil {
+		s.timers.setSooner(&u.timer, now+uplinkTick)
+	}
+}
+
+// serveUplink hands out the free slots.
+func (s *Scheduler) serveUplink(misses int, now int64) {
+	s.servePool(s.uplink.small, misses, now)
+	s.servePool(s.uplink.bulky, misses, now)
+}
+
+func (s *Scheduler) servePool(p *slotPool, misses int, now int64) {
+	for sh := p.nextClient(); sh != nil && misses > 0; sh = p.nextClient() {
+		c := p.claims.pop(sh)
+		claimed := func(e *entry) bool { return e.Client == c.client && (e.Size == 0 || s.uplink.poolOf(e) == p) }
+		if c.connected && len(c.link.asleep) == 0 && c.link.backlog > 0 {
+			c.connected = false // its connection has timed out
+			p.claims.file(c)
+			continue
+		}
+		c.link.favour(claimed, now)
+		before := len(p.holders)
+		s.connect(c.link, now)
+		if len(p.holders) > before {
+			p.claims.endTurn(c.client)
+		} else if c.link.backlog > 0 {
+			misses--
+		}
+	}
+}
+
+// nextClient returns the first waiting client that may have a slot, or nil.
+func (p *slotPool) nextClient() *share {
+	if !p.exhausted() {
+		for sh := range p.claims.shares {
+			if p.admits(sh.client) {
+				return sh
+			}
+		}
+	}
+	return nil
+}
