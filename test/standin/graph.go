@@ -30,10 +30,14 @@ type GraphError struct {
 	Sends bool
 }
 
-// Graph is the call sendMail of Microsoft Graph for one mailbox. Its fields may be changed until Serve is called.
+// Graph is the call sendMail of Microsoft Graph. Its fields may be changed until Serve is called.
 type Graph struct {
 	Tokens  *Tokens
 	Mailbox string
+	// Others are further mailboxes in the scope of the application's role. Each sends only as itself.
+	Others []string
+	// SendAs has the further addresses as which Mailbox may send.
+	SendAs []string
 	// Read finds the recipients in a message. The default is [ReadWithGo].
 	Read HeaderReader
 	// Invalid are the recipients for which a whole call is refused.
@@ -113,6 +117,16 @@ func (g *Graph) sendMail(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(map[string]any{"error": map[string]string{"code": refusal.Code, "message": refusal.Message}})
 }
 
+// mailboxOf returns the mailbox that a call names, or "" if there is none.
+func (g *Graph) mailboxOf(r *http.Request) string {
+	for _, mailbox := range append([]string{g.Mailbox}, g.Others...) {
+		if strings.EqualFold(r.PathValue("user"), mailbox) {
+			return mailbox
+		}
+	}
+	return ""
+}
+
 // admit judges a call before its body is read.
 func (g *Graph) admit(r *http.Request) *GraphError {
 	g.mu.Lock()
@@ -124,7 +138,7 @@ func (g *Graph) admit(r *http.Request) *GraphError {
 		return &GraphError{Status: 401, Code: "InvalidAuthenticationToken", Message: "Lifetime validation failed, the token is expired."}
 	case g.Tokens.scopeOf(token) != graphScope:
 		return &GraphError{Status: 401, Code: "InvalidAuthenticationToken", Message: "Access token validation failure. Invalid audience."}
-	case !strings.EqualFold(r.PathValue("user"), g.Mailbox):
+	case g.mailboxOf(r) == "":
 		return &GraphError{Status: 404, Code: "ErrorInvalidUser", Message: "The requested user '" + r.PathValue("user") + "' is invalid."}
 	case g.noRole:
 		return &GraphError{Status: 403, Code: "ErrorAccessDenied", Message: "Access is denied. Check credentials and try again."}
@@ -143,11 +157,12 @@ func (g *Graph) take(r *http.Request) (refusal *GraphError) {
 	if err == nil {
 		m, err = g.Read(string(content))
 	}
+	granted := g.mailboxOf(r) == g.Mailbox && slices.Contains(g.SendAs, m.From)
 	isInvalid := func(to string) bool { return slices.Contains(g.Invalid, to) }
 	switch {
 	case err != nil:
 		return &GraphError{Status: 400, Code: "ErrorMimeContentInvalidBase64String", Message: err.Error()}
-	case !strings.EqualFold(m.From, g.Mailbox):
+	case !strings.EqualFold(m.From, g.mailboxOf(r)) && !granted:
 		return &GraphError{Status: 403, Code: "ErrorSendAsDenied",
 			Message: "The user account which was used to submit this request does not have the right to send mail on behalf of the specified sending account."}
 	case len(m.To) == 0 || slices.ContainsFunc(m.To, isInvalid):
@@ -159,7 +174,7 @@ func (g *Graph) take(r *http.Request) (refusal *GraphError) {
 		refusal, g.script = &g.script[0], g.script[1:]
 	}
 	if refusal == nil || refusal.Sends {
-		m.At, m.Account = time.Now(), g.Mailbox
+		m.At, m.Account = time.Now(), g.mailboxOf(r)
 		g.accepted = append(g.accepted, m)
 	}
 	return refusal

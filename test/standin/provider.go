@@ -62,6 +62,8 @@ type Provider struct {
 	// Domains are the customer's domains. ListedAddress says that the provider knows the client's address.
 	Domains       []string
 	ListedAddress bool
+	// SendAs has the further addresses as which each user may send.
+	SendAs map[string][]string
 	// Unknown are the recipients that do not exist.
 	Unknown []string
 	// The limits of each account. Rate and Messages both count messages.

@@ -193,7 +193,7 @@ func (s *session) Data(r io.Reader) error {
 }
 
 func (s *session) maySendAs(address string) bool {
-	return strings.EqualFold(address, s.user) || s.p.owns(address)
+	return strings.EqualFold(address, s.user) || s.p.owns(address) || slices.Contains(s.p.SendAs[s.user], address)
 }
 
 // lacksDomain says whether a header names a recipient by one word, such as root.

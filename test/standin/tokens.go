@@ -62,6 +62,8 @@ type Tokens struct {
 	Life, Delay time.Duration
 	// Certificate is the one that was uploaded to the Microsoft application.
 	Certificate *x509.Certificate
+	// OtherTenants has the mail domain of each further tenant that knows the application. No token is valid across tenants.
+	OtherTenants map[string]string
 
 	mu         sync.Mutex
 	serviceKey *rsa.PublicKey
@@ -73,6 +75,7 @@ type Tokens struct {
 // grant is what a token allows. A token of Microsoft is for no particular user.
 type grant struct {
 	user, scope string
+	tenant      string
 	ends        time.Time
 }
 
@@ -132,6 +135,11 @@ func (s *Tokens) Valid(token, user string) (ends time.Time, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	g := s.issued[token]
+	for tenant, domain := range s.OtherTenants {
+		if strings.HasSuffix(user, "@"+domain) != (g.tenant == tenant) {
+			return g.ends, false
+		}
+	}
 	return g.ends, time.Now().Before(g.ends) && (g.user == "" || g.user == user)
 }
 
@@ -153,7 +161,7 @@ func (s *Tokens) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer s.mu.Unlock()
 	s.requests++
 	refusal := s.order
-	g := grant{scope: r.PostForm.Get("scope"), ends: time.Now().Add(time.Hour)}
+	g := grant{tenant: tenantOf(r), scope: r.PostForm.Get("scope"), ends: time.Now().Add(time.Hour)}
 	if s.Life > 0 {
 		g.ends = time.Now().Add(s.Life)
 	}
@@ -177,10 +185,18 @@ func (s *Tokens) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(map[string]any{"token_type": "Bearer", "access_token": token, "expires_in": int(time.Until(g.ends).Seconds())})
 }
 
+// tenantOf returns the tenant in a request for a token of Microsoft, or "".
+func tenantOf(r *http.Request) string {
+	if path, ok := strings.CutSuffix(r.URL.Path, "/oauth2/v2.0/token"); ok {
+		return strings.TrimPrefix(path, "/")
+	}
+	return ""
+}
+
 func (s *Tokens) microsoft(r *http.Request) *TokenError {
 	form := r.PostForm
 	switch {
-	case r.URL.Path != "/"+Tenant+"/oauth2/v2.0/token":
+	case tenantOf(r) != Tenant && s.OtherTenants[tenantOf(r)] == "":
 		return &TokenError{400, "invalid_request", "AADSTS90002: Tenant not found. Check to make sure you have the correct tenant ID."}
 	case form.Get("grant_type") != "client_credentials":
 		return &TokenError{400, "unsupported_grant_type", "AADSTS70003: The app requested an unsupported grant type."}
