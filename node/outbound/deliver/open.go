@@ -133,7 +133,7 @@ func (a *Agent) adapt(err error, hop *mail.Hop, at *endpoint) bool {
 	case errors.Is(err, errFullHandshake):
 		at.fullHandshake = true
 	case errors.Is(err, errSmallPacketsNext):
-		a.noteStall(*hop, *at, errSmallPacketsNext.Error())
+		a.noteStall(*hop, *at, errSmallPacketsNext.Error(), stallCure)
 		at.smallPackets = true
 	case errors.Is(err, errNewTokenNext):
 		at.newToken = true

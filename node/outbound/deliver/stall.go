@@ -31,8 +31,19 @@ const stallCure = "let ICMP \"fragmentation needed\" pass the firewalls, or lowe
 // errSmallPacketsNext asks connect for another try in small packets.
 var errSmallPacketsNext = errors.New("the TLS handshake stalls; " + stallCause)
 
-func stallText(d time.Duration) string {
-	return fmt.Sprintf("data stalls: the host has acknowledged nothing for %s; %s", d.Round(time.Second), stallCause)
+// provesMTU is how many acknowledged octets of one message show that the path carries its packets.
+const provesMTU = 16 << 10
+
+// explainStall returns the likely cause of a stall that has lasted for d, and its fix.
+func (s *session) explainStall(now flow, d time.Duration) (reason, fix string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	cause, fix := stallCause, stallCure
+	if len(s.flights) > 0 && min(s.flights[0].acked, int64(now.acked)) > provesMTU {
+		cause = "part of the message has arrived, so the network is probably congested or down"
+		fix = "check the uplink for congestion and packet loss; if mail fills it, set the bandwidth of the connector"
+	}
+	return fmt.Sprintf("data stalls: the host has acknowledged nothing for %s; %s", d.Round(time.Second), cause), fix
 }
 
 // lostPackets says whether a handshake has run out of time while packets were missing, in
@@ -46,9 +57,9 @@ func (a *Agent) lostPackets(p *peer, err error) bool {
 }
 
 // noteStall has the next connections to an endpoint use small packets.
-func (a *Agent) noteStall(hop mail.Hop, at endpoint, reason string) {
+func (a *Agent) noteStall(hop mail.Hop, at endpoint, reason, fix string) {
 	a.log.Warn("transfer_stalled", zap.String("next_hop", hop.Name), zap.String("remote", at.remote()),
-		zap.String("reason", reason), zap.Bool("small_packets", at.smallPackets), zap.String("cure", stallCure))
+		zap.String("reason", reason), zap.Bool("small_packets", at.smallPackets), zap.String("cure", fix))
 	a.unreliable.stalling.note(at.address, a.opts.Clock())
 }
 
@@ -82,7 +93,8 @@ func (s *session) watch(done <-chan struct{}) {
 		case s.peer.hop.Kind == mail.HopNode:
 		case !moved && now.repeating:
 			if still++; still >= looksToNotice {
-				s.reportStall(s.peer.remote + ": " + stallText(time.Duration(still)*interval))
+				reason, _ := s.explainStall(now, time.Duration(still)*interval)
+				s.reportStall(s.peer.remote + ": " + reason)
 			}
 		case still >= looksToNotice:
 			s.reportStall("")
@@ -91,7 +103,7 @@ func (s *session) watch(done <-chan struct{}) {
 			still = 0
 		}
 	}
-	s.giveUpStalled(stallText(looksToGiveUp * interval))
+	s.giveUpStalled(s.explainStall(last, looksToGiveUp*interval))
 }
 
 // behindAnother reports whether the peer has yet to answer an earlier, complete message. It may take
@@ -117,8 +129,8 @@ func (s *session) reportStall(reason string) {
 
 // giveUpStalled carries the mail in flight over to another connection, which uses small packets. If this
 // one already did, the oldest message is deferred, and only the others are carried over.
-func (s *session) giveUpStalled(reason string) {
-	s.agent.noteStall(s.peer.hop, s.peer.at, reason)
+func (s *session) giveUpStalled(reason, fix string) {
+	s.agent.noteStall(s.peer.hop, s.peer.at, reason, fix)
 	o := mail.Defer(mail.StatusDropped, reason)
 	s.mu.Lock()
 	switch {

@@ -22,6 +22,7 @@ type simulatedPath struct {
 	buffer   int                 // octets that a write may leave behind
 	perOctet time.Duration       // how slow the line is
 	drops    func(conn int) bool // whether that connection loses large packets
+	after    uint64              // octets that pass before it does
 
 	notices []string
 }
@@ -55,7 +56,7 @@ func (p *simulatedPath) DialContext(ctx context.Context, network, address string
 	p.wg.Go(func() {
 		lost := false
 		for b := range packets {
-			if lost = lost || drops && len(b) > 500; !lost {
+			if lost = lost || drops && len(b) > 500 && c.flow.acked >= p.after; !lost {
 				time.Sleep(time.Duration(len(b)) * p.perOctet)
 				_, _ = host.Write(b)
 			}
@@ -122,6 +123,16 @@ func TestStalledDataGoesAgain(t *testing.T) {
 		}
 		if len(p.notices) == 0 || !strings.Contains(p.notices[0], "data stalls") || !strings.Contains(p.notices[0], "MTU") {
 			t.Errorf("the watcher was told %q", p.notices)
+		}
+	})
+}
+
+func TestStallAfterLargePacketsDoesNotBlameTheMTU(t *testing.T) {
+	inEachDialect(t, func(t *testing.T, host *fake) {
+		p := &simulatedPath{buffer: 1 << 20, after: 50_000, drops: func(conn int) bool { return conn == 0 }}
+		p.send(t, host, largeMessage("a@x.example")).expect(map[string]string{"a@x.example": "delivered 2.0.0"})
+		if told := strings.Join(p.notices, "\n"); !strings.Contains(told, "congested") || strings.Contains(told, "MTU") {
+			t.Errorf("the watcher was told %q", told)
 		}
 	})
 }
