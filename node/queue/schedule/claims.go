@@ -35,7 +35,8 @@ func (cl *claims) file(c claim) {
 		cl.filed = map[claim]bool{}
 	}
 	cl.filed[c] = true
-	if sh := cl.shareOf(c.client); c.connected {
+	sh := cl.shareOf(c.client)
+	if c.connected {
 		sh.connected = append(sh.connected, c)
 	} else {
 		sh.claims = append(sh.claims, c)
