@@ -355,6 +355,8 @@ func (a *Answers) checkSmartHost(s string) (string, error) {
 		return "", errors.New("must be HOST or HOST:PORT, such as smtp.example.net:587")
 	case host == a.Hostname && port == 25:
 		return "", errors.New("is this host itself; name the mail server that takes mail from this one")
+	case port == 25 && isGraphHost(host):
+		port = 443
 	}
 	return fmt.Sprintf("[%s]:%d", host, port), nil
 }

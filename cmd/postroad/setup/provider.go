@@ -35,6 +35,11 @@ func (a *Answers) needsTenant() bool {
 	return takesOnlyEntra(a.provider()) || usesEntra(a.provider()) && hasClientID
 }
 
+func isGraphHost(host string) bool {
+	_, known := provider.CloudOf(host)
+	return known
+}
+
 func hasRegions(p provider.Provider) bool { return p.HostFrom == provider.FromRegion }
 
 // providerQuestions are the answers that describe the connector internet and the rule one-sender.
@@ -158,8 +163,9 @@ func (a *Answers) checkProviderFlags() error {
 		return errors.New("--provider-user: also give --provider or --smart-host")
 	case direct && a.Sender != "" && a.Type != TypeRelay:
 		return errors.New("--sender: also give --provider or --smart-host")
-	case a.provider().Graph && a.SmartHost != "":
-		return errors.New("--smart-host: Microsoft Graph has its own host; leave the flag out, and name a proxy in the node's variable HTTPS_PROXY")
+	case a.provider().Graph && a.SmartHost != "" && (!isGraphHost(a.SmartHost) || !strings.HasSuffix(a.SmartHost, ":443")):
+		return errors.New("--smart-host: Microsoft Graph has its own host; leave the flag out, or give the host of your national cloud, " +
+			"such as graph.microsoft.us; name a proxy in the node's variable HTTPS_PROXY")
 	case a.provider().RefusesCredentials() && a.ProviderUser != "":
 		return errors.New("--provider-user: Microsoft's connector recognises your IP address or certificate, and has no sign-in; leave the flag out")
 	}

@@ -36,7 +36,9 @@ const (
 // GrantSendRole is the cure for an application that Microsoft 365 does not let send by SMTP. With an API permission in Entra,
 // Exchange asks for a right on the mailbox and ignores the role.
 const GrantSendRole = "give the application the role Application SMTP.SendAsApp for the mailbox with New-ServicePrincipal, New-ManagementScope and " +
-	"New-ManagementRoleAssignment, remove its API permission SMTP.SendAsApp in Microsoft Entra, and allow two hours for the change"
+	"New-ManagementRoleAssignment, remove its API permission SMTP.SendAsApp in Microsoft Entra, and allow two hours for the change" + customizeFirst
+
+const customizeFirst = "; a tenant that was never customised needs Enable-OrganizationCustomization first"
 
 // AboutAccount says whether a smart host's refusal is about our account or its quota, and not
 // about the message. It goes by the reply alone, because providers have more host names than any

@@ -113,7 +113,7 @@ func FindFor(s mail.Status, reply string) (Code, bool) {
 	switch r := Read(mail.Reply{Code: 100 * int(s.Class), Status: s, Lines: []string{reply}}, mail.CommandRcpt); {
 	case r.Is(TooLarge) && s.Detail != 3: // 5.2.3 has words of its own
 		return Find(mail.StatusTooBigForHost)
-	case r.Is(NoRecipient) && r.hasStatus("5.4.1"):
+	case r.Is(NoRecipient) && (r.hasStatus("5.4.1") || r.hasStatus("5.5.0")):
 		return Find(mail.StatusUnknownUser)
 	}
 	for _, p := range providersOf(reply) {

@@ -40,7 +40,8 @@ var knownReplies = []knownReply{
 	// These rows are for Microsoft Graph, whose answers package graph writes as replies. Its other errors fit rows for SMTP.
 	{meaning: OurAccount, phrases: []string{"graph http 403 erroraccessdenied", "graph http 403 authorization_requestdenied"},
 		refusal: Refusal{causePermission, "the application may not send from this mailbox",
-			"give the application the role Application Mail.Send for the mailbox with New-ManagementRoleAssignment, and wait up to two hours for it",
+			"give the application the role Application Mail.Send for the mailbox with New-ManagementRoleAssignment, and wait up to two hours for it" +
+				customizeFirst,
 			true, false}},
 	{meaning: OurAccount, phrases: []string{"graph http 401"},
 		refusal: Refusal{causeSignIn, "Microsoft Graph refuses the token",
@@ -167,6 +168,11 @@ var knownReplies = []knownReply{
 	// Microsoft 365 refuses an unknown recipient with the status for "no answer from host".
 	{meaning: NoRecipient, phrases: []string{"recipient address rejected"},
 		when: func(r Reading) bool { return r.command == mail.CommandRcpt && r.hasStatus("5.4.1") }},
+	// Outlook.com does so with the status of a protocol error. Without that status, these words of RFC 5321 stand for any refusal.
+	{meaning: NoRecipient, phrases: []string{"mailbox unavailable"},
+		when: func(r Reading) bool {
+			return r.command == mail.CommandRcpt && r.hasStatus("5.5.0") && !r.says("sender")
+		}},
 	{meaning: NoRecipient, phrases: []string{"user unknown", "unknown user", "no such user", "recipient unknown", "unknown recipient", "no such recipient",
 		"invalid recipient", "no such mailbox", "no mailbox", "unrouteable address"},
 		when: func(r Reading) bool { return r.command == mail.CommandRcpt && !temporary(r) && !r.says("sender") }},

@@ -21,6 +21,9 @@ const xoauth2 = "XOAUTH2"
 // errNewTokenNext asks connect for another try with a new token.
 var errNewTokenNext = errors.New("the host refuses the token")
 
+// statusPasswordTransition is the one temporary error at AUTH that waiting does not end (RFC 4954 section 6).
+var statusPasswordTransition = mail.Status{Class: 4, Subject: 7, Detail: 12}
+
 // checkTokenLimit leaves a check the time to say that it is the token service that is silent.
 const checkTokenLimit = 5 * time.Second
 
@@ -67,8 +70,14 @@ func (a *Agent) withLoginCure(p *peer, err error) error {
 	}
 	o := &p.hop.Options
 	_ = e.withCure(signin.LoginCure(a.opts.Place, p.provider(), o, *e.Outcome.Reply))
-	if e.cure == "" && o.OAuth == nil && e.Outcome.Reply.Code/100 == 5 {
-		e.cure = cure.WrongPassword(a.opts.Place, o.PasswordFile) // The reply speaks for itself, so the outcome gets no more words.
+	// These replies speak for themselves, so the outcome gets no more words.
+	switch reply := e.Outcome.Reply; {
+	case e.cure != "":
+	case reply.Code/100 == 4 && reply.Status != statusPasswordTransition:
+		e.cure = "wait, because the error is temporary and the node tries again by itself; if it lasts, " +
+			"check the smart host's log or status page, and whether other programs log in to this account too often"
+	case o.OAuth == nil:
+		e.cure = cure.WrongPassword(a.opts.Place, o.PasswordFile)
 	}
 	return e
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/cure"
+	"github.com/postroad/postroad/node/mail/provider"
 	"github.com/postroad/postroad/store/textfile"
 )
 
@@ -77,7 +78,7 @@ func readGrant(at container.Place, o mail.OAuth) (*grant, *Problem) {
 		return nil, &Problem{Text: "no token can be requested: " + err.Error(), Cure: needed + "; then " + cure.Unreadable(at, o.Files()[0])}
 	}
 	if g.Tenant != "" { // Other providers have no default.
-		g.TokenURL = cmp.Or(g.TokenURL, "https://login.microsoftonline.com/"+url.PathEscape(g.Tenant)+"/oauth2/v2.0/token")
+		g.TokenURL = cmp.Or(g.TokenURL, provider.Worldwide().TokenURL(g.Tenant))
 		g.Scope = cmp.Or(g.Scope, microsoftScope)
 	}
 	return g, nil
