@@ -105,7 +105,7 @@ func TestEveryMethodIsClassified(t *testing.T) {
 	forwardable = append(forwardable, "CreateToken", "PrepareKey")
 	impersonal = append(impersonal, "IssuerService/", "TrustService/Holdings")
 	reads = append(reads, "GetEscrow", "NewestBackup")
-	forwardable = append(forwardable, "Restart")
+	forwardable = append(forwardable, "Restart", "TestConnector")
 	operates := []string{"Act", "Outbound", "Retry", "Quarantine", "Dequeue", "Matrix", "Dialogue", "Send"}
 	reads = append(reads, "ListChannels")
 	forwardable = append(forwardable, "TestChannels")

@@ -72,9 +72,7 @@ func (p *Pipeline) HeldSenders(a schedule.Alarm) (all []departure.HeldSender) {
 		if err != nil {
 			continue
 		}
-		if h := p.departure.Held(e, a.Connector); h.Rule != "" {
-			all = append(all, h)
-		}
+		all = append(all, p.departure.Held(e, a.Connector))
 	}
 	return all
 }

@@ -111,7 +111,7 @@ func (se *settler) decideFates(d *delivery, outcomes []mail.Outcome, f *connecti
 	for n, fate := range fates {
 		d.parts[n].Fate = fate
 		for _, i := range fate.BackupRefused {
-			se.c.spares.refused(f.hop, &outcomes[i], se.log)
+			se.c.spares.refused(f.hop, d.Envelope, &outcomes[i], se.log)
 		}
 	}
 	if (schedule.ToBackup(&f.hop) || outcomes[0].Backup != mail.NoBackup) && reached(outcomes) {

@@ -14,9 +14,10 @@ import (
 type RefusingSpare struct {
 	Connector string // empty for mail that leaves without a connector
 	NextHop   string
-	Around    mail.GUID // the degraded connector
-	Reply     string    // the latest refusal
-	Refused   int       // the recipients that it has refused while it was listed
+	Around    mail.GUID    // the degraded connector
+	Reply     string       // the latest refusal
+	Sender    mail.Address // of that message; it is zero for an untrusted client
+	Refused   int          // the recipients that it has refused while it was listed
 	At        time.Time
 }
 
@@ -45,7 +46,7 @@ func (r *refusingSpares) failed(hop mail.Hop) bool {
 
 const spareMemory = 24 * time.Hour
 
-func (r *refusingSpares) refused(hop mail.Hop, o *mail.Outcome, log *zap.Logger) {
+func (r *refusingSpares) refused(hop mail.Hop, e *mail.Envelope, o *mail.Outcome, log *zap.Logger) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	i := slices.IndexFunc(r.list, func(s RefusingSpare) bool { return s.Connector == hop.ConnectorName })
@@ -58,6 +59,10 @@ func (r *refusingSpares) refused(hop mail.Hop, o *mail.Outcome, log *zap.Logger)
 	s.NextHop, s.Around, s.Reply, s.At = hop.Name, hop.Around, o.Text, o.At
 	if o.Backup != mail.NoBackup {
 		s.NextHop = o.Remote
+	}
+	s.Sender = mail.Address{}
+	if e.Ours() {
+		s.Sender = e.From
 	}
 	s.Refused++
 }

@@ -31,7 +31,7 @@ func Canonical(fd protoreflect.FieldDescriptor, text string) (string, error) {
 			return hours, nil
 		}
 		return text, nil
-	case "MessageFilter.senders", "RecipientFilter.refused", "BlockLists.exempt_recipients",
+	case "MessageFilter.senders", "RecipientFilter.refused", "BlockLists.exempt_recipients", "ConnectorSenderPolicy.allow",
 		"SMTPConnector.senders", "Account.send_as", "LocalSender.send_as", "Restrictions.accept_from", "Restrictions.reject_from",
 		"RecipientRestrictions.accept_from", "RecipientRestrictions.reject_from":
 		return readable(text, AddressPattern(text))

@@ -107,6 +107,7 @@ func (c *checker) smtpConnector(s *directoryv1.SMTPConnector) {
 	c.addressSpaces(s.GetAddressSpaces())
 	c.connectedGroups(s)
 	c.reservations(s)
+	c.connectorSenderPolicy(s)
 	if len(s.GetAddressSpaces()) == 0 && len(s.GetConnectedGroups()) == 0 {
 		c.failf("addressSpaces", `are missing, so that the connector serves nothing; write one, such as "SMTP:*;1"`)
 	}

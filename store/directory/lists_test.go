@@ -11,7 +11,7 @@ import (
 // plainLists stand for nothing while they are empty, or must have an entry.
 const plainLists = `
 Account.apiKeys Account.principals BlockLists.exemptNetworks BlockLists.exemptRecipients BlockLists.lists Channel.to
-Check.refuse Check.senderDomains Check.zones ConnectionControl.domains ConnectionControl.networks Contact.copyTo Device.addresses
+Check.refuse Check.senderDomains Check.zones ConnectionControl.domains ConnectionControl.networks ConnectorSenderPolicy.allow Contact.copyTo Device.addresses
 DirectorySource.attributes DirectorySource.bases DirectorySource.homeServers DirectorySource.urls DistributionGroup.members
 FilterUse.unfilteredBindings ForeignConnector.addressSpaces ForeignConnector.bridgeheadVirtualServers ForeignConnector.bridgeheadWeights
 ForeignConnector.milters LocalSender.sendAs MailRule.addresses MailRule.headers MessageFilter.senders Metadata.generated

@@ -17,7 +17,7 @@ func IsRewrite(r *directoryv1.MailRule) bool {
 	return r.GetAction() == directoryv1.MailRuleAction_MAIL_RULE_ACTION_REWRITE
 }
 
-// Rewrites are the rewrite rules of all servers. It lacks a rule that [CompileRewrite] refuses.
+// Rewrites are the rewrite rules of all servers, and the sender policies of all connectors. It lacks a rule that [CompileRewrite] refuses.
 func (c *Configuration) Rewrites() rewrite.Set {
 	if c.rewrites == nil {
 		return nil
@@ -28,20 +28,29 @@ func (c *Configuration) Rewrites() rewrite.Set {
 // deriveRewrites leaves the work to the first message: most configurations are replaced without
 // having seen one, and a table may be long.
 func (c *Configuration) deriveRewrites() {
-	if !slices.ContainsFunc(c.MailRules(), func(r MailRule) bool { return IsRewrite(r.Spec) }) {
-		return
-	}
-	c.rewrites = sync.OnceValue(func() (set rewrite.Set) {
-		for _, r := range c.MailRules() {
-			if !IsRewrite(r.Spec) {
-				continue
-			}
-			if rule, err := CompileRewrite(r); err == nil {
-				set = append(set, rule)
-			}
+	c.rewrites = sync.OnceValue(func() rewrite.Set { return CompileRewrites(c.MailRules(), c.SMTPConnectors()) })
+}
+
+// CompileRewrites is [Configuration.Rewrites] for lists of objects. The rules must be in order of name.
+func CompileRewrites(rules []MailRule, connectors []SMTPConnector) (set rewrite.Set) {
+	for _, r := range rules {
+		if !IsRewrite(r.Spec) {
+			continue
 		}
-		return set
-	})
+		if rule, err := CompileRewrite(r); err == nil {
+			set = append(set, rule)
+		}
+	}
+	mailRules := set
+	for _, k := range connectors {
+		if k.Spec.GetSenderPolicy() == nil {
+			continue
+		}
+		if rule, _ := compileSenderPolicy(mailRules, k.Name, k.Spec); rule != nil {
+			set = append(set, rule)
+		}
+	}
+	return set
 }
 
 // CompileRewrite makes a rewrite rule ready for use. It fails for a stored rule only if a newer

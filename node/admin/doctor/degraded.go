@@ -123,6 +123,8 @@ type RefusingSpare struct {
 	Reply   string
 	At      time.Time
 	Refused int
+	// Sender is that of the latest refused message, if it is outside our domains and nothing replaces it.
+	Sender string
 }
 
 // RefusingSpares judges the spare exits of a node. Their findings are no effects of the degraded link, because they need a cure of their own.
@@ -147,6 +149,7 @@ func RefusingSpares(node string, spares []RefusingSpare, m *topologyv1.ShowRespo
 				"The last refusal was on %s: %s", backup, syntax.Count(s.Refused, "recipient"), usual, date(s.At), sentence(s.Reply)),
 			Cure: fmt.Sprintf("Allow the IP address of %s, the sender and the size of such mail at the backup. "+
 				"Otherwise the backup cannot send that mail during an outage.", node)})
+		suggestSenderPolicy(&found[len(found)-1], s.Connector, s.Sender)
 	}
 	return found
 }

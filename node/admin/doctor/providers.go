@@ -25,7 +25,7 @@ type Hold struct {
 	HandedTo string
 	// FailedOverTo is the connector or next hop that carries all the mail meanwhile. It is empty while mail is held.
 	FailedOverTo string
-	// Sender is set if a rewrite rule already exists for the refused mail.
+	// Sender is set if the sender of the refused mail may be the cause.
 	Sender *RefusedSender
 	// Bounced counts the messages that the smart host's refusals had bounced before the hold. It is nil if that is not known.
 	Bounced *int

@@ -2,26 +2,47 @@ package examine
 
 import (
 	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/inbound/vserver"
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/rewrite"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
-// refusedSender finds out whether a rewrite rule already exists for the mail that an alarm holds. An
+// refusedSender finds out what the rewrite rules and the sender policy do with the mail that an alarm holds. An
 // untrusted client comes first, because the provider's reply says nothing about that cause.
 func (n *Node) refusedSender(a schedule.Alarm) (found *doctor.RefusedSender) {
-	if a.Cause != "sender" && a.Cause != "relay" {
+	aboutSender := a.Cause == "sender" || a.Cause == "relay"
+	if !aboutSender && a.Cause != schedule.CauseRefusesAll {
 		return nil
 	}
 	for _, h := range n.Stages.HeldSenders(a) {
-		s := &doctor.RefusedSender{Rule: h.Rule, Sender: h.Sender.String()}
+		s := &doctor.RefusedSender{Rule: h.Rule, Sender: h.Sender.String(), Original: h.Envelope.From.String()}
+		if policy := n.Stages.Catalog.Config().Rewrites().PolicyOf(a.Connector); policy != nil {
+			s.Policy = policy.String()
+		}
 		source := h.Envelope.Source()
-		if v, known := n.Stages.Catalog.Config().VirtualServerByGUID(source.VirtualServer); h.Untrusted && known {
+		withheld := aboutSender && h.Untrusted && h.Rule != ""
+		if v, known := n.Stages.Catalog.Config().VirtualServerByGUID(source.VirtualServer); withheld && known {
 			s.Client = source.Client
 			s.VirtualServer = v.Name
 			return s
 		}
-		if !h.Untrusted && a.Cause == "sender" {
+		suspect := a.Cause == "sender" || h.Rule == "" && n.keepsOutsideSender(a.Connector, h.Envelope.From)
+		if !h.Untrusted && suspect && (found == nil || h.Rule != "") {
 			found = s
 		}
 	}
 	return found
+}
+
+// keepsOutsideSender reports whether a connector without a sender policy passes on a sender outside our domains. That is a
+// likely cause of a refusal, however the smart host words it.
+func (n *Node) keepsOutsideSender(connector string, from mail.Address) bool {
+	conf := n.Stages.Catalog.Config()
+	if ours, _ := conf.Domain(from.Domain); ours || from.IsZero() || conf.Rewrites().PolicyOf(connector) != nil {
+		return false
+	}
+	m := vserver.Rewritable(conf, n.Host.Name, &mail.Envelope{From: from, Trusted: true}, nil, nil)
+	m.Connector = connector
+	return conf.Rewrites().Apply(rewrite.Departure, m).Sender == from
 }

@@ -13,6 +13,9 @@ func (n *Node) spares(m *topologyv1.ShowResponse) []doctor.Finding {
 		around, _ := n.Stages.Catalog.Config().ConnectorName(directory.GUID(s.Around))
 		spares = append(spares, doctor.RefusingSpare{Connector: s.Connector, Around: around, LaterHost: s.Around.IsZero() || s.Around == mail.NoDetour(),
 			NextHop: s.NextHop, Reply: s.Reply, At: s.At, Refused: s.Refused})
+		if n.keepsOutsideSender(s.Connector, s.Sender) {
+			spares[len(spares)-1].Sender = s.Sender.String()
+		}
 	}
 	return doctor.RefusingSpares(n.Host.Name, spares, m)
 }

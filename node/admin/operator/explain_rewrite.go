@@ -284,7 +284,9 @@ func (e *entrance) describe(res rewrite.Result, m rewrite.Message, when string) 
 				list = append(list, &topologyv1.Rewriting{Rule: s.Rule, Field: s.Field, Old: s.Old.String(), New: s.New.String()})
 			}
 		}
-		if e.anybody && rule.ChangesSender() {
+		if rule.Policy != nil {
+			say("%s %s", rewrite.Title(rule.Name), rule.Policy)
+		} else if e.anybody && rule.ChangesSender() {
 			say("rule %s may rewrite the sender; the question does not give it", rule.Name)
 		}
 		for _, edit := range rule.Edits() {

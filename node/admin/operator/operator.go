@@ -159,7 +159,7 @@ func (op *Operator) Objects(kind, name string) []*nodev1.ObjectStatus {
 // rewriteStatus says which rewrite rules this node applies.
 func (op *Operator) rewriteStatus(name string) (all []*nodev1.ObjectStatus) {
 	for _, r := range op.catalog.Config().Rewrites() {
-		if (name == "" || r.Name == name) && r.On(op.mailQueues.node) {
+		if r.Policy == nil && (name == "" || r.Name == name) && r.On(op.mailQueues.node) {
 			s := &nodev1.ObjectStatus{Node: op.mailQueues.node, Kind: directory.KindMailRule, Name: r.Name, State: "in force"}
 			all = append(all, s)
 			if r.Over(time.Now()) {

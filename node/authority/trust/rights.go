@@ -158,6 +158,9 @@ var rights = map[string]Rights{
 	probev1.ProbeService_Dialogue_FullMethodName:  {Role: RoleOperator, Forwardable: true},
 	probev1.ProbeService_Send_FullMethodName:      {Role: RoleOperator, Forwardable: true, Harmless: true, Impersonal: true},
 
+	// The caller chooses the sender of a real message.
+	probev1.ProbeService_TestConnector_FullMethodName: {NeedsAdmin: true, Forwardable: true},
+
 	queuev1.QueueService_List_FullMethodName:       {Role: RoleViewer},
 	queuev1.QueueService_Messages_FullMethodName:   {Role: RoleViewer},
 	queuev1.QueueService_Shape_FullMethodName:      {Role: RoleViewer},

@@ -103,6 +103,15 @@ func (p Provider) NeedsCredentials() bool { return p.Takes(ByCredentials) && !p.
 // RefusesCredentials reports whether the provider has no sign-in at all.
 func (p Provider) RefusesCredentials() bool { return p.Name != "" && !p.Takes(ByCredentials) }
 
+// AcceptsDomain reports whether the provider accepts any sender in the customer's domains. An unknown smart host that
+// wants credentials may accept only one sender, so it counts as a mailbox.
+func (p Provider) AcceptsDomain(withCredentials bool) bool {
+	if p.Name == "" {
+		return !withCredentials
+	}
+	return !p.OneSender
+}
+
 // NeedsIPv4 reports whether the provider can recognise a server without a client certificate only by its IPv4 address.
 func (p Provider) NeedsIPv4() bool { return p.HostFrom == FromTenantDomain }
 

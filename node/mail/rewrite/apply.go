@@ -9,7 +9,7 @@ import (
 	"github.com/postroad/postroad/node/mail/header"
 )
 
-// Set is the rules of an organisation, in order of name.
+// Set is the rules of an organisation, in order of name, followed by the sender policies of its connectors.
 type Set []*Rule
 
 // Has says whether any rule is for a stage.
@@ -26,6 +26,8 @@ type Result struct {
 	ReportsTo mail.Address
 	// Filled says that the empty sender of a client has been replaced, so nobody should report on the message.
 	Filled bool
+	// Mailbox is the address in From, if a trusted client has sent the message and the connector's policy permits the address.
+	Mailbox mail.Address
 
 	// Steps are the changes in their order, and the changes that were withheld.
 	Steps []Step
@@ -38,9 +40,11 @@ type Result struct {
 func (s Set) Apply(stage Stage, m Message) Result {
 	w := work{Result: Result{Sender: m.Sender, Recipients: m.Recipients, Header: m.Header}, record: record{Message: &m}}
 	w.fillsSender = m.fillsSender(stage)
+	w.policy = s.PolicyOf(m.Connector)
+	w.signed = w.policy != nil && isSigned(m.Header)
 	for _, rule := range s {
 		unplaced := len(rule.Servers) > 0 && slices.Contains(m.Unknown, filter.Node)
-		if rule.Stage != stage {
+		if rule.Stage != stage || w.skips(rule) {
 			continue
 		}
 		elsewhere := !unplaced && !rule.On(m.Server)
@@ -71,9 +75,10 @@ func (s Set) Derived(m Message, field string, a mail.Address) (steps []Step) {
 	r := record{Message: &m}
 	possible := []mail.Address{a}
 	changesSender := false
+	hasPolicy := slices.ContainsFunc(s, func(r *Rule) bool { return r.Policy != nil })
 	for _, stage := range []Stage{Arrival, Departure} {
 		for _, rule := range s {
-			if rule.Stage != stage {
+			if rule.Stage != stage || rule.Policy != nil { // a policy derives no address
 				continue
 			}
 			elsewhere := stage == Arrival && !rule.On(m.Server)
@@ -88,7 +93,7 @@ func (s Set) Derived(m Message, field string, a mail.Address) (steps []Step) {
 			var next []mail.Address
 			for _, old := range possible {
 				to, derived, _ := rule.table.lookup(old) // an invalid result leaves the address as it is
-				mayLeaveElsewhere := len(rule.Servers) > 0 && stage == Departure
+				mayLeaveElsewhere := len(rule.Servers) > 0 && stage == Departure || hasPolicy && rule.isSenderRule()
 				if to == old || verdict == filter.Unknown || mayLeaveElsewhere {
 					next = append(next, old)
 				}
@@ -111,7 +116,9 @@ func (s Set) Derived(m Message, field string, a mail.Address) (steps []Step) {
 type work struct {
 	Result
 	record      record
-	fillsSender bool // see empty_sender.go
+	fillsSender bool    // see empty_sender.go
+	policy      *Policy // of the connector, or nil
+	signed      bool    // it is set only with a policy
 
 	rule    *Rule // that is being applied
 	authors bool  // it may change who the message is from
@@ -148,6 +155,9 @@ func (w *work) apply(rule *Rule, each []bool) {
 	if after, _ := w.from(sender); rule.keepInReplyTo && !before.IsZero() && before.Key() != after.Key() {
 		w.replyTo(before, value)
 	}
+	if rule.Policy != nil {
+		w.Mailbox = w.permittedAuthor()
+	}
 }
 
 // address looks up one address of a field, and notes what became of it.
@@ -157,7 +167,7 @@ func (w *work) address(field string, old mail.Address) mail.Address {
 	switch {
 	case err != nil:
 		step.Withheld = err.Error()
-	case to == old:
+	case to == old, w.keeps(field, old, to):
 		return old
 	case !w.authors && (field == Sender || header.RawField(field).NamesAuthor()):
 		step.Withheld = untrusted
@@ -213,14 +223,17 @@ func (w *work) addressFields(sender mail.Address) {
 	}
 }
 
-// author returns a valid field in place of the broken or missing field f, if the table changes its address.
+// author returns a valid field in place of the broken or missing field f, if the table changes its address or a policy repairs it.
 func (w *work) author(f header.RawField, name string, m header.Mailbox, sender mail.Address) (_ header.RawField, changed bool) {
 	old := m.Address
 	if old.IsZero() {
 		old = sender
 	}
 	if m.Address = w.address(name, old); m.Address == old {
-		return f, false
+		if !w.repairsAuthor() {
+			return f, false
+		}
+		w.Steps = append(w.Steps, Step{Rule: w.rule.Name, Field: name, Edit: replace.String()})
 	}
 	return newField(name, m.String()), true
 }

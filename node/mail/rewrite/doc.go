@@ -3,7 +3,8 @@
 // returns what the rules make of a [Message].
 //
 // All rules that match apply, in order of name. Their conditions see the message as it has reached
-// the stage. Their tables and edits see the result of the rules before.
+// the stage. Their tables and edits see the result of the rules before. The sender [Policy] of the
+// connector is the last rule at departure.
 //
 // A rule gives a client no right that it lacks:
 //

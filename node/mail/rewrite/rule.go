@@ -43,6 +43,8 @@ type Rule struct {
 	Until time.Time
 	// ReportsTo gets the reports about mail whose sender the rule changes; zero: the new sender does.
 	ReportsTo mail.Address
+	// Policy is the sender policy that the rule carries out. It is nil for a MailRule.
+	Policy *Policy
 
 	table             table
 	sender, recipient bool     // the table applies to these addresses of the envelope

@@ -49,7 +49,7 @@ func (s Step) String() string {
 	if s.Withheld != "" {
 		text += ", because " + s.Withheld
 	}
-	return "rule " + s.Rule + " " + string(mail.Visible([]byte(text)))
+	return Title(s.Rule) + " " + string(mail.Visible([]byte(text)))
 }
 
 // OfTable says whether the step is about an address, and not about an entry of the rule's headers.

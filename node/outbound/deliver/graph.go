@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -124,20 +125,40 @@ func (c *graphClient) send(ctx context.Context, t *mail.Transaction, m graphCopy
 	if err != nil {
 		return notPlanned(err), false
 	}
+	// Graph may ignore From in another mailbox's call, so a permitted sender's own mailbox comes first.
+	account := c.hop.Options.Account
+	mailbox := account
+	if author := m.plan.address(m.plan.mailbox); author != "" && !strings.EqualFold(author, account) {
+		mailbox = author
+	}
+	answer, failure := c.call(ctx, t, content, mailbox)
+	// Aliases and groups have no mailbox, and the application's role may not cover one. Graph has sent nothing then.
+	unusable := answer.Status == http.StatusForbidden || answer.Status == http.StatusNotFound
+	if unusable && mailbox != account {
+		answer, failure = c.call(ctx, t, content, account)
+	}
+	if failure != nil {
+		return *failure, false
+	}
+	return answer.Outcome(c.remote()), answer.RefusesRecipient()
+}
+
+// call is [graphClient.upload] with a token, which it renews once if Graph refuses it.
+func (c *graphClient) call(ctx context.Context, t *mail.Transaction, content mail.Content, mailbox string) (graph.Answer, *mail.Outcome) {
 	for renewed := false; ; renewed = true {
 		token, err := c.token(ctx)
 		if err != nil {
-			return c.fail(err), false
+			return graph.Answer{}, new(c.fail(err))
 		}
 		began := time.Now()
-		answer, failure := c.upload(ctx, t, content, token.Value)
+		answer, failure := c.upload(ctx, t, content, mailbox, token.Value)
 		if failure != nil {
-			return *failure, false
+			return answer, failure
 		}
 		c.noteTimes(t.Transfer, began)
 		login := &c.hop.Options
 		if answer.Status != http.StatusUnauthorized || renewed || !c.agent.opts.Tokens.Refused(*login.OAuth, login.Account, token) {
-			return answer.Outcome(c.remote()), answer.RefusesRecipient()
+			return answer, nil
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // upload makes one call of sendMail. It returns Graph's answer, or else the outcome of a call that got none.
-func (c *graphClient) upload(ctx context.Context, t *mail.Transaction, content mail.Content, token string) (graph.Answer, *mail.Outcome) {
+func (c *graphClient) upload(ctx context.Context, t *mail.Transaction, content mail.Content, mailbox, token string) (graph.Answer, *mail.Outcome) {
 	encoded, err := graph.OpenBody(content)
 	if err != nil {
 		return graph.Answer{}, new(unreadable(err))
@@ -28,7 +28,7 @@ func (c *graphClient) upload(ctx context.Context, t *mail.Transaction, content m
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	defer giveUp(nil)
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.root+"users/"+url.PathEscape(c.hop.Options.Account)+"/sendMail", body)
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.root+"users/"+url.PathEscape(mailbox)+"/sendMail", body)
 	if err != nil {
 		return graph.Answer{}, new(c.fail(c.unreached(err)))
 	}

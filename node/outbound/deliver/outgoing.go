@@ -8,6 +8,8 @@ type Outgoing struct {
 	// Targets are those of the transaction, in their order.
 	Targets []mail.Target
 	Content mail.Content
+	// Mailbox is the author as whom the connector's sender policy permits sending. It is zero if there is none.
+	Mailbox mail.Address
 }
 
 // depart rewrites the addresses of the copy for an outside host: first by SRS or the masquerade, then by
@@ -26,8 +28,9 @@ func (p *plan) depart(t *mail.Transaction, set *Settings) (err error) {
 	if set.Rewrite == nil {
 		return nil
 	}
-	out, err := set.Rewrite(env, Outgoing{p.from, p.targets, p.content})
+	out, err := set.Rewrite(env, Outgoing{From: p.from, Targets: p.targets, Content: p.content})
 	p.from = out.From
+	p.mailbox = out.Mailbox
 	p.targets = out.Targets
 	p.content = out.Content
 	return err

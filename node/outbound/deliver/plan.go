@@ -20,6 +20,8 @@ type plan struct {
 	ascii bool
 	// from is the reverse path to give.
 	from mail.Address
+	// mailbox is [Outgoing.Mailbox].
+	mailbox mail.Address
 	// envelopeID is the value of ENVID; "" sends none.
 	envelopeID string
 	// targets are those of the transaction, with the addresses to give.

@@ -67,6 +67,7 @@ func (r *Rules) Apply(hop *mail.Hop, e *mail.Envelope, out deliver.Outgoing) (de
 		m.Sender = out.From
 	}
 	res := set.Apply(rewrite.Departure, m)
+	out.Mailbox = res.Mailbox
 	if len(res.Steps) == 0 {
 		return out, nil
 	}
@@ -133,7 +134,7 @@ func (r *Rules) ReportsTo(e *mail.Envelope, targets []mail.Target, outcomes []ma
 	return res.Sender, false
 }
 
-// HeldSender is a held message for whose sender a rewrite rule exists.
+// HeldSender is a held message, with the rewrite rule for its sender. Rule is empty if there is none.
 type HeldSender struct {
 	Envelope *mail.Envelope
 	Rule     string

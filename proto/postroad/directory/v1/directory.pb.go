@@ -8408,7 +8408,8 @@ type SMTPConnector struct {
 	// Keeps a tenth of each daily limit from the busiest client, so that one program cannot use up the
 	// quota of all others. That client's further mail waits until there is room. Leave it out if a
 	// whole site sends as one client. `postroad init` sets it for a relay.
-	ReserveQuota  bool `protobuf:"varint,360,opt,name=reserve_quota,json=reserveQuota,proto3" json:"reserve_quota,omitempty"`
+	ReserveQuota  bool                   `protobuf:"varint,360,opt,name=reserve_quota,json=reserveQuota,proto3" json:"reserve_quota,omitempty"`
+	SenderPolicy  *ConnectorSenderPolicy `protobuf:"bytes,370,opt,name=sender_policy,json=senderPolicy,proto3" json:"sender_policy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8737,6 +8738,88 @@ func (x *SMTPConnector) GetReserveQuota() bool {
 	return false
 }
 
+func (x *SMTPConnector) GetSenderPolicy() *ConnectorSenderPolicy {
+	if x != nil {
+		return x.SenderPolicy
+	}
+	return nil
+}
+
+// The sender addresses that the connector may use, and the address that replaces all others. Write {}
+// for the defaults. The envelope sender, From and Sender are judged separately, after the rewrite
+// rules, and a replaced From is kept in Reply-To. On this connector, the policy takes over from the rule
+// one-sender. If the provider accepts a whole domain, authenticated clients keep their sender, and so
+// does signed mail from the domain of replaceWith. Mail from untrusted clients is not changed.
+type ConnectorSenderPolicy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The senders that are not replaced. An entry is an address, "@example.com" for a domain, or
+	// "@*.example.com" for its subdomains. The provider must accept them, and any client that may relay
+	// can use them. Microsoft Graph sends such mail from the mailbox in From, if that is possible.
+	// Default: none; only replaceWith is used. Example: [billing@example.test, "@shop.example"].
+	Allow []string `protobuf:"bytes,1,rep,name=allow,proto3" json:"allow,omitempty"`
+	// The address that replaces all other senders. A connector with senders takes it from the rule
+	// one-sender only if that rule names the connector.
+	// Default: the address of the rule one-sender, or credentials.user for a further mailbox. Example: devices@example.test.
+	ReplaceWith string `protobuf:"bytes,2,opt,name=replace_with,json=replaceWith,proto3" json:"replace_with,omitempty"`
+	// The address that gets Postroad's bounces and delay notices for mail whose envelope sender is
+	// replaced.
+	// Default: reportsTo of the rule one-sender, or else replaceWith. Example: helpdesk@example.test.
+	ReportsTo     string `protobuf:"bytes,3,opt,name=reports_to,json=reportsTo,proto3" json:"reports_to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConnectorSenderPolicy) Reset() {
+	*x = ConnectorSenderPolicy{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConnectorSenderPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConnectorSenderPolicy) ProtoMessage() {}
+
+func (x *ConnectorSenderPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConnectorSenderPolicy.ProtoReflect.Descriptor instead.
+func (*ConnectorSenderPolicy) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{60}
+}
+
+func (x *ConnectorSenderPolicy) GetAllow() []string {
+	if x != nil {
+		return x.Allow
+	}
+	return nil
+}
+
+func (x *ConnectorSenderPolicy) GetReplaceWith() string {
+	if x != nil {
+		return x.ReplaceWith
+	}
+	return ""
+}
+
+func (x *ConnectorSenderPolicy) GetReportsTo() string {
+	if x != nil {
+		return x.ReportsTo
+	}
+	return ""
+}
+
 // The certificate that the connector presents to the hosts that it connects to. Set either the two
 // files or acmeName. The files are reloaded when they change.
 type ClientCertificate struct {
@@ -8756,7 +8839,7 @@ type ClientCertificate struct {
 
 func (x *ClientCertificate) Reset() {
 	*x = ClientCertificate{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8768,7 +8851,7 @@ func (x *ClientCertificate) String() string {
 func (*ClientCertificate) ProtoMessage() {}
 
 func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8781,7 +8864,7 @@ func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientCertificate.ProtoReflect.Descriptor instead.
 func (*ClientCertificate) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{60}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ClientCertificate) GetCertificateFile() string {
@@ -8830,7 +8913,7 @@ type ConnectorLimits struct {
 
 func (x *ConnectorLimits) Reset() {
 	*x = ConnectorLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8842,7 +8925,7 @@ func (x *ConnectorLimits) String() string {
 func (*ConnectorLimits) ProtoMessage() {}
 
 func (x *ConnectorLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8855,7 +8938,7 @@ func (x *ConnectorLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectorLimits.ProtoReflect.Descriptor instead.
 func (*ConnectorLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{61}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ConnectorLimits) GetMaxConnections() int32 {
@@ -8908,7 +8991,7 @@ type SmartHostWeight struct {
 
 func (x *SmartHostWeight) Reset() {
 	*x = SmartHostWeight{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8920,7 +9003,7 @@ func (x *SmartHostWeight) String() string {
 func (*SmartHostWeight) ProtoMessage() {}
 
 func (x *SmartHostWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8933,7 +9016,7 @@ func (x *SmartHostWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SmartHostWeight.ProtoReflect.Descriptor instead.
 func (*SmartHostWeight) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{62}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SmartHostWeight) GetHost() string {
@@ -8984,7 +9067,7 @@ type Dequeue struct {
 
 func (x *Dequeue) Reset() {
 	*x = Dequeue{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8996,7 +9079,7 @@ func (x *Dequeue) String() string {
 func (*Dequeue) ProtoMessage() {}
 
 func (x *Dequeue) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9009,7 +9092,7 @@ func (x *Dequeue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dequeue.ProtoReflect.Descriptor instead.
 func (*Dequeue) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{63}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Dequeue) GetMethod() DequeueMethod {
@@ -9083,7 +9166,7 @@ type ConnectedGroup struct {
 
 func (x *ConnectedGroup) Reset() {
 	*x = ConnectedGroup{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9095,7 +9178,7 @@ func (x *ConnectedGroup) String() string {
 func (*ConnectedGroup) ProtoMessage() {}
 
 func (x *ConnectedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9108,7 +9191,7 @@ func (x *ConnectedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectedGroup.ProtoReflect.Descriptor instead.
 func (*ConnectedGroup) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{64}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ConnectedGroup) GetGroup() string {
@@ -9147,7 +9230,7 @@ type OutboundCredentials struct {
 
 func (x *OutboundCredentials) Reset() {
 	*x = OutboundCredentials{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9159,7 +9242,7 @@ func (x *OutboundCredentials) String() string {
 func (*OutboundCredentials) ProtoMessage() {}
 
 func (x *OutboundCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9172,7 +9255,7 @@ func (x *OutboundCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundCredentials.ProtoReflect.Descriptor instead.
 func (*OutboundCredentials) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{65}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *OutboundCredentials) GetUser() string {
@@ -9226,11 +9309,12 @@ type OAuth struct {
 	// The JSON key of a Google service account that has domain-wide delegation.
 	// Default: none. Range: an absolute path. Example: /etc/postroad/google.json.
 	ServiceAccountFile string `protobuf:"bytes,6,opt,name=service_account_file,json=serviceAccountFile,proto3" json:"service_account_file,omitempty"`
-	// The URL at which tokens are requested, for another cloud or another provider.
+	// The URL at which tokens are requested, for another cloud or another provider. For Microsoft
+	// Graph, the smart host decides the cloud.
 	// Default: that of Microsoft for the tenant, or the one in serviceAccountFile. Example:
 	// https://login.example.com/token.
 	TokenUrl string `protobuf:"bytes,7,opt,name=token_url,json=tokenUrl,proto3" json:"token_url,omitempty"`
-	// The scope that is requested.
+	// The scope that is requested. For Microsoft Graph, it is derived from the smart host.
 	// Default: the scope for SMTP at Microsoft or Google. Example: https://outlook.office365.us/.default.
 	Scope         string `protobuf:"bytes,8,opt,name=scope,proto3" json:"scope,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -9239,7 +9323,7 @@ type OAuth struct {
 
 func (x *OAuth) Reset() {
 	*x = OAuth{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9251,7 +9335,7 @@ func (x *OAuth) String() string {
 func (*OAuth) ProtoMessage() {}
 
 func (x *OAuth) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9264,7 +9348,7 @@ func (x *OAuth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OAuth.ProtoReflect.Descriptor instead.
 func (*OAuth) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{66}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *OAuth) GetTenant() string {
@@ -9394,7 +9478,7 @@ type ForeignConnector struct {
 
 func (x *ForeignConnector) Reset() {
 	*x = ForeignConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9406,7 +9490,7 @@ func (x *ForeignConnector) String() string {
 func (*ForeignConnector) ProtoMessage() {}
 
 func (x *ForeignConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9419,7 +9503,7 @@ func (x *ForeignConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForeignConnector.ProtoReflect.Descriptor instead.
 func (*ForeignConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{67}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ForeignConnector) GetRoutingGroup() string {
@@ -9646,7 +9730,7 @@ type RecipientPolicy struct {
 
 func (x *RecipientPolicy) Reset() {
 	*x = RecipientPolicy{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9658,7 +9742,7 @@ func (x *RecipientPolicy) String() string {
 func (*RecipientPolicy) ProtoMessage() {}
 
 func (x *RecipientPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9671,7 +9755,7 @@ func (x *RecipientPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipientPolicy.ProtoReflect.Descriptor instead.
 func (*RecipientPolicy) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{68}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RecipientPolicy) GetDomains() []*PolicyDomain {
@@ -9745,7 +9829,7 @@ type PolicyDomain struct {
 
 func (x *PolicyDomain) Reset() {
 	*x = PolicyDomain{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9757,7 +9841,7 @@ func (x *PolicyDomain) String() string {
 func (*PolicyDomain) ProtoMessage() {}
 
 func (x *PolicyDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9770,7 +9854,7 @@ func (x *PolicyDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyDomain.ProtoReflect.Descriptor instead.
 func (*PolicyDomain) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{69}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *PolicyDomain) GetDomain() string {
@@ -9826,7 +9910,7 @@ type Recipient struct {
 
 func (x *Recipient) Reset() {
 	*x = Recipient{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9838,7 +9922,7 @@ func (x *Recipient) String() string {
 func (*Recipient) ProtoMessage() {}
 
 func (x *Recipient) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9851,7 +9935,7 @@ func (x *Recipient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recipient.ProtoReflect.Descriptor instead.
 func (*Recipient) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{70}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Recipient) GetAddresses() []string {
@@ -9995,7 +10079,7 @@ type Person struct {
 
 func (x *Person) Reset() {
 	*x = Person{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10007,7 +10091,7 @@ func (x *Person) String() string {
 func (*Person) ProtoMessage() {}
 
 func (x *Person) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10020,7 +10104,7 @@ func (x *Person) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Person.ProtoReflect.Descriptor instead.
 func (*Person) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{71}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Person) GetGivenName() string {
@@ -10117,7 +10201,7 @@ type RecipientRestrictions struct {
 
 func (x *RecipientRestrictions) Reset() {
 	*x = RecipientRestrictions{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10129,7 +10213,7 @@ func (x *RecipientRestrictions) String() string {
 func (*RecipientRestrictions) ProtoMessage() {}
 
 func (x *RecipientRestrictions) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10142,7 +10226,7 @@ func (x *RecipientRestrictions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipientRestrictions.ProtoReflect.Descriptor instead.
 func (*RecipientRestrictions) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{72}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RecipientRestrictions) GetAuthenticatedSendersOnly() bool {
@@ -10205,7 +10289,7 @@ type Mailbox struct {
 
 func (x *Mailbox) Reset() {
 	*x = Mailbox{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10217,7 +10301,7 @@ func (x *Mailbox) String() string {
 func (*Mailbox) ProtoMessage() {}
 
 func (x *Mailbox) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10230,7 +10314,7 @@ func (x *Mailbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mailbox.ProtoReflect.Descriptor instead.
 func (*Mailbox) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{73}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Mailbox) GetHomeServer() string {
@@ -10278,7 +10362,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10290,7 +10374,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10303,7 +10387,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{74}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Quota) GetSize() int64 {
@@ -10342,7 +10426,7 @@ type Contact struct {
 
 func (x *Contact) Reset() {
 	*x = Contact{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10354,7 +10438,7 @@ func (x *Contact) String() string {
 func (*Contact) ProtoMessage() {}
 
 func (x *Contact) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10367,7 +10451,7 @@ func (x *Contact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contact.ProtoReflect.Descriptor instead.
 func (*Contact) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{75}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Contact) GetTargetAddress() string {
@@ -10414,7 +10498,7 @@ type DistributionGroup struct {
 
 func (x *DistributionGroup) Reset() {
 	*x = DistributionGroup{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10426,7 +10510,7 @@ func (x *DistributionGroup) String() string {
 func (*DistributionGroup) ProtoMessage() {}
 
 func (x *DistributionGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10439,7 +10523,7 @@ func (x *DistributionGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DistributionGroup.ProtoReflect.Descriptor instead.
 func (*DistributionGroup) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{76}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *DistributionGroup) GetMembers() []string {
@@ -10492,7 +10576,7 @@ type MessageFilter struct {
 
 func (x *MessageFilter) Reset() {
 	*x = MessageFilter{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10504,7 +10588,7 @@ func (x *MessageFilter) String() string {
 func (*MessageFilter) ProtoMessage() {}
 
 func (x *MessageFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10517,7 +10601,7 @@ func (x *MessageFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageFilter.ProtoReflect.Descriptor instead.
 func (*MessageFilter) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{77}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *MessageFilter) GetSenders() []string {
@@ -10570,7 +10654,7 @@ type MessageFormat struct {
 
 func (x *MessageFormat) Reset() {
 	*x = MessageFormat{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10582,7 +10666,7 @@ func (x *MessageFormat) String() string {
 func (*MessageFormat) ProtoMessage() {}
 
 func (x *MessageFormat) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10595,7 +10679,7 @@ func (x *MessageFormat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageFormat.ProtoReflect.Descriptor instead.
 func (*MessageFormat) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{78}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *MessageFormat) GetDomain() string {
@@ -10667,7 +10751,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10679,7 +10763,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10692,7 +10776,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{79}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Account) GetPassword() string {
@@ -10779,7 +10863,7 @@ type APIKey struct {
 
 func (x *APIKey) Reset() {
 	*x = APIKey{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10791,7 +10875,7 @@ func (x *APIKey) String() string {
 func (*APIKey) ProtoMessage() {}
 
 func (x *APIKey) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10804,7 +10888,7 @@ func (x *APIKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use APIKey.ProtoReflect.Descriptor instead.
 func (*APIKey) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{80}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *APIKey) GetName() string {
@@ -10858,7 +10942,7 @@ type ScramKeys struct {
 
 func (x *ScramKeys) Reset() {
 	*x = ScramKeys{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10870,7 +10954,7 @@ func (x *ScramKeys) String() string {
 func (*ScramKeys) ProtoMessage() {}
 
 func (x *ScramKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10883,7 +10967,7 @@ func (x *ScramKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramKeys.ProtoReflect.Descriptor instead.
 func (*ScramKeys) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{81}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ScramKeys) GetSalt() []byte {
@@ -10955,7 +11039,7 @@ type DKIMKey struct {
 
 func (x *DKIMKey) Reset() {
 	*x = DKIMKey{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10967,7 +11051,7 @@ func (x *DKIMKey) String() string {
 func (*DKIMKey) ProtoMessage() {}
 
 func (x *DKIMKey) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10980,7 +11064,7 @@ func (x *DKIMKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DKIMKey.ProtoReflect.Descriptor instead.
 func (*DKIMKey) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{82}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DKIMKey) GetDomain() string {
@@ -11068,7 +11152,7 @@ type SRS struct {
 
 func (x *SRS) Reset() {
 	*x = SRS{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11080,7 +11164,7 @@ func (x *SRS) String() string {
 func (*SRS) ProtoMessage() {}
 
 func (x *SRS) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11093,7 +11177,7 @@ func (x *SRS) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SRS.ProtoReflect.Descriptor instead.
 func (*SRS) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{83}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *SRS) GetDomain() string {
@@ -11151,7 +11235,7 @@ type Channel struct {
 
 func (x *Channel) Reset() {
 	*x = Channel{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11163,7 +11247,7 @@ func (x *Channel) String() string {
 func (*Channel) ProtoMessage() {}
 
 func (x *Channel) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11176,7 +11260,7 @@ func (x *Channel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Channel.ProtoReflect.Descriptor instead.
 func (*Channel) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{84}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Channel) GetType() ChannelType {
@@ -11232,7 +11316,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11244,7 +11328,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11257,7 +11341,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{85}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Schedule) GetTimeZone() string {
@@ -11332,7 +11416,7 @@ type MailRule struct {
 
 func (x *MailRule) Reset() {
 	*x = MailRule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11344,7 +11428,7 @@ func (x *MailRule) String() string {
 func (*MailRule) ProtoMessage() {}
 
 func (x *MailRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11357,7 +11441,7 @@ func (x *MailRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MailRule.ProtoReflect.Descriptor instead.
 func (*MailRule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{86}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *MailRule) GetMatch() string {
@@ -11489,7 +11573,7 @@ type AddressRewrite struct {
 
 func (x *AddressRewrite) Reset() {
 	*x = AddressRewrite{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11501,7 +11585,7 @@ func (x *AddressRewrite) String() string {
 func (*AddressRewrite) ProtoMessage() {}
 
 func (x *AddressRewrite) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11514,7 +11598,7 @@ func (x *AddressRewrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressRewrite.ProtoReflect.Descriptor instead.
 func (*AddressRewrite) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{87}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *AddressRewrite) GetAddress() string {
@@ -11574,7 +11658,7 @@ type HeaderEdit struct {
 
 func (x *HeaderEdit) Reset() {
 	*x = HeaderEdit{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[88]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11586,7 +11670,7 @@ func (x *HeaderEdit) String() string {
 func (*HeaderEdit) ProtoMessage() {}
 
 func (x *HeaderEdit) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[88]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11599,7 +11683,7 @@ func (x *HeaderEdit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderEdit.ProtoReflect.Descriptor instead.
 func (*HeaderEdit) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{88}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *HeaderEdit) GetAdd() string {
@@ -11666,7 +11750,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[89]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11678,7 +11762,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[89]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11691,7 +11775,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{89}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Webhook) GetUrl() string {
@@ -11806,7 +11890,7 @@ type DirectorySource struct {
 
 func (x *DirectorySource) Reset() {
 	*x = DirectorySource{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[90]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11818,7 +11902,7 @@ func (x *DirectorySource) String() string {
 func (*DirectorySource) ProtoMessage() {}
 
 func (x *DirectorySource) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[90]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11831,7 +11915,7 @@ func (x *DirectorySource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectorySource.ProtoReflect.Descriptor instead.
 func (*DirectorySource) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{90}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *DirectorySource) GetUrls() []string {
@@ -11985,7 +12069,7 @@ type HomeServerRule struct {
 
 func (x *HomeServerRule) Reset() {
 	*x = HomeServerRule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[91]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11997,7 +12081,7 @@ func (x *HomeServerRule) String() string {
 func (*HomeServerRule) ProtoMessage() {}
 
 func (x *HomeServerRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[91]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12010,7 +12094,7 @@ func (x *HomeServerRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HomeServerRule.ProtoReflect.Descriptor instead.
 func (*HomeServerRule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{91}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *HomeServerRule) GetFilter() string {
@@ -12046,7 +12130,7 @@ type SignIn struct {
 
 func (x *SignIn) Reset() {
 	*x = SignIn{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[92]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12058,7 +12142,7 @@ func (x *SignIn) String() string {
 func (*SignIn) ProtoMessage() {}
 
 func (x *SignIn) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[92]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12071,7 +12155,7 @@ func (x *SignIn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignIn.ProtoReflect.Descriptor instead.
 func (*SignIn) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{92}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *SignIn) GetOidc() *OpenIDProvider {
@@ -12150,7 +12234,7 @@ type OpenIDProvider struct {
 
 func (x *OpenIDProvider) Reset() {
 	*x = OpenIDProvider{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[93]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12162,7 +12246,7 @@ func (x *OpenIDProvider) String() string {
 func (*OpenIDProvider) ProtoMessage() {}
 
 func (x *OpenIDProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[93]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12175,7 +12259,7 @@ func (x *OpenIDProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenIDProvider.ProtoReflect.Descriptor instead.
 func (*OpenIDProvider) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{93}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *OpenIDProvider) GetIssuer() string {
@@ -12244,7 +12328,7 @@ type RoleHolders struct {
 
 func (x *RoleHolders) Reset() {
 	*x = RoleHolders{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[94]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12256,7 +12340,7 @@ func (x *RoleHolders) String() string {
 func (*RoleHolders) ProtoMessage() {}
 
 func (x *RoleHolders) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[94]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12269,7 +12353,7 @@ func (x *RoleHolders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleHolders.ProtoReflect.Descriptor instead.
 func (*RoleHolders) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{94}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *RoleHolders) GetGroups() []string {
@@ -12306,7 +12390,7 @@ type ConsoleUser struct {
 
 func (x *ConsoleUser) Reset() {
 	*x = ConsoleUser{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[95]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12318,7 +12402,7 @@ func (x *ConsoleUser) String() string {
 func (*ConsoleUser) ProtoMessage() {}
 
 func (x *ConsoleUser) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[95]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12331,7 +12415,7 @@ func (x *ConsoleUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleUser.ProtoReflect.Descriptor instead.
 func (*ConsoleUser) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{95}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ConsoleUser) GetRole() ConsoleRole {
@@ -12888,7 +12972,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\fAddressSpace\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x18\n" +
 	"\apattern\x18\x02 \x01(\tR\apattern\x12\x12\n" +
-	"\x04cost\x18\x03 \x01(\x05R\x04cost\"\xc9\x11\n" +
+	"\x04cost\x18\x03 \x01(\x05R\x04cost\"\x9d\x12\n" +
 	"\rSMTPConnector\x12#\n" +
 	"\rrouting_group\x18\x01 \x01(\tR\froutingGroup\x12+\n" +
 	"\x11local_bridgeheads\x18\x02 \x03(\tR\x10localBridgeheads\x12\x1f\n" +
@@ -12936,7 +13020,13 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x06limits\x18\xcc\x01 \x01(\v2&.postroad.directory.v1.ConnectorLimitsR\x06limits\x12\x19\n" +
 	"\asenders\x18\xcd\x01 \x03(\tR\asenders\x12,\n" +
 	"\x11certificate_names\x18\xde\x02 \x03(\tR\x10certificateNames\x12$\n" +
-	"\rreserve_quota\x18\xe8\x02 \x01(\bR\freserveQuota\"v\n" +
+	"\rreserve_quota\x18\xe8\x02 \x01(\bR\freserveQuota\x12R\n" +
+	"\rsender_policy\x18\xf2\x02 \x01(\v2,.postroad.directory.v1.ConnectorSenderPolicyR\fsenderPolicy\"o\n" +
+	"\x15ConnectorSenderPolicy\x12\x14\n" +
+	"\x05allow\x18\x01 \x03(\tR\x05allow\x12!\n" +
+	"\freplace_with\x18\x02 \x01(\tR\vreplaceWith\x12\x1d\n" +
+	"\n" +
+	"reports_to\x18\x03 \x01(\tR\treportsTo\"v\n" +
 	"\x11ClientCertificate\x12)\n" +
 	"\x10certificate_file\x18\x01 \x01(\tR\x0fcertificateFile\x12\x19\n" +
 	"\bkey_file\x18\x02 \x01(\tR\akeyFile\x12\x1b\n" +
@@ -13409,7 +13499,7 @@ func file_postroad_directory_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 30)
-var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 96)
+var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 97)
 var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(Security)(0),                   // 0: postroad.directory.v1.Security
 	(SecondCopyMode)(0),             // 1: postroad.directory.v1.SecondCopyMode
@@ -13501,43 +13591,44 @@ var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(*RoutingGroupConnector)(nil),   // 87: postroad.directory.v1.RoutingGroupConnector
 	(*AddressSpace)(nil),            // 88: postroad.directory.v1.AddressSpace
 	(*SMTPConnector)(nil),           // 89: postroad.directory.v1.SMTPConnector
-	(*ClientCertificate)(nil),       // 90: postroad.directory.v1.ClientCertificate
-	(*ConnectorLimits)(nil),         // 91: postroad.directory.v1.ConnectorLimits
-	(*SmartHostWeight)(nil),         // 92: postroad.directory.v1.SmartHostWeight
-	(*Dequeue)(nil),                 // 93: postroad.directory.v1.Dequeue
-	(*ConnectedGroup)(nil),          // 94: postroad.directory.v1.ConnectedGroup
-	(*OutboundCredentials)(nil),     // 95: postroad.directory.v1.OutboundCredentials
-	(*OAuth)(nil),                   // 96: postroad.directory.v1.OAuth
-	(*ForeignConnector)(nil),        // 97: postroad.directory.v1.ForeignConnector
-	(*RecipientPolicy)(nil),         // 98: postroad.directory.v1.RecipientPolicy
-	(*PolicyDomain)(nil),            // 99: postroad.directory.v1.PolicyDomain
-	(*Recipient)(nil),               // 100: postroad.directory.v1.Recipient
-	(*Person)(nil),                  // 101: postroad.directory.v1.Person
-	(*RecipientRestrictions)(nil),   // 102: postroad.directory.v1.RecipientRestrictions
-	(*Mailbox)(nil),                 // 103: postroad.directory.v1.Mailbox
-	(*Quota)(nil),                   // 104: postroad.directory.v1.Quota
-	(*Contact)(nil),                 // 105: postroad.directory.v1.Contact
-	(*DistributionGroup)(nil),       // 106: postroad.directory.v1.DistributionGroup
-	(*MessageFilter)(nil),           // 107: postroad.directory.v1.MessageFilter
-	(*MessageFormat)(nil),           // 108: postroad.directory.v1.MessageFormat
-	(*Account)(nil),                 // 109: postroad.directory.v1.Account
-	(*APIKey)(nil),                  // 110: postroad.directory.v1.APIKey
-	(*ScramKeys)(nil),               // 111: postroad.directory.v1.ScramKeys
-	(*DKIMKey)(nil),                 // 112: postroad.directory.v1.DKIMKey
-	(*SRS)(nil),                     // 113: postroad.directory.v1.SRS
-	(*Channel)(nil),                 // 114: postroad.directory.v1.Channel
-	(*Schedule)(nil),                // 115: postroad.directory.v1.Schedule
-	(*MailRule)(nil),                // 116: postroad.directory.v1.MailRule
-	(*AddressRewrite)(nil),          // 117: postroad.directory.v1.AddressRewrite
-	(*HeaderEdit)(nil),              // 118: postroad.directory.v1.HeaderEdit
-	(*Webhook)(nil),                 // 119: postroad.directory.v1.Webhook
-	(*DirectorySource)(nil),         // 120: postroad.directory.v1.DirectorySource
-	(*HomeServerRule)(nil),          // 121: postroad.directory.v1.HomeServerRule
-	(*SignIn)(nil),                  // 122: postroad.directory.v1.SignIn
-	(*OpenIDProvider)(nil),          // 123: postroad.directory.v1.OpenIDProvider
-	(*RoleHolders)(nil),             // 124: postroad.directory.v1.RoleHolders
-	(*ConsoleUser)(nil),             // 125: postroad.directory.v1.ConsoleUser
-	(*durationpb.Duration)(nil),     // 126: google.protobuf.Duration
+	(*ConnectorSenderPolicy)(nil),   // 90: postroad.directory.v1.ConnectorSenderPolicy
+	(*ClientCertificate)(nil),       // 91: postroad.directory.v1.ClientCertificate
+	(*ConnectorLimits)(nil),         // 92: postroad.directory.v1.ConnectorLimits
+	(*SmartHostWeight)(nil),         // 93: postroad.directory.v1.SmartHostWeight
+	(*Dequeue)(nil),                 // 94: postroad.directory.v1.Dequeue
+	(*ConnectedGroup)(nil),          // 95: postroad.directory.v1.ConnectedGroup
+	(*OutboundCredentials)(nil),     // 96: postroad.directory.v1.OutboundCredentials
+	(*OAuth)(nil),                   // 97: postroad.directory.v1.OAuth
+	(*ForeignConnector)(nil),        // 98: postroad.directory.v1.ForeignConnector
+	(*RecipientPolicy)(nil),         // 99: postroad.directory.v1.RecipientPolicy
+	(*PolicyDomain)(nil),            // 100: postroad.directory.v1.PolicyDomain
+	(*Recipient)(nil),               // 101: postroad.directory.v1.Recipient
+	(*Person)(nil),                  // 102: postroad.directory.v1.Person
+	(*RecipientRestrictions)(nil),   // 103: postroad.directory.v1.RecipientRestrictions
+	(*Mailbox)(nil),                 // 104: postroad.directory.v1.Mailbox
+	(*Quota)(nil),                   // 105: postroad.directory.v1.Quota
+	(*Contact)(nil),                 // 106: postroad.directory.v1.Contact
+	(*DistributionGroup)(nil),       // 107: postroad.directory.v1.DistributionGroup
+	(*MessageFilter)(nil),           // 108: postroad.directory.v1.MessageFilter
+	(*MessageFormat)(nil),           // 109: postroad.directory.v1.MessageFormat
+	(*Account)(nil),                 // 110: postroad.directory.v1.Account
+	(*APIKey)(nil),                  // 111: postroad.directory.v1.APIKey
+	(*ScramKeys)(nil),               // 112: postroad.directory.v1.ScramKeys
+	(*DKIMKey)(nil),                 // 113: postroad.directory.v1.DKIMKey
+	(*SRS)(nil),                     // 114: postroad.directory.v1.SRS
+	(*Channel)(nil),                 // 115: postroad.directory.v1.Channel
+	(*Schedule)(nil),                // 116: postroad.directory.v1.Schedule
+	(*MailRule)(nil),                // 117: postroad.directory.v1.MailRule
+	(*AddressRewrite)(nil),          // 118: postroad.directory.v1.AddressRewrite
+	(*HeaderEdit)(nil),              // 119: postroad.directory.v1.HeaderEdit
+	(*Webhook)(nil),                 // 120: postroad.directory.v1.Webhook
+	(*DirectorySource)(nil),         // 121: postroad.directory.v1.DirectorySource
+	(*HomeServerRule)(nil),          // 122: postroad.directory.v1.HomeServerRule
+	(*SignIn)(nil),                  // 123: postroad.directory.v1.SignIn
+	(*OpenIDProvider)(nil),          // 124: postroad.directory.v1.OpenIDProvider
+	(*RoleHolders)(nil),             // 125: postroad.directory.v1.RoleHolders
+	(*ConsoleUser)(nil),             // 126: postroad.directory.v1.ConsoleUser
+	(*durationpb.Duration)(nil),     // 127: google.protobuf.Duration
 }
 var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	31,  // 0: postroad.directory.v1.Metadata.source:type_name -> postroad.directory.v1.Provenance
@@ -13548,39 +13639,39 @@ var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	48,  // 5: postroad.directory.v1.Object.virtual_server:type_name -> postroad.directory.v1.VirtualServer
 	87,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
 	89,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
-	97,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
-	98,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
-	100, // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
-	107, // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
-	108, // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
-	109, // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
-	115, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
-	116, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
-	120, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
-	112, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
-	113, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
-	114, // 19: postroad.directory.v1.Object.channel:type_name -> postroad.directory.v1.Channel
+	98,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
+	99,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
+	101, // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
+	108, // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
+	109, // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
+	110, // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
+	116, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
+	117, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
+	121, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
+	113, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
+	114, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
+	115, // 19: postroad.directory.v1.Object.channel:type_name -> postroad.directory.v1.Channel
 	75,  // 20: postroad.directory.v1.Object.device:type_name -> postroad.directory.v1.Device
-	119, // 21: postroad.directory.v1.Object.webhook:type_name -> postroad.directory.v1.Webhook
-	122, // 22: postroad.directory.v1.Object.sign_in:type_name -> postroad.directory.v1.SignIn
-	125, // 23: postroad.directory.v1.Object.console_user:type_name -> postroad.directory.v1.ConsoleUser
+	120, // 21: postroad.directory.v1.Object.webhook:type_name -> postroad.directory.v1.Webhook
+	123, // 22: postroad.directory.v1.Object.sign_in:type_name -> postroad.directory.v1.SignIn
+	126, // 23: postroad.directory.v1.Object.console_user:type_name -> postroad.directory.v1.ConsoleUser
 	38,  // 24: postroad.directory.v1.Organization.link_state:type_name -> postroad.directory.v1.LinkStateTimings
 	37,  // 25: postroad.directory.v1.Organization.reports:type_name -> postroad.directory.v1.ReportLimits
 	36,  // 26: postroad.directory.v1.Organization.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	126, // 27: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
+	127, // 27: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
 	35,  // 28: postroad.directory.v1.Organization.tracking:type_name -> postroad.directory.v1.Tracking
 	0,   // 29: postroad.directory.v1.Organization.security:type_name -> postroad.directory.v1.Security
-	126, // 30: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
+	127, // 30: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
 	34,  // 31: postroad.directory.v1.Organization.failed_mail:type_name -> postroad.directory.v1.FailedMail
-	126, // 32: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
-	126, // 33: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
+	127, // 32: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
+	127, // 33: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
 	1,   // 34: postroad.directory.v1.SecondCopy.mode:type_name -> postroad.directory.v1.SecondCopyMode
-	126, // 35: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
-	126, // 36: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
-	126, // 37: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
-	126, // 38: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
-	126, // 39: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
-	126, // 40: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
+	127, // 35: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
+	127, // 36: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
+	127, // 37: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
+	127, // 38: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
+	127, // 39: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
+	127, // 40: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
 	36,  // 41: postroad.directory.v1.RoutingGroup.second_copy:type_name -> postroad.directory.v1.SecondCopy
 	45,  // 42: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
 	2,   // 43: postroad.directory.v1.Server.drain:type_name -> postroad.directory.v1.DrainMode
@@ -13616,27 +13707,27 @@ var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	51,  // 73: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
 	49,  // 74: postroad.directory.v1.VirtualServer.api:type_name -> postroad.directory.v1.SubmissionAPI
 	3,   // 75: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
-	126, // 76: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	127, // 76: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
 	4,   // 77: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
 	7,   // 78: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
 	7,   // 79: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
-	126, // 80: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
-	126, // 81: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
+	127, // 80: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
+	127, // 81: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
 	8,   // 82: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
-	126, // 83: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
-	126, // 84: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
+	127, // 83: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
+	127, // 84: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
 	59,  // 85: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
-	126, // 86: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
+	127, // 86: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
 	9,   // 87: postroad.directory.v1.Check.refuse:type_name -> postroad.directory.v1.Defect
 	62,  // 88: postroad.directory.v1.Check.policy_service:type_name -> postroad.directory.v1.PolicyService
 	10,  // 89: postroad.directory.v1.Check.stage:type_name -> postroad.directory.v1.CheckStage
 	61,  // 90: postroad.directory.v1.Check.zones:type_name -> postroad.directory.v1.WeightedList
-	126, // 91: postroad.directory.v1.PolicyService.timeout:type_name -> google.protobuf.Duration
+	127, // 91: postroad.directory.v1.PolicyService.timeout:type_name -> google.protobuf.Duration
 	64,  // 92: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
 	11,  // 93: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
-	126, // 94: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
-	126, // 95: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
-	126, // 96: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
+	127, // 94: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
+	127, // 95: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
+	127, // 96: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
 	12,  // 97: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
 	70,  // 98: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
 	68,  // 99: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
@@ -13644,42 +13735,42 @@ var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	73,  // 101: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
 	72,  // 102: postroad.directory.v1.ServerAuthentication.windows:type_name -> postroad.directory.v1.WindowsAuthentication
 	13,  // 103: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
-	126, // 104: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
-	126, // 105: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
-	126, // 106: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
-	126, // 107: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
-	126, // 108: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
-	126, // 109: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
-	126, // 110: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
-	126, // 111: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
-	126, // 112: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
-	126, // 113: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
-	126, // 114: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
-	126, // 115: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
-	126, // 116: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
-	126, // 117: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
+	127, // 104: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
+	127, // 105: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
+	127, // 106: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
+	127, // 107: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
+	127, // 108: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
+	127, // 109: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
+	127, // 110: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
+	127, // 111: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
+	127, // 112: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
+	127, // 113: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
+	127, // 114: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
+	127, // 115: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
+	127, // 116: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
+	127, // 117: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
 	78,  // 118: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
 	78,  // 119: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
-	126, // 120: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
-	126, // 121: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
-	126, // 122: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
+	127, // 120: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
+	127, // 121: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
+	127, // 122: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
 	14,  // 123: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
 	80,  // 124: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
 	81,  // 125: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
-	95,  // 126: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	126, // 127: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
-	126, // 128: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
-	126, // 129: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
-	126, // 130: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
-	126, // 131: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
-	126, // 132: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
-	126, // 133: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
-	126, // 134: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
-	126, // 135: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
+	96,  // 126: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	127, // 127: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
+	127, // 128: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
+	127, // 129: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
+	127, // 130: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
+	127, // 131: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
+	127, // 132: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
+	127, // 133: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
+	127, // 134: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
+	127, // 135: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
 	83,  // 136: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
-	126, // 137: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
-	126, // 138: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
-	126, // 139: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
+	127, // 137: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
+	127, // 138: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
+	127, // 139: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
 	84,  // 140: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
 	82,  // 141: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
 	16,  // 142: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
@@ -13691,77 +13782,78 @@ var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	17,  // 148: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
 	88,  // 149: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
 	18,  // 150: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
-	94,  // 151: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
+	95,  // 151: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
 	84,  // 152: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
 	82,  // 153: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
 	16,  // 154: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
 	19,  // 155: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
 	14,  // 156: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
-	95,  // 157: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	96,  // 157: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
 	2,   // 158: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
 	44,  // 159: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
 	15,  // 160: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
 	85,  // 161: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
 	86,  // 162: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	93,  // 163: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
+	94,  // 163: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
 	63,  // 164: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
 	21,  // 165: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
-	92,  // 166: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
+	93,  // 166: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
 	20,  // 167: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
-	90,  // 168: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
-	91,  // 169: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
-	22,  // 170: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
-	95,  // 171: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	126, // 172: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
-	96,  // 173: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
-	88,  // 174: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	18,  // 175: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
-	47,  // 176: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
-	84,  // 177: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	82,  // 178: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
-	2,   // 179: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	44,  // 180: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 181: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
-	85,  // 182: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	86,  // 183: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	63,  // 184: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
-	16,  // 185: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	19,  // 186: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	99,  // 187: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
-	103, // 188: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
-	105, // 189: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
-	106, // 190: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
-	101, // 191: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
-	102, // 192: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
-	104, // 193: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
-	23,  // 194: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
-	111, // 195: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
-	110, // 196: postroad.directory.v1.Account.api_keys:type_name -> postroad.directory.v1.APIKey
-	24,  // 197: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
-	25,  // 198: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
-	27,  // 199: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
-	26,  // 200: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
-	117, // 201: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
-	118, // 202: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
-	28,  // 203: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
-	95,  // 204: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	121, // 205: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
-	126, // 206: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
-	126, // 207: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
-	126, // 208: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
-	123, // 209: postroad.directory.v1.SignIn.oidc:type_name -> postroad.directory.v1.OpenIDProvider
-	73,  // 210: postroad.directory.v1.SignIn.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	124, // 211: postroad.directory.v1.SignIn.admins:type_name -> postroad.directory.v1.RoleHolders
-	124, // 212: postroad.directory.v1.SignIn.operators:type_name -> postroad.directory.v1.RoleHolders
-	124, // 213: postroad.directory.v1.SignIn.viewers:type_name -> postroad.directory.v1.RoleHolders
-	124, // 214: postroad.directory.v1.SignIn.helpdesk:type_name -> postroad.directory.v1.RoleHolders
-	29,  // 215: postroad.directory.v1.ConsoleUser.role:type_name -> postroad.directory.v1.ConsoleRole
-	111, // 216: postroad.directory.v1.ConsoleUser.keys:type_name -> postroad.directory.v1.ScramKeys
-	217, // [217:217] is the sub-list for method output_type
-	217, // [217:217] is the sub-list for method input_type
-	217, // [217:217] is the sub-list for extension type_name
-	217, // [217:217] is the sub-list for extension extendee
-	0,   // [0:217] is the sub-list for field type_name
+	91,  // 168: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
+	92,  // 169: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
+	90,  // 170: postroad.directory.v1.SMTPConnector.sender_policy:type_name -> postroad.directory.v1.ConnectorSenderPolicy
+	22,  // 171: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
+	96,  // 172: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	127, // 173: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
+	97,  // 174: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
+	88,  // 175: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	18,  // 176: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
+	47,  // 177: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
+	84,  // 178: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	82,  // 179: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
+	2,   // 180: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 181: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 182: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
+	85,  // 183: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	86,  // 184: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	63,  // 185: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
+	16,  // 186: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	19,  // 187: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	100, // 188: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
+	104, // 189: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
+	106, // 190: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
+	107, // 191: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
+	102, // 192: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
+	103, // 193: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
+	105, // 194: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
+	23,  // 195: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
+	112, // 196: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
+	111, // 197: postroad.directory.v1.Account.api_keys:type_name -> postroad.directory.v1.APIKey
+	24,  // 198: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
+	25,  // 199: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
+	27,  // 200: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
+	26,  // 201: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
+	118, // 202: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
+	119, // 203: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
+	28,  // 204: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
+	96,  // 205: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	122, // 206: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	127, // 207: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
+	127, // 208: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
+	127, // 209: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
+	124, // 210: postroad.directory.v1.SignIn.oidc:type_name -> postroad.directory.v1.OpenIDProvider
+	73,  // 211: postroad.directory.v1.SignIn.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	125, // 212: postroad.directory.v1.SignIn.admins:type_name -> postroad.directory.v1.RoleHolders
+	125, // 213: postroad.directory.v1.SignIn.operators:type_name -> postroad.directory.v1.RoleHolders
+	125, // 214: postroad.directory.v1.SignIn.viewers:type_name -> postroad.directory.v1.RoleHolders
+	125, // 215: postroad.directory.v1.SignIn.helpdesk:type_name -> postroad.directory.v1.RoleHolders
+	29,  // 216: postroad.directory.v1.ConsoleUser.role:type_name -> postroad.directory.v1.ConsoleRole
+	112, // 217: postroad.directory.v1.ConsoleUser.keys:type_name -> postroad.directory.v1.ScramKeys
+	218, // [218:218] is the sub-list for method output_type
+	218, // [218:218] is the sub-list for method input_type
+	218, // [218:218] is the sub-list for extension type_name
+	218, // [218:218] is the sub-list for extension extendee
+	0,   // [0:218] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_directory_proto_init() }
@@ -13800,11 +13892,11 @@ func file_postroad_directory_v1_directory_proto_init() {
 		(*LocalDelivery_Lmtp)(nil),
 	}
 	file_postroad_directory_v1_directory_proto_msgTypes[52].OneofWrappers = []any{}
-	file_postroad_directory_v1_directory_proto_msgTypes[67].OneofWrappers = []any{
+	file_postroad_directory_v1_directory_proto_msgTypes[68].OneofWrappers = []any{
 		(*ForeignConnector_DropDirectory)(nil),
 		(*ForeignConnector_Lmtp)(nil),
 	}
-	file_postroad_directory_v1_directory_proto_msgTypes[70].OneofWrappers = []any{
+	file_postroad_directory_v1_directory_proto_msgTypes[71].OneofWrappers = []any{
 		(*Recipient_Mailbox)(nil),
 		(*Recipient_Contact)(nil),
 		(*Recipient_Group)(nil),
@@ -13815,7 +13907,7 @@ func file_postroad_directory_v1_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_directory_v1_directory_proto_rawDesc), len(file_postroad_directory_v1_directory_proto_rawDesc)),
 			NumEnums:      30,
-			NumMessages:   96,
+			NumMessages:   97,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: postroad/probe/v1/probe.proto
 
-// Probes try the ways of mail without delivering any mail.
+// Probes test routes and connectors. Only TestConnector delivers a message.
 
 package probev1
 
@@ -1241,6 +1241,206 @@ func (x *Line) GetText() string {
 	return ""
 }
 
+// TestConnectorRequest describes a test message. Its text is fixed.
+type TestConnectorRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of an SMTP connector that has a smart host.
+	Connector string `protobuf:"bytes,1,opt,name=connector,proto3" json:"connector,omitempty"`
+	// The recipient's address.
+	Address string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	// The address in the envelope and in From, before any rewriting. The default is the postmaster.
+	Sender string `protobuf:"bytes,3,opt,name=sender,proto3" json:"sender,omitempty"`
+	// The bridgehead that sends. The default is the asked node if it is a bridgehead of the connector.
+	Node          string `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TestConnectorRequest) Reset() {
+	*x = TestConnectorRequest{}
+	mi := &file_postroad_probe_v1_probe_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TestConnectorRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TestConnectorRequest) ProtoMessage() {}
+
+func (x *TestConnectorRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_probe_v1_probe_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TestConnectorRequest.ProtoReflect.Descriptor instead.
+func (*TestConnectorRequest) Descriptor() ([]byte, []int) {
+	return file_postroad_probe_v1_probe_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *TestConnectorRequest) GetConnector() string {
+	if x != nil {
+		return x.Connector
+	}
+	return ""
+}
+
+func (x *TestConnectorRequest) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *TestConnectorRequest) GetSender() string {
+	if x != nil {
+		return x.Sender
+	}
+	return ""
+}
+
+func (x *TestConnectorRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+// TestConnectorResponse says whether the smart host has accepted the test message.
+type TestConnectorResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the connector.
+	Connector string `protobuf:"bytes,1,opt,name=connector,proto3" json:"connector,omitempty"`
+	// The bridgehead that has run the test.
+	Node string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	// The ID under which message tracking has the test.
+	Id string `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
+	// The smart host has confirmed the whole message.
+	Accepted bool `protobuf:"varint,4,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	// The host that gave the result.
+	Remote string `protobuf:"bytes,5,opt,name=remote,proto3" json:"remote,omitempty"`
+	// The reply of the host, or the reason why there is none.
+	Reason string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	// How to fix a failure, if that is known and the reason does not say it.
+	Fix string `protobuf:"bytes,7,opt,name=fix,proto3" json:"fix,omitempty"`
+	// The lines of the dialogue, without passwords.
+	Lines []*Line `protobuf:"bytes,8,rep,name=lines,proto3" json:"lines,omitempty"`
+	// Routing would not give this connector real mail with the same addresses now.
+	ExcludedByRouting bool `protobuf:"varint,9,opt,name=excluded_by_routing,json=excludedByRouting,proto3" json:"excluded_by_routing,omitempty"`
+	// The connector's other bridgeheads, which were not tested.
+	UntestedNodes []string `protobuf:"bytes,10,rep,name=untested_nodes,json=untestedNodes,proto3" json:"untested_nodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TestConnectorResponse) Reset() {
+	*x = TestConnectorResponse{}
+	mi := &file_postroad_probe_v1_probe_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TestConnectorResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TestConnectorResponse) ProtoMessage() {}
+
+func (x *TestConnectorResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_probe_v1_probe_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TestConnectorResponse.ProtoReflect.Descriptor instead.
+func (*TestConnectorResponse) Descriptor() ([]byte, []int) {
+	return file_postroad_probe_v1_probe_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *TestConnectorResponse) GetConnector() string {
+	if x != nil {
+		return x.Connector
+	}
+	return ""
+}
+
+func (x *TestConnectorResponse) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *TestConnectorResponse) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *TestConnectorResponse) GetAccepted() bool {
+	if x != nil {
+		return x.Accepted
+	}
+	return false
+}
+
+func (x *TestConnectorResponse) GetRemote() string {
+	if x != nil {
+		return x.Remote
+	}
+	return ""
+}
+
+func (x *TestConnectorResponse) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *TestConnectorResponse) GetFix() string {
+	if x != nil {
+		return x.Fix
+	}
+	return ""
+}
+
+func (x *TestConnectorResponse) GetLines() []*Line {
+	if x != nil {
+		return x.Lines
+	}
+	return nil
+}
+
+func (x *TestConnectorResponse) GetExcludedByRouting() bool {
+	if x != nil {
+		return x.ExcludedByRouting
+	}
+	return false
+}
+
+func (x *TestConnectorResponse) GetUntestedNodes() []string {
+	if x != nil {
+		return x.UntestedNodes
+	}
+	return nil
+}
+
 var File_postroad_probe_v1_probe_proto protoreflect.FileDescriptor
 
 const file_postroad_probe_v1_probe_proto_rawDesc = "" +
@@ -1333,7 +1533,24 @@ const file_postroad_probe_v1_probe_proto_rawDesc = "" +
 	"\x04Line\x12\x19\n" +
 	"\bafter_us\x18\x01 \x01(\x03R\aafterUs\x12\x1c\n" +
 	"\tdirection\x18\x02 \x01(\tR\tdirection\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text*\x93\x01\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"z\n" +
+	"\x14TestConnectorRequest\x12\x1c\n" +
+	"\tconnector\x18\x01 \x01(\tR\tconnector\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x16\n" +
+	"\x06sender\x18\x03 \x01(\tR\x06sender\x12\x12\n" +
+	"\x04node\x18\x04 \x01(\tR\x04node\"\xbd\x02\n" +
+	"\x15TestConnectorResponse\x12\x1c\n" +
+	"\tconnector\x18\x01 \x01(\tR\tconnector\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x0e\n" +
+	"\x02id\x18\x03 \x01(\tR\x02id\x12\x1a\n" +
+	"\baccepted\x18\x04 \x01(\bR\baccepted\x12\x16\n" +
+	"\x06remote\x18\x05 \x01(\tR\x06remote\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x10\n" +
+	"\x03fix\x18\a \x01(\tR\x03fix\x12-\n" +
+	"\x05lines\x18\b \x03(\v2\x17.postroad.probe.v1.LineR\x05lines\x12.\n" +
+	"\x13excluded_by_routing\x18\t \x01(\bR\x11excludedByRouting\x12%\n" +
+	"\x0euntested_nodes\x18\n" +
+	" \x03(\tR\runtestedNodes*\x93\x01\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATE_ARRIVED\x10\x01\x12\x11\n" +
@@ -1347,10 +1564,11 @@ const file_postroad_probe_v1_probe_proto_rawDesc = "" +
 	"\x10VERDICT_ACCEPTED\x10\x01\x12\x14\n" +
 	"\x10VERDICT_DEFERRED\x10\x02\x12\x13\n" +
 	"\x0fVERDICT_REFUSED\x10\x03\x12\x12\n" +
-	"\x0eVERDICT_STORED\x10\x042\xd3\x02\n" +
+	"\x0eVERDICT_STORED\x10\x042\xb7\x03\n" +
 	"\fProbeService\x12M\n" +
 	"\x06Matrix\x12 .postroad.probe.v1.MatrixRequest\x1a!.postroad.probe.v1.MatrixResponse\x12S\n" +
-	"\bDialogue\x12\".postroad.probe.v1.DialogueRequest\x1a#.postroad.probe.v1.DialogueResponse\x12G\n" +
+	"\bDialogue\x12\".postroad.probe.v1.DialogueRequest\x1a#.postroad.probe.v1.DialogueResponse\x12b\n" +
+	"\rTestConnector\x12'.postroad.probe.v1.TestConnectorRequest\x1a(.postroad.probe.v1.TestConnectorResponse\x12G\n" +
 	"\x04Send\x12\x1e.postroad.probe.v1.SendRequest\x1a\x1f.postroad.probe.v1.SendResponse\x12V\n" +
 	"\tSightings\x12#.postroad.probe.v1.SightingsRequest\x1a$.postroad.probe.v1.SightingsResponseB>Z<github.com/postroad/postroad/proto/postroad/probe/v1;probev1b\x06proto3"
 
@@ -1367,53 +1585,58 @@ func file_postroad_probe_v1_probe_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_probe_v1_probe_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postroad_probe_v1_probe_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_postroad_probe_v1_probe_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_postroad_probe_v1_probe_proto_goTypes = []any{
-	(State)(0),                // 0: postroad.probe.v1.State
-	(Verdict)(0),              // 1: postroad.probe.v1.Verdict
-	(*MatrixRequest)(nil),     // 2: postroad.probe.v1.MatrixRequest
-	(*MatrixResponse)(nil),    // 3: postroad.probe.v1.MatrixResponse
-	(*Cell)(nil),              // 4: postroad.probe.v1.Cell
-	(*Trip)(nil),              // 5: postroad.probe.v1.Trip
-	(*SendRequest)(nil),       // 6: postroad.probe.v1.SendRequest
-	(*Order)(nil),             // 7: postroad.probe.v1.Order
-	(*SendResponse)(nil),      // 8: postroad.probe.v1.SendResponse
-	(*SightingsRequest)(nil),  // 9: postroad.probe.v1.SightingsRequest
-	(*SightingsResponse)(nil), // 10: postroad.probe.v1.SightingsResponse
-	(*Sighting)(nil),          // 11: postroad.probe.v1.Sighting
-	(*DialogueRequest)(nil),   // 12: postroad.probe.v1.DialogueRequest
-	(*Handover)(nil),          // 13: postroad.probe.v1.Handover
-	(*DialogueResponse)(nil),  // 14: postroad.probe.v1.DialogueResponse
-	(*Line)(nil),              // 15: postroad.probe.v1.Line
-	nil,                       // 16: postroad.probe.v1.MatrixResponse.MissingEntry
-	nil,                       // 17: postroad.probe.v1.SendResponse.RefusedEntry
+	(State)(0),                    // 0: postroad.probe.v1.State
+	(Verdict)(0),                  // 1: postroad.probe.v1.Verdict
+	(*MatrixRequest)(nil),         // 2: postroad.probe.v1.MatrixRequest
+	(*MatrixResponse)(nil),        // 3: postroad.probe.v1.MatrixResponse
+	(*Cell)(nil),                  // 4: postroad.probe.v1.Cell
+	(*Trip)(nil),                  // 5: postroad.probe.v1.Trip
+	(*SendRequest)(nil),           // 6: postroad.probe.v1.SendRequest
+	(*Order)(nil),                 // 7: postroad.probe.v1.Order
+	(*SendResponse)(nil),          // 8: postroad.probe.v1.SendResponse
+	(*SightingsRequest)(nil),      // 9: postroad.probe.v1.SightingsRequest
+	(*SightingsResponse)(nil),     // 10: postroad.probe.v1.SightingsResponse
+	(*Sighting)(nil),              // 11: postroad.probe.v1.Sighting
+	(*DialogueRequest)(nil),       // 12: postroad.probe.v1.DialogueRequest
+	(*Handover)(nil),              // 13: postroad.probe.v1.Handover
+	(*DialogueResponse)(nil),      // 14: postroad.probe.v1.DialogueResponse
+	(*Line)(nil),                  // 15: postroad.probe.v1.Line
+	(*TestConnectorRequest)(nil),  // 16: postroad.probe.v1.TestConnectorRequest
+	(*TestConnectorResponse)(nil), // 17: postroad.probe.v1.TestConnectorResponse
+	nil,                           // 18: postroad.probe.v1.MatrixResponse.MissingEntry
+	nil,                           // 19: postroad.probe.v1.SendResponse.RefusedEntry
 }
 var file_postroad_probe_v1_probe_proto_depIdxs = []int32{
 	4,  // 0: postroad.probe.v1.MatrixResponse.cells:type_name -> postroad.probe.v1.Cell
-	16, // 1: postroad.probe.v1.MatrixResponse.missing:type_name -> postroad.probe.v1.MatrixResponse.MissingEntry
+	18, // 1: postroad.probe.v1.MatrixResponse.missing:type_name -> postroad.probe.v1.MatrixResponse.MissingEntry
 	5,  // 2: postroad.probe.v1.Cell.trips:type_name -> postroad.probe.v1.Trip
 	0,  // 3: postroad.probe.v1.Trip.state:type_name -> postroad.probe.v1.State
 	7,  // 4: postroad.probe.v1.SendRequest.orders:type_name -> postroad.probe.v1.Order
-	17, // 5: postroad.probe.v1.SendResponse.refused:type_name -> postroad.probe.v1.SendResponse.RefusedEntry
+	19, // 5: postroad.probe.v1.SendResponse.refused:type_name -> postroad.probe.v1.SendResponse.RefusedEntry
 	11, // 6: postroad.probe.v1.SightingsResponse.sightings:type_name -> postroad.probe.v1.Sighting
 	0,  // 7: postroad.probe.v1.Sighting.state:type_name -> postroad.probe.v1.State
 	13, // 8: postroad.probe.v1.DialogueRequest.handover:type_name -> postroad.probe.v1.Handover
 	15, // 9: postroad.probe.v1.DialogueResponse.lines:type_name -> postroad.probe.v1.Line
 	1,  // 10: postroad.probe.v1.DialogueResponse.verdict:type_name -> postroad.probe.v1.Verdict
 	13, // 11: postroad.probe.v1.DialogueResponse.handover:type_name -> postroad.probe.v1.Handover
-	2,  // 12: postroad.probe.v1.ProbeService.Matrix:input_type -> postroad.probe.v1.MatrixRequest
-	12, // 13: postroad.probe.v1.ProbeService.Dialogue:input_type -> postroad.probe.v1.DialogueRequest
-	6,  // 14: postroad.probe.v1.ProbeService.Send:input_type -> postroad.probe.v1.SendRequest
-	9,  // 15: postroad.probe.v1.ProbeService.Sightings:input_type -> postroad.probe.v1.SightingsRequest
-	3,  // 16: postroad.probe.v1.ProbeService.Matrix:output_type -> postroad.probe.v1.MatrixResponse
-	14, // 17: postroad.probe.v1.ProbeService.Dialogue:output_type -> postroad.probe.v1.DialogueResponse
-	8,  // 18: postroad.probe.v1.ProbeService.Send:output_type -> postroad.probe.v1.SendResponse
-	10, // 19: postroad.probe.v1.ProbeService.Sightings:output_type -> postroad.probe.v1.SightingsResponse
-	16, // [16:20] is the sub-list for method output_type
-	12, // [12:16] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	15, // 12: postroad.probe.v1.TestConnectorResponse.lines:type_name -> postroad.probe.v1.Line
+	2,  // 13: postroad.probe.v1.ProbeService.Matrix:input_type -> postroad.probe.v1.MatrixRequest
+	12, // 14: postroad.probe.v1.ProbeService.Dialogue:input_type -> postroad.probe.v1.DialogueRequest
+	16, // 15: postroad.probe.v1.ProbeService.TestConnector:input_type -> postroad.probe.v1.TestConnectorRequest
+	6,  // 16: postroad.probe.v1.ProbeService.Send:input_type -> postroad.probe.v1.SendRequest
+	9,  // 17: postroad.probe.v1.ProbeService.Sightings:input_type -> postroad.probe.v1.SightingsRequest
+	3,  // 18: postroad.probe.v1.ProbeService.Matrix:output_type -> postroad.probe.v1.MatrixResponse
+	14, // 19: postroad.probe.v1.ProbeService.Dialogue:output_type -> postroad.probe.v1.DialogueResponse
+	17, // 20: postroad.probe.v1.ProbeService.TestConnector:output_type -> postroad.probe.v1.TestConnectorResponse
+	8,  // 21: postroad.probe.v1.ProbeService.Send:output_type -> postroad.probe.v1.SendResponse
+	10, // 22: postroad.probe.v1.ProbeService.Sightings:output_type -> postroad.probe.v1.SightingsResponse
+	18, // [18:23] is the sub-list for method output_type
+	13, // [13:18] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_postroad_probe_v1_probe_proto_init() }
@@ -1427,7 +1650,7 @@ func file_postroad_probe_v1_probe_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_probe_v1_probe_proto_rawDesc), len(file_postroad_probe_v1_probe_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   16,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

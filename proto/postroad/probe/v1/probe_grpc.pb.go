@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: postroad/probe/v1/probe.proto
 
-// Probes try the ways of mail without delivering any mail.
+// Probes test routes and connectors. Only TestConnector delivers a message.
 
 package probev1
 
@@ -21,10 +21,11 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	ProbeService_Matrix_FullMethodName    = "/postroad.probe.v1.ProbeService/Matrix"
-	ProbeService_Dialogue_FullMethodName  = "/postroad.probe.v1.ProbeService/Dialogue"
-	ProbeService_Send_FullMethodName      = "/postroad.probe.v1.ProbeService/Send"
-	ProbeService_Sightings_FullMethodName = "/postroad.probe.v1.ProbeService/Sightings"
+	ProbeService_Matrix_FullMethodName        = "/postroad.probe.v1.ProbeService/Matrix"
+	ProbeService_Dialogue_FullMethodName      = "/postroad.probe.v1.ProbeService/Dialogue"
+	ProbeService_TestConnector_FullMethodName = "/postroad.probe.v1.ProbeService/TestConnector"
+	ProbeService_Send_FullMethodName          = "/postroad.probe.v1.ProbeService/Send"
+	ProbeService_Sightings_FullMethodName     = "/postroad.probe.v1.ProbeService/Sightings"
 )
 
 // ProbeServiceClient is the client API for ProbeService service.
@@ -39,6 +40,9 @@ type ProbeServiceClient interface {
 	// Dialogue opens the SMTP session that mail to an address would get, and ends it before DATA. It
 	// needs the role operator.
 	Dialogue(ctx context.Context, in *DialogueRequest, opts ...grpc.CallOption) (*DialogueResponse, error)
+	// TestConnector sends one test message through the smart host of one connector, and waits for the
+	// reply. The message is never queued, so it cannot fail over. The call needs the role admin.
+	TestConnector(ctx context.Context, in *TestConnectorRequest, opts ...grpc.CallOption) (*TestConnectorResponse, error)
 	// Send puts probes into the queues of the asked node. Matrix calls it on the other nodes.
 	Send(ctx context.Context, in *SendRequest, opts ...grpc.CallOption) (*SendResponse, error)
 	// Sightings says what the asked node has seen of probes. Matrix calls it on the other nodes.
@@ -67,6 +71,16 @@ func (c *probeServiceClient) Dialogue(ctx context.Context, in *DialogueRequest, 
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DialogueResponse)
 	err := c.cc.Invoke(ctx, ProbeService_Dialogue_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *probeServiceClient) TestConnector(ctx context.Context, in *TestConnectorRequest, opts ...grpc.CallOption) (*TestConnectorResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(TestConnectorResponse)
+	err := c.cc.Invoke(ctx, ProbeService_TestConnector_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -105,6 +119,9 @@ type ProbeServiceServer interface {
 	// Dialogue opens the SMTP session that mail to an address would get, and ends it before DATA. It
 	// needs the role operator.
 	Dialogue(context.Context, *DialogueRequest) (*DialogueResponse, error)
+	// TestConnector sends one test message through the smart host of one connector, and waits for the
+	// reply. The message is never queued, so it cannot fail over. The call needs the role admin.
+	TestConnector(context.Context, *TestConnectorRequest) (*TestConnectorResponse, error)
 	// Send puts probes into the queues of the asked node. Matrix calls it on the other nodes.
 	Send(context.Context, *SendRequest) (*SendResponse, error)
 	// Sightings says what the asked node has seen of probes. Matrix calls it on the other nodes.
@@ -124,6 +141,9 @@ func (UnimplementedProbeServiceServer) Matrix(context.Context, *MatrixRequest) (
 }
 func (UnimplementedProbeServiceServer) Dialogue(context.Context, *DialogueRequest) (*DialogueResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Dialogue not implemented")
+}
+func (UnimplementedProbeServiceServer) TestConnector(context.Context, *TestConnectorRequest) (*TestConnectorResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method TestConnector not implemented")
 }
 func (UnimplementedProbeServiceServer) Send(context.Context, *SendRequest) (*SendResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Send not implemented")
@@ -188,6 +208,24 @@ func _ProbeService_Dialogue_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ProbeService_TestConnector_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(TestConnectorRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ProbeServiceServer).TestConnector(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ProbeService_TestConnector_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ProbeServiceServer).TestConnector(ctx, req.(*TestConnectorRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ProbeService_Send_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SendRequest)
 	if err := dec(in); err != nil {
@@ -238,6 +276,10 @@ var ProbeService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Dialogue",
 			Handler:    _ProbeService_Dialogue_Handler,
+		},
+		{
+			MethodName: "TestConnector",
+			Handler:    _ProbeService_TestConnector_Handler,
 		},
 		{
 			MethodName: "Send",

@@ -1393,7 +1393,7 @@ func (x *RuleEffect) GetDependsOn() []string {
 // Rewriting is an address that a rewrite rule replaces.
 type Rewriting struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The name of the rule.
+	// The name of the rule, or "SMTPConnector/NAME" for the sender policy of a connector.
 	Rule string `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
 	// Where the address stands: "sender", "recipient" or the name of a header field.
 	Field string `protobuf:"bytes,2,opt,name=field,proto3" json:"field,omitempty"`

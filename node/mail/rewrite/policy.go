@@ -1,0 +1,181 @@
+package rewrite
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/header"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+)
+
+// SenderRule is the name of the rule by which `init` gives a relay's mail one sender. A sender policy takes its defaults from
+// that rule, and takes over its entry for all addresses, which would otherwise replace the permitted senders too.
+const SenderRule = "one-sender"
+
+// policyPrefix begins the name of a rule that carries out a policy. No MailRule can have such a name.
+const policyPrefix = "SMTPConnector/"
+
+// Policy is the sender policy of a connector, with its defaults filled in.
+type Policy struct {
+	Connector string
+	// Allow has keys of addresses, "@domain" and "@*.domain". It is sorted.
+	Allow                  []string
+	ReplaceWith, ReportsTo mail.Address
+	// KeepsUsers exempts authenticated clients, and KeepsSigned exempts signed mail from the domain of ReplaceWith.
+	KeepsUsers, KeepsSigned bool
+	// VerifiesFrom says that the From address of such signed mail must be in that domain too.
+	VerifiesFrom bool
+}
+
+// Connector has the facts from which a sender policy takes its defaults.
+type Connector struct {
+	Name string
+	// Mailbox is the user of a provider that accepts only that user's address. It is empty for other providers.
+	Mailbox string
+	// AcceptsDomain says that the provider accepts any sender in the customer's domain. With VerifiesFrom, it checks From too.
+	AcceptsDomain, VerifiesFrom bool
+	// Reserved says that the connector serves only some senders, so its account may belong to another tenant.
+	Reserved bool
+}
+
+// CompilePolicy makes the rule that carries out a sender policy after the rules of s. The rule is nil if the policy has
+// faults, or if no address is known with which to replace senders.
+func (s Set) CompilePolicy(spec *directoryv1.ConnectorSenderPolicy, c Connector) (*Rule, []Fault) {
+	p, bad := readPolicy(spec, c)
+	r := &Rule{Name: policyPrefix + c.Name, Stage: Departure, Policy: p, sender: true, headerFields: []string{"From", "Sender"}, keepInReplyTo: true}
+	var fallback mail.Address
+	if mailbox, err := ownAddress(c.Mailbox); err == nil && mailbox.Domain != "" {
+		fallback = mailbox
+	}
+	if i := slices.IndexFunc(s, (*Rule).isSenderRule); i >= 0 {
+		base := s[i]
+		p.ReportsTo = cmp.Or(p.ReportsTo, base.ReportsTo)
+		if base.names(c.Name) {
+			fallback = base.OnlySender()
+			p.KeepsUsers = base.Match.Judge(submittedBy("user")) == filter.No
+			r.keepInReplyTo = base.keepInReplyTo
+		} else if !c.Reserved {
+			fallback = cmp.Or(fallback, base.OnlySender())
+		}
+	}
+	if p.ReplaceWith = cmp.Or(p.ReplaceWith, fallback); p.ReplaceWith.IsZero() || len(bad) > 0 {
+		return nil, bad
+	}
+	r.ReportsTo = p.ReportsTo
+	r.table = table{entries: []entry{{to: p.ReplaceWith}}, first: map[string]int{"": 0}}
+	return r, nil
+}
+
+func readPolicy(spec *directoryv1.ConnectorSenderPolicy, c Connector) (_ *Policy, bad faults) {
+	optional := func(field, text string) mail.Address {
+		if text == "" {
+			return mail.Address{}
+		}
+		a, err := ownAddress(syntax.BareAddress(text))
+		if err != nil || a.Domain == "" {
+			bad.add(field, "is %q, must be one address with ASCII characters before the @; write it like devices@example.com", text)
+		}
+		return a
+	}
+	p := &Policy{Connector: c.Name, KeepsUsers: c.AcceptsDomain, KeepsSigned: c.AcceptsDomain, VerifiesFrom: c.VerifiesFrom}
+	p.ReplaceWith = optional("replaceWith", spec.GetReplaceWith())
+	p.ReportsTo = optional("reportsTo", spec.GetReportsTo())
+	for _, text := range spec.GetAllow() {
+		key, err := addressKey(text)
+		if domain, below := strings.CutPrefix(text, "@*."); below {
+			key, err = domainKey("@*.", domain)
+		}
+		if err != nil || !strings.Contains(key, "@") {
+			bad.add("allow", `has %q, which is no address or domain; write x@example.com, "@example.com" or "@*.example.com"`, text)
+		}
+		p.Allow = append(p.Allow, key)
+	}
+	slices.Sort(p.Allow)
+	return p, bad
+}
+
+// PolicyOf returns the sender policy of a connector, or nil.
+func (s Set) PolicyOf(connector string) *Policy {
+	for _, r := range s {
+		if r.Policy != nil && r.Policy.Connector == connector {
+			return r.Policy
+		}
+	}
+	return nil
+}
+
+// Permits reports whether the connector may send as an address.
+func (p *Policy) Permits(a mail.Address) bool {
+	listed := func(key string) bool {
+		_, found := slices.BinarySearch(p.Allow, key)
+		return found
+	}
+	domain := mail.DomainKey(a.Domain)
+	if a.Key() == p.ReplaceWith.Key() || listed(a.Key()) || listed("@"+domain) {
+		return true
+	}
+	for domain != "" {
+		if _, domain, _ = strings.Cut(domain, "."); listed("@*." + domain) {
+			return true
+		}
+	}
+	return false
+}
+
+// String describes the policy as the rest of a sentence about it.
+func (p *Policy) String() string {
+	const most = 10
+	text := "replaces every sender with " + p.ReplaceWith.String()
+	if len(p.Allow) > 0 {
+		listed := strings.Join(p.Allow[:min(len(p.Allow), most)], ", ")
+		if len(p.Allow) > most {
+			listed += " and more"
+		}
+		text = "permits " + listed + " in the envelope and in From, and replaces other senders with " + p.ReplaceWith.String()
+	}
+	if p.KeepsUsers {
+		text += "; authenticated clients are exempt"
+	}
+	if p.KeepsSigned {
+		text += "; signed mail from @" + p.ReplaceWith.Domain + " is exempt"
+	}
+	return text
+}
+
+// Title is how a sentence refers to the rule with a name.
+func Title(rule string) string {
+	if connector, ok := strings.CutPrefix(rule, policyPrefix); ok {
+		return "the sender policy of " + connector
+	}
+	return "rule " + rule
+}
+
+func (r *Rule) isSenderRule() bool {
+	return r.Name == SenderRule && r.Stage == Departure && !r.OnlySender().IsZero()
+}
+
+// names reports whether the rule's condition singles out a connector.
+func (r *Rule) names(connector string) bool {
+	return r.Match.Judge(leavingBy(connector)) != filter.No && r.Match.Judge(leavingBy("")) == filter.No
+}
+
+// leavingBy is a message of which only the connector is known.
+type leavingBy string
+
+func (c leavingBy) Text(f filter.Field) ([]string, bool) {
+	return []string{string(c)}, f == filter.Connector
+}
+
+func (leavingBy) Number(filter.Field) (int64, bool) { return 0, false }
+
+// isSigned recognises DKIM, both forms of S/MIME (RFC 8551 section 3.5), and PGP/MIME.
+func isSigned(h header.Fields) bool {
+	return h.Values("DKIM-Signature") != nil || slices.ContainsFunc(h.Values("Content-Type"), func(value string) bool {
+		kind, _, _ := strings.Cut(strings.ToLower(value), ";")
+		return slices.Contains([]string{"multipart/signed", "application/pkcs7-mime", "application/x-pkcs7-mime"}, strings.TrimSpace(kind))
+	})
+}
