@@ -62,7 +62,7 @@ not answer. To probe continuously, set probeInterval in the Organization.`,
 	cmd.Flags().StringSliceVar(&req.From, "from", nil, "routing groups or servers that send (default: --node, or all routing groups)")
 	cmd.Flags().StringSliceVar(&req.To, "to", nil, "routing groups or servers that receive (default: all routing groups)")
 	cmd.Flags().Var(syntax.Time(&wait), "wait", "how long each probe may take, at most 5m")
-	cmd.AddCommand(probeSMTP(c))
+	cmd.AddCommand(probeSMTP(c), probeSend(c))
 	return cmd
 }
 

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/observe/probe"
 	probev1 "github.com/postroad/postroad/proto/postroad/probe/v1"
 )
@@ -21,6 +22,10 @@ type Probes interface {
 	RoutingGroups() map[string]string
 	// Dialogue answers for this node alone. An error means that the request is wrong.
 	Dialogue(context.Context, *probev1.DialogueRequest) (*probev1.DialogueResponse, error)
+	// TestBridgeheads returns the servers that can test an SMTP connector, the best first.
+	TestBridgeheads(connector string) (names []string, exists bool)
+	// TestConnector sends a test message from this node. An error means that nothing was tried.
+	TestConnector(ctx context.Context, connector string, from, to mail.Address) (*probev1.TestConnectorResponse, error)
 }
 
 const (

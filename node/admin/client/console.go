@@ -31,6 +31,7 @@ var consoleActions = []string{
 	directoryv1.DirectoryService_Delete_FullMethodName,
 	directoryv1.DirectoryService_Undo_FullMethodName,
 	probev1.ProbeService_Matrix_FullMethodName,
+	probev1.ProbeService_TestConnector_FullMethodName,
 	queuev1.QueueService_Act_FullMethodName,
 	queuev1.QueueService_Preview_FullMethodName,
 	queuev1.QueueService_Retry_FullMethodName,

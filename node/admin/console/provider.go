@@ -8,6 +8,7 @@ import (
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/authority/trust"
+	"github.com/postroad/postroad/node/mail/rewrite"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -17,7 +18,7 @@ func providerSection() section {
 	return section{Name: "Provider", Path: "/provider", Icon: "M7 19a4.5 4.5 0 0 1-.6-9A6 6 0 0 1 18 11a4 4 0 0 1-.5 8z", pages: []page{
 		{pattern: "GET /provider", refresh: live, load: loadProvider},
 		{pattern: "GET /provider/test", role: trust.RoleAdmin, load: testMessagePage},
-		{pattern: "POST /provider/test", role: trust.RoleAdmin, load: sendTestMessage},
+		{pattern: "POST /provider/test", role: trust.RoleAdmin, timeout: connectorTestTimeout, load: sendTestMessage},
 	}}
 }
 
@@ -40,6 +41,7 @@ type providerCard struct {
 	State                                 state
 	Detail                                string
 	Senders                               []senderRule
+	SenderPolicy                          *rewrite.Policy
 	LastMail                              lastMail
 	Secret                                providerSecret
 	Waiting                               []oldQueue
@@ -65,6 +67,10 @@ func smartHostsOf(o *directoryv1.Object) []string {
 	return directory.WithConnectorPreset(o.GetSmtpConnector()).GetSmartHosts()
 }
 
+func providerTitle(o *directoryv1.Object) string {
+	return cmp.Or(directory.ProviderOf(o.GetSmtpConnector()).Title, "Smart host "+smartHostsOf(o)[0])
+}
+
 func loadProvider(r *request) (*content, error) {
 	links, err := topologyv1.NewTopologyServiceClient(r.conn).Show(r.Context(), &topologyv1.ShowRequest{})
 	if err != nil {
@@ -87,9 +93,13 @@ func loadProvider(r *request) (*content, error) {
 	readLastMail := latestDepartures(r, shown)
 	facts := relayFacts{readDoctor(), readQueues(), readHour(), readDay()}
 	departures := readLastMail()
+	rewrites := settings.rewrites()
 	for _, o := range shown {
 		card := newProviderCard(o, links, facts)
 		card.Senders = senderRules(card.Connector, settings.rules)
+		if card.SenderPolicy = rewrites.PolicyOf(card.Connector); card.SenderPolicy != nil { // The policy takes the place of that rule.
+			card.Senders = slices.DeleteFunc(card.Senders, func(s senderRule) bool { return s.Name == rewrite.SenderRule })
+		}
 		card.LastMail = lastMailOf(card.Connector, departures, r.now)
 		card.Secret = secretOf(r, o)
 		p.Providers = append(p.Providers, card)
@@ -101,9 +111,7 @@ func loadProvider(r *request) (*content, error) {
 
 func newProviderCard(o *directoryv1.Object, links *topologyv1.ShowResponse, facts relayFacts) providerCard {
 	key := directory.KeyOf(o)
-	hosts := smartHostsOf(o)
-	card := providerCard{Connector: key.Name, Link: objectLink(key), Hosts: view.Some(hosts, ", "),
-		Title: cmp.Or(directory.ProviderOf(o.GetSmtpConnector()).Title, "Smart host "+hosts[0])}
+	card := providerCard{Connector: key.Name, Link: objectLink(key), Hosts: view.Some(smartHostsOf(o), ", "), Title: providerTitle(o)}
 	i := slices.IndexFunc(links.GetConnectors(), func(k *topologyv1.Connector) bool { return k.GetName() == key.Name && len(k.GetSmartHosts()) > 0 })
 	switch {
 	case o.GetSmtpConnector().GetDisabled():

@@ -6,6 +6,7 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/admin/view"
+	"github.com/postroad/postroad/node/mail/rewrite"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -29,6 +30,21 @@ func servedMail(k *topologyv1.Connector) string {
 		text += ", only from " + view.Some(k.GetSenders(), ", ")
 	}
 	return text
+}
+
+// rewrites compiles the sender policies as delivery does, with the one rule from which they take defaults.
+func (s providerSettings) rewrites() rewrite.Set {
+	var rules []directory.MailRule
+	for _, o := range s.rules {
+		if name := o.GetMetadata().GetName(); name == rewrite.SenderRule {
+			rules = append(rules, directory.MailRule{Name: name, Spec: o.GetMailRule()})
+		}
+	}
+	var connectors []directory.SMTPConnector
+	for _, o := range s.connectors {
+		connectors = append(connectors, directory.SMTPConnector{Name: o.GetMetadata().GetName(), Spec: directory.WithConnectorPreset(o.GetSmtpConnector())})
+	}
+	return directory.CompileRewrites(rules, connectors)
 }
 
 // senderRule is a rewrite rule that gives all the mail which it matches one sender.

@@ -20,6 +20,7 @@ import (
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	probev1 "github.com/postroad/postroad/proto/postroad/probe/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -162,7 +163,7 @@ func TestTheStepsForASecretFitTheInstallation(t *testing.T) {
 
 func TestOnlyAnAdministratorSendsATestMessage(t *testing.T) {
 	const target = "/provider/test"
-	r := newRig(t, newFake())
+	r := newRig(t, providerFake(t, plainSmartHost))
 	id := mail.NewID(time.Now(), [10]byte{1})
 	var sent []string
 	var refusal error
@@ -190,4 +191,37 @@ func TestOnlyAnAdministratorSendsATestMessage(t *testing.T) {
 	}
 	refusal = errors.New("the disk is full")
 	r.post(trust.RoleAdmin, target, pat).is(http.StatusConflict).has("has not accepted the message: the disk is full", `value="pat@example.net"`)
+}
+
+func TestATestOfOneConnectorIsNeverQueued(t *testing.T) {
+	const target, method = "/provider/test", probev1.ProbeService_TestConnector_FullMethodName
+	f := providerFake(t, plainSmartHost)
+	respond(f, method, func(req *probev1.TestConnectorRequest) (*probev1.TestConnectorResponse, error) {
+		return &probev1.TestConnectorResponse{Connector: req.GetConnector(), Accepted: req.GetSender() == "", Reason: hostile,
+			Lines: []*probev1.Line{{Text: hostile}}}, nil
+	})
+	r := newRig(t, f)
+	r.console.cfg.SendTest = func(context.Context, mail.Address) (mail.ID, error) {
+		t.Error("the message has taken the usual route")
+		return mail.ID{}, nil
+	}
+	form := func(connector, sender string) url.Values {
+		return url.Values{"to": {"pat@example.net"}, "connector": {connector}, "sender": {sender}}
+	}
+	r.await(trust.RoleAdmin, "/provider", target+"?connector=out")
+	r.get(trust.RoleAdmin, target+"?connector=gone").has(`value="gone" selected`, `value="out"`)
+	r.post(trust.RoleOperator, target, form("out", "")).is(http.StatusForbidden)
+	r.post(trust.RoleAdmin, target, form("out", "")).has("OK: ", "through the connector out").isInert()
+	r.post(trust.RoleAdmin, target, form("out", "scan@mfp3.local")).has("FAILED: ", `value="out" selected`).lacks("OK: ")
+	r.post(trust.RoleAdmin, target, form("out", "scan")).is(http.StatusBadRequest).has("not one mail address")
+	r.post(trust.RoleAdmin, target, form("", "scan@mfp3.local")).is(http.StatusBadRequest).has("Choose a connector")
+	f.fail(method, status.Error(codes.FailedPrecondition, "too old"))
+	r.post(trust.RoleAdmin, target, form("out", "")).is(http.StatusConflict).has("could not be tested: too old")
+}
+
+func TestThePageShowsASenderPolicyInPlaceOfTheRule(t *testing.T) {
+	f := providerFake(t, `{kind: SMTPConnector, name: out, spec: {smartHosts: ["[a.example]"], senderPolicy: {allow: ["@shop.example"]}}}`,
+		`{kind: MailRule, name: one-sender, spec: {match: "connector = out", action: rewrite, addresses: [{to: devices@example.test}]}}`)
+	newRig(t, f).await(trust.RoleViewer, "/provider", "The sender policy permits", "@shop.example", "devices@example.test").
+		lacks("by the rule", "Each message keeps")
 }

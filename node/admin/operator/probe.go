@@ -123,24 +123,35 @@ func (tp *topology) dialogueQuestion(req *probev1.DialogueRequest, group mail.GU
 
 // converse holds the dialogue and writes it into the answer.
 func (tp *topology) converse(ctx context.Context, hop mail.Hop, t *mail.Transaction, resp *probev1.DialogueResponse) {
-	var mu sync.Mutex
-	began := time.Now()
-	add := func(at time.Time, direction, text string) {
-		mu.Lock()
-		defer mu.Unlock()
-		if len(resp.Lines) < maxDialogue {
-			resp.Lines = append(resp.Lines, &probev1.Line{AfterUs: at.Sub(began).Microseconds(), Direction: direction, Text: text})
-		}
-	}
-	c := tp.stages.Agent.Check(deliver.WithListener(ctx, func(l dialog.Line) {
-		add(l.Time, cmp.Or(map[dialog.Kind]string{dialog.Command: ">", dialog.Reply: "<"}[l.Kind], "*"), l.Text)
-	}), hop, t)
+	ctx, lines := recordDialogue(ctx)
+	c := tp.stages.Agent.Check(ctx, hop, t)
+	resp.Lines = lines()
 	resp.Step = string(c.Failed)
 	resp.Tls = c.TLS
 	resp.CertificateVerified = c.Verified
 	resp.Proof = c.Proof
 	resp.ProofFailure = c.Tolerated
 	concluded(resp, c.Outcome)
+}
+
+// recordDialogue returns a context for delivery, and a function that returns the lines of its sessions so far.
+func recordDialogue(ctx context.Context) (context.Context, func() []*probev1.Line) {
+	var mu sync.Mutex
+	var lines []*probev1.Line
+	began := time.Now()
+	ctx = deliver.WithListener(ctx, func(l dialog.Line) {
+		mu.Lock()
+		defer mu.Unlock()
+		if len(lines) < maxDialogue {
+			direction := cmp.Or(map[dialog.Kind]string{dialog.Command: ">", dialog.Reply: "<"}[l.Kind], "*")
+			lines = append(lines, &probev1.Line{AfterUs: l.Time.Sub(began).Microseconds(), Direction: direction, Text: l.Text})
+		}
+	})
+	return ctx, func() []*probev1.Line {
+		mu.Lock()
+		defer mu.Unlock()
+		return lines
+	}
 }
 
 func concluded(resp *probev1.DialogueResponse, o mail.Outcome) *probev1.DialogueResponse {

@@ -202,15 +202,22 @@ func Dialogue(m *probev1.DialogueResponse) string {
 	if len(m.GetLines()) > 0 {
 		text.WriteString("\n")
 	}
-	for _, l := range m.GetLines() {
-		fmt.Fprintf(&text, "%8.3fs %s %s\n", float64(l.GetAfterUs())/1e6, l.GetDirection(), OneLine(l.GetText()))
-	}
+	text.WriteString(DialogueLines(m.GetLines()))
 	text.WriteString("\n" + Wrap("", dialogueVerdict(m, node)))
 	if failure := m.GetProofFailure(); failure != "" {
 		text.WriteString(Wrap("", "Mail would wait if the domain enforced its policy, which it only tests now. "+failure))
 	}
 	for _, o := range m.GetObstacles() {
 		text.WriteString(Wrap("", "Real mail would first wait "+o+"."))
+	}
+	return text.String()
+}
+
+// DialogueLines shows each line of a session with its time.
+func DialogueLines(lines []*probev1.Line) string {
+	var text strings.Builder
+	for _, l := range lines {
+		fmt.Fprintf(&text, "%8.3fs %s %s\n", float64(l.GetAfterUs())/1e6, l.GetDirection(), OneLine(l.GetText()))
 	}
 	return text.String()
 }

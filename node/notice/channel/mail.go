@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/oneshot"
 	"github.com/postroad/postroad/node/post"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -101,24 +102,25 @@ func (s *Sender) mail(ctx context.Context, ch directory.Channel, m message) (rea
 }
 
 // deliver returns the result for each target. Nothing is stored, so nothing is repeated or bounced.
-func (s *Sender) deliver(ctx context.Context, w Way, c content) (results []error) {
+func (s *Sender) deliver(ctx context.Context, w Way, c oneshot.Content) (results []error) {
 	e := *w.Envelope
 	e.Size = c.Size()
-	feed := &single{next: &mail.Transaction{Envelope: &e, Targets: w.Targets, Content: c, Attempt: 1}, done: make(chan []mail.Outcome, 1)}
-	err := errors.New(w.Hop.Reason)
-	if w.Hop.Kind != mail.HopUnreachable && w.Hop.Kind != mail.HopFail {
-		err = cmp.Or(s.cfg.Mailer.Serve(ctx, w.Hop, feed), errors.New("the connection ended before the message was sent"))
-	}
+	outcomes, err := oneshot.Send(&mail.Transaction{Envelope: &e, Targets: w.Targets, Content: c, Attempt: 1}, func(feed mail.Feed) error {
+		if w.Hop.Kind == mail.HopUnreachable || w.Hop.Kind == mail.HopFail {
+			return errors.New(w.Hop.Reason)
+		}
+		return s.cfg.Mailer.Serve(ctx, w.Hop, feed)
+	})
 	failed := func(to mail.Address, why string) error {
 		return &post.Error{
 			Text: fmt.Sprintf("mail to %s was not sent: %s", to, strings.TrimSuffix(line(why, 300), ".")),
 			Cure: fmt.Sprintf("run `postroadctl probe smtp %s --sender %s`, which shows the dialogue", to, e.From),
 		}
 	}
-	if len(feed.done) == 0 {
+	if err != nil {
 		return []error{failed(w.Targets[0].Address, err.Error())}
 	}
-	for i, o := range <-feed.done {
+	for i, o := range outcomes {
 		results = append(results, nil)
 		if o.Result != mail.Delivered {
 			results[i] = failed(w.Targets[i].Address, o.Explained())
@@ -128,7 +130,7 @@ func (s *Sender) deliver(ctx context.Context, w Way, c content) (results []error
 }
 
 // letter is plain text. Auto-Submitted keeps vacation programs from answering (RFC 3834).
-func letter(ch directory.Channel, e *mail.Envelope, m message) content {
+func letter(ch directory.Channel, e *mail.Envelope, m message) oneshot.Content {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "From: Postroad <%s>\r\nTo: %s\r\nSubject: %s\r\nDate: %s\r\nMessage-ID: <%s@%s>\r\n",
 		e.From, strings.Join(ch.Spec.GetTo(), ",\r\n "), strings.ReplaceAll(mime.BEncoding.Encode("utf-8", subject(m)), "?= =?", "?=\r\n =?"),
@@ -140,23 +142,3 @@ func letter(ch directory.Channel, e *mail.Envelope, m message) content {
 	_ = body.Close()
 	return b.Bytes()
 }
-
-type content []byte
-
-func (c content) Open() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(c)), nil }
-func (c content) Size() int64                  { return int64(len(c)) }
-
-// single is a feed of one transaction.
-type single struct {
-	next *mail.Transaction
-	done chan []mail.Outcome
-}
-
-func (f *single) Next() (t *mail.Transaction) {
-	t = f.next
-	f.next = nil
-	return t
-}
-
-func (f *single) Wait(time.Duration) bool                           { return f.next != nil }
-func (f *single) Done(_ *mail.Transaction, outcomes []mail.Outcome) { f.done <- outcomes }

@@ -39,6 +39,7 @@ var cases = []struct {
 	{"backup-and-restore", backupAndRestore},
 	{"newer-setting", newerSetting},
 	{"settings-of-this-release", settingsOfThisRelease},
+	{"connector-test", connectorTest},
 	{"renamed-group", renamedGroup},
 }
 
