@@ -30,7 +30,8 @@ func digestsOf(objs []*directory.Object) (all fieldDigests) {
 func (d *fieldDigests) add(path string, block protoreflect.Message) {
 	*d = append(*d, pathDigest(path))
 	for fd, value := range block.Range {
-		if field := directory.FieldPath(path, fd.JSONName()); isSingleBlock(fd) {
+		field := directory.FieldPath(path, fd.JSONName())
+		if isSingleBlock(fd) {
 			d.add(field, value.Message())
 		} else {
 			*d = append(*d, pathDigest(field), valueDigest(field, block, fd))
