@@ -211,7 +211,7 @@ func (d *Disk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	}
 	f, err := d.file(name, func() (vfs.File, error) { return d.FS.Create(name, c) })
 	if err == nil && isLog(name) {
-		return &logFile{File: f}, nil
+		return &logFile{diskFile: f.(*diskFile)}, nil
 	}
 	if err != nil || !IsTable(name) {
 		return f, err
