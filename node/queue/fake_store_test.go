@@ -122,6 +122,9 @@ func (s *fakeStore) Settle(list ...spool.Settlement) ([]bool, error) {
 			continue
 		}
 		if e, ok := m.entries[st.Queue]; !ok || e.Due != st.Due {
+			if st.SharedReports {
+				s.reports(st.Reports)
+			}
 			continue
 		}
 		before := m.recipients()

@@ -49,6 +49,7 @@ func (se *settler) reportRound(r *round) {
 		se.reportFailed(r, body, err)
 		return
 	}
+	first.commit.SharedReports = len(r.results) > 1
 	first.unreported = unreported(env, all.targets, first.commit.Reports)
 	se.commitRound(r)
 }

@@ -206,3 +206,15 @@ func TestRoundWhoseReportTheSpoolRejects(t *testing.T) {
 		equal(t, "delivered", g.agent.got(), []string{"local delivery a@here"})
 	})
 }
+
+func TestRoundWhoseFirstEntryIsGone(t *testing.T) {
+	roundTest(t, func(t *testing.T, g *rig) {
+		env := g.start().send(1, "gone@x", "gone@y", "pat@slow")
+		pass(time.Second)
+		g.store.mu.Lock()
+		delete(g.store.msgs[spool.ID(env.ID)].entries, queueTo("x"))
+		g.store.mu.Unlock()
+		pass(time.Hour)
+		equal(t, "delivered", g.agent.got(), []string{"local delivery a@here", "slow pat@slow"})
+	})
+}

@@ -10,9 +10,10 @@ import (
 
 // Settle durably commits the results of delivery attempts, all or none. For each settlement it reports whether
 // the message is finished, that is, has no entry left and is deleted. A settlement whose entry is gone or
-// quarantined is skipped, and its reports are discarded; it counts as finished if the message is gone too. The
-// settlements of one call share a sync, as do concurrent calls. Errors: ErrInvalid, ErrFull, ErrFailed,
-// ErrClosed. After the first two nothing was settled, and the same list may be passed again.
+// quarantined is skipped, and counts as finished if the message is gone too. Its reports are discarded, unless
+// they are shared and the message still exists. The settlements of one call share a sync, as do concurrent calls.
+// Errors: ErrInvalid, ErrFull, ErrFailed, ErrClosed. After the first two nothing was settled, and the same list
+// may be passed again.
 func (w *writer) Settle(list ...Settlement) (finished []bool, err error) {
 	size, err := w.checkSettlements(list)
 	if err != nil {
@@ -87,7 +88,7 @@ func (c *change) settle(e *Settlement, finished *bool) error {
 	m, err := c.message(e.ID)
 	if errors.Is(err, ErrNotFound) {
 		*finished = true
-		c.skip(e)
+		c.skip(e, false)
 		return nil
 	}
 	if err != nil {
@@ -95,7 +96,7 @@ func (c *change) settle(e *Settlement, finished *bool) error {
 	}
 	old := entryKey{e.Queue, e.Due}
 	if c.w.quarantine.has(e.ID, old) || !m.remove(old) {
-		c.skip(e)
+		c.skip(e, e.SharedReports)
 		return nil
 	}
 	if err := addNotes(c.batch, e.Notes); err != nil {
@@ -126,9 +127,13 @@ func (c *change) settle(e *Settlement, finished *bool) error {
 	return c.addOutcomes(e, m)
 }
 
-func (c *change) skip(e *Settlement) {
+func (c *change) skip(e *Settlement, keepReports bool) {
 	c.w.store.log.Info("spool_entry_gone", zap.Binary("id", e.ID[:]), zap.String("queue", e.Queue), zap.Int64("due", e.Due))
-	c.skipped = append(c.skipped, e.Reports...)
+	if keepReports {
+		c.reports = append(c.reports, e.Reports...)
+	} else {
+		c.skipped = append(c.skipped, e.Reports...)
+	}
 }
 
 func (c *change) requeue(id ID, m *message, e Entry) error {

@@ -306,6 +306,18 @@ func TestSettlingWhatIsGone(t *testing.T) {
 	}
 }
 
+func TestSharedReportOutlivesItsEntry(t *testing.T) {
+	s := opened(t, vfs.NewMem())
+	accept(t, s, ID{1}, []byte("fails"))
+	plan(t, s, ID{1}, Entry{Queue: "q", Due: 1})
+	report := []Incoming{{ID: ID{9}, Body: body(t, s, []byte("bounce"))}}
+	settle(t, s, Settlement{ID: ID{1}, Queue: "gone", Due: 1, Reports: report, SharedReports: true})
+	settle(t, s, Settlement{ID: ID{1}, Queue: "q", Due: 1})
+	if got := readBody(t, s, ID{9}); string(got) != "bounce" {
+		t.Errorf("the report is %q", got)
+	}
+}
+
 func TestQueuesAreReadInOrder(t *testing.T) {
 	fs := vfs.NewMem()
 	s := opened(t, fs)

@@ -52,6 +52,8 @@ type Settlement struct {
 	Also []Entry
 	// Reports are accepted in the same batch, as if by Accept.
 	Reports []Incoming
+	// SharedReports says that later settlements of the message rely on Reports, which are then accepted even if this entry is gone.
+	SharedReports bool
 	// Ends counts the recipients that leave the spool with this settlement. The settlement that finishes a
 	// message needs at least one posting, even of zero recipients, to select the message's ledger line.
 	Ends []Posting
