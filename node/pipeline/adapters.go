@@ -111,7 +111,7 @@ type reporter struct{ w *report.Writer }
 
 func (r reporter) Report(kind queue.ReportKind, e *mail.Envelope, to []mail.Target, outcomes []mail.Outcome, c mail.Content) ([]spool.Incoming, error) {
 	kinds := [...]dsn.Kind{queue.ReportFailure: dsn.Failure, queue.ReportDelay: dsn.Delay, queue.ReportSuccess: dsn.Success, queue.ReportExpanded: dsn.Expanded}
-	return r.w.ReportAll(kinds[kind], e, to, outcomes, c)
+	return r.w.Report(kinds[kind], e, to, outcomes, c)
 }
 
 func (r reporter) ReportQuarantined(m queue.QuarantinedMessage) (mail.ID, error) {

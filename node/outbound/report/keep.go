@@ -12,17 +12,19 @@ import (
 )
 
 // keep stores a message whose recipients have failed. After an error the message stays in its queue and may still arrive,
-// so the copy that can be sent again is the last thing that is written.
-func (r *Writer) keep(env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, content mail.Content, suppressed bool) (err error) {
-	if env.From.IsZero() && !suppressed { // the postmaster's notice points to the badmail folder
+// so the copy that can be sent again is the last thing that is written. unreported indexes the targets whose bounce was suppressed.
+func (r *Writer) keep(env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, content mail.Content, unreported []int) (err error) {
+	suppressed := len(unreported) > 0
+	noticed := env.From.IsZero() && len(unreported) < len(targets)
+	if noticed { // the postmaster's notice points to the badmail folder
 		err = r.keepAsBadmail(env, targets, outcomes, content)
 	}
 	kept := false
 	if err == nil && r.KeepFailed != nil {
 		kept, err = r.KeepFailed(env, targets, outcomes, content, suppressed)
 	}
-	if err == nil && suppressed && !kept {
-		err = r.keepAsBadmail(env, targets, outcomes, content)
+	if err == nil && suppressed && !kept && !noticed {
+		err = r.keepAsBadmail(env, pick(targets, unreported), pick(outcomes, unreported), content)
 	}
 	return err
 }

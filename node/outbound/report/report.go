@@ -78,21 +78,21 @@ func (r *Writer) Report(kind dsn.Kind, env *mail.Envelope, targets []mail.Target
 		return nil, nil // NOTIFY=NEVER is lost at a virtual server that does not offer DSN.
 	}
 	var all []spool.Incoming
-	unreported := false
-	about := *env
-	if r.Addressee != nil {
-		var named bool
-		about.From, named = r.Addressee(env, targets, outcomes, content)
-		about.Local = env.Local || named
-	}
-	for kind, list := range byKind(kind, targets, outcomes) {
-		in, suppressed, err := r.one(kind, &about, list, content)
-		if err != nil {
-			discard(all)
-			return nil, err
+	var unreported []int
+	for _, p := range r.split(env, targets, outcomes, content) {
+		about := *env
+		about.From, about.Local = p.to, env.Local || p.named
+		for kind, list := range byKind(kind, pick(targets, p.indexes), pick(outcomes, p.indexes)) {
+			in, suppressed, err := r.one(kind, &about, list, content)
+			if err != nil {
+				discard(all)
+				return nil, err
+			}
+			all = append(all, in...)
+			if suppressed {
+				unreported = append(unreported, p.indexes...)
+			}
 		}
-		all = append(all, in...)
-		unreported = unreported || suppressed
 	}
 	if kind != dsn.Failure {
 		return all, nil

@@ -2,13 +2,16 @@ package report
 
 import (
 	"fmt"
+	"io"
 	"maps"
+	"slices"
 	"testing"
 
 	"github.com/postroad/postroad/internal/testnode"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
 	"github.com/postroad/postroad/node/outbound/dsn"
+	"github.com/postroad/postroad/store/spool"
 )
 
 // Bound on the recipients that one report names. Connectors share a report unless their addressees differ.
@@ -29,7 +32,7 @@ func TestReportsAreSplitByAddresseeAndSize(t *testing.T) {
 		}
 	}
 	env := &mail.Envelope{From: target(t, "alice@example.test").Address}
-	list, err := w.ReportAll(dsn.Failure, env, targets, outcomes, testnode.Content("Subject: x\r\n\r\n"))
+	list, err := w.Report(dsn.Failure, env, targets, outcomes, testnode.Content("Subject: x\r\n\r\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,5 +47,45 @@ func TestReportsAreSplitByAddresseeAndSize(t *testing.T) {
 	}
 	if want := map[string]int{"alice": 2, "desk": 1}; !maps.Equal(got, want) {
 		t.Errorf("reports %v, want %v", got, want)
+	}
+}
+
+// fillingSpool has room for so many reports.
+type fillingSpool struct {
+	Submitter
+	room int
+}
+
+func (s *fillingSpool) Prepare(sub *mail.Submission, text io.Reader) (spool.Incoming, error) {
+	if s.room--; s.room < 0 {
+		return spool.Incoming{}, spool.ErrFull
+	}
+	return s.Submitter.Prepare(sub, text)
+}
+
+// The two reports go to one address, which a rule names for only one of the connectors.
+func TestFailedMailIsKeptAfterAllReports(t *testing.T) {
+	for room, want := range map[int][]int{1: nil, 2: {2}} {
+		w := newWriter(testnode.New(t))
+		w.Submitter = &fillingSpool{w.Submitter, room}
+		asked := 0
+		w.Addressee = func(e *mail.Envelope, _ []mail.Target, outcomes []mail.Outcome, _ mail.Content) (mail.Address, bool) {
+			asked++
+			return e.From, outcomes[0].Exit == "fax"
+		}
+		var kept []int
+		w.KeepFailed = func(_ *mail.Envelope, targets []mail.Target, _ []mail.Outcome, _ mail.Content, _ bool) (bool, error) {
+			kept = append(kept, len(targets))
+			return true, nil
+		}
+		targets := []mail.Target{target(t, "a@example.net"), target(t, "b@example.net")}
+		outcomes := slices.Repeat([]mail.Outcome{mail.Fail(mail.StatusUnknownUser, "no such user")}, 2)
+		outcomes[1].Exit = "fax"
+		env := &mail.Envelope{From: target(t, "alice@example.test").Address}
+		list, err := w.Report(dsn.Failure, env, targets, outcomes, testnode.Content("Subject: x\r\n\r\n"))
+		discard(list)
+		if !slices.Equal(kept, want) || asked != 2 || (err != nil) != (room == 1) {
+			t.Errorf("room for %d: kept %v, want %v; %d questions for the addressee; %v", room, kept, want, asked, err)
+		}
 	}
 }
