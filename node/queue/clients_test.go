@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -120,6 +121,34 @@ func TestActionsOnMailThatTakesTurns(t *testing.T) {
 		}
 		if !maps.Equal(got, want) || g.store.len() > 0 {
 			t.Errorf("%d messages reach %d recipients, want %d; %d are left", len(g.agent.got()), len(got), len(want), g.store.len())
+		}
+	})
+}
+
+func TestAlarmPassesABatchAfterARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig()
+		away(g)
+		g.start().send(1, inDomains(300, "pat")...)
+		pass(time.Second)
+		alarm := envelope(2, "alarm@pager")
+		alarm.ClientHost = "192.0.2.2"
+		g.store.accept(alarm)
+		g.Enqueue(alarm.ID, alarm)
+		pass(time.Second)
+		g.stop()
+		var reads atomic.Int32
+		g.store.fail = func(call string) error {
+			if call == "load" {
+				reads.Add(1)
+			}
+			return nil
+		}
+		g.agent.dial = func(mail.Hop) error { time.Sleep(time.Second); return nil }
+		defer g.start(func(c *Config) { c.Limits.Connections = 1 }).stop()
+		pass(5 * time.Second)
+		if got := g.agent.got(); !slices.Contains(got, "pager alarm@pager") || reads.Load() > 5 {
+			t.Errorf("%d reads; delivered: %v", reads.Load(), got)
 		}
 	})
 }

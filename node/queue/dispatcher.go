@@ -30,6 +30,7 @@ type dispatcher struct {
 	// The settler supplies connect, which creates a connection, and settle, which performs the effects on one entry.
 	connect func(schedule.Effect) *connection
 	settle  func(schedule.Effect)
+	load    func(mail.ID) (*message, error) // reads a message once for all its queues
 
 	mu          sync.Mutex // guards the fields below
 	sched       *schedule.Scheduler
@@ -206,6 +207,10 @@ func (d *dispatcher) fill(e schedule.Effect) {
 		}
 		if e.Clients {
 			ref.Client, ref.Size = d.c.clientAndSize(q.ID)
+		} else if len(refs) < e.FirstClients && q.Due <= d.c.now() {
+			if m, err := d.load(ref.ID); err == nil { // an unreadable message is quarantined in its turn
+				ref.Client, ref.Size = quota.ClientOf(m.env), m.env.Size
+			}
 		}
 		refs = append(refs, ref)
 	}

@@ -97,6 +97,7 @@ func New(c Config) *Runner {
 		intake: r.intake, dispatcher: r.dispatcher, controlRecord: r.controlRecord, quarantine: r.quarantine,
 	}
 	r.dispatcher.connect, r.dispatcher.settle = r.settler.connect, r.settler.attend
+	r.dispatcher.load = r.settler.load
 	return r
 }
 

@@ -18,6 +18,32 @@ type claim struct {
 	client quota.Client
 	// connected means that a connection has already been opened for the mail. Such claims go before the client's others.
 	connected bool
+	urgent    bool // the mail has high priority, which counts for more than connected
+}
+
+const claimRanks = 4
+
+// rank orders the claims of one client. The lowest goes first.
+func (c claim) rank() (n int) {
+	if !c.urgent {
+		n += 2
+	}
+	if !c.connected {
+		n++
+	}
+	return n
+}
+
+func (e *entry) urgent() bool { return e.queue.key.Class.Priority > 0 }
+
+// firstClaims returns the client's claims of the lowest rank, or nil if it has none.
+func (sh *share) firstClaims() *[]claim {
+	for i := range sh.claims {
+		if len(sh.claims[i]) > 0 {
+			return &sh.claims[i]
+		}
+	}
+	return nil
 }
 
 // claims is a rota whose shares have claims in place of lanes.
@@ -35,25 +61,18 @@ func (cl *claims) file(c claim) {
 		cl.filed = map[claim]bool{}
 	}
 	cl.filed[c] = true
-	sh := cl.shareOf(c.client)
-	if c.connected {
-		sh.connected = append(sh.connected, c)
-	} else {
-		sh.claims = append(sh.claims, c)
-	}
+	list := &cl.shareOf(c.client).claims[c.rank()]
+	*list = append(*list, c)
 }
 
 // pop removes a client's first claim. The client keeps its turn.
 func (cl *claims) pop(sh *share) claim {
-	list := &sh.claims
-	if len(sh.connected) > 0 {
-		list = &sh.connected
-	}
+	list := sh.firstClaims()
 	c := (*list)[0]
 	(*list)[0] = claim{}
 	*list = (*list)[1:]
 	delete(cl.filed, c)
-	if len(sh.claims)+len(sh.connected) == 0 {
+	if sh.firstClaims() == nil {
 		cl.unlink(sh)
 		delete(cl.of, sh.client)
 	}
@@ -74,16 +93,19 @@ func (b *connLimit) fileClaims(l *link, now int64) {
 		return
 	}
 	for e := range l.sendable(now) {
-		b.claims.file(claim{link: l, client: e.Client})
+		// A backlog of urgent mail passes the other links only once, or they could starve.
+		b.claims.file(claim{link: l, client: e.Client, urgent: e.urgent() && e.at > l.tookAt})
 	}
 }
 
-// nextClaimed returns the waiting link of the client whose turn it is. While only one client waits, that is the link plain.
+// nextClaimed returns the waiting link of the client whose turn it is. While only one client waits, and without urgent
+// mail, that is the link plain.
 func (b *connLimit) nextClaimed(plain *link, eligible func(*link) bool, now int64) *link {
 	for sh := b.claims.first; sh != nil; sh = b.claims.first {
-		l := sh.claims[0].link
+		first := (*sh.firstClaims())[0]
+		l := first.link
 		waits := l.waitsAt == b && eligible(l)
-		if waits && len(b.claims.of) == 1 {
+		if waits && len(b.claims.of) == 1 && !first.urgent {
 			break
 		}
 		b.claims.pop(sh)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/quota"
 )
 
 // conn is one connection, from EffectDial to Closed.
@@ -31,7 +32,9 @@ type conn struct {
 	leaving, yielding bool
 	countedIn         []*connLimit // the limits in which it counts, the narrowest first
 	slot              slot
-	began             int64 // when it asked for its first message (Unix ms)
+	client            quota.Client // the last client for which it has reserved a slot
+	awaitedUplink     bool         // it was open and had to wait for a slot
+	began             int64        // when it asked for its first message (Unix ms)
 
 	underway  []transaction // the oldest first
 	bulk      int64         // the sum of their octets that are left
@@ -176,6 +179,8 @@ func (cs *connections) conclude(c *conn, end Ending, f fault, now int64) {
 		l.lastErr = end.Verdict.Text
 		cs.timers.set(&l.timer, 0)
 	case end.Err == "" && !c.endedInVain(end):
+	case end.Err != "" && c.awaitedUplink && !c.worked:
+		// A host may drop a connection that this node has left unused.
 	case end.Err != "" && (c.worked || c.replaced):
 		// The connection worked before it broke, so the link retries at once. If the peer is down, that attempt fails.
 		l.lastErr = end.Err

@@ -70,8 +70,10 @@ type Effect struct {
 	Fill  uint64 // see Stale
 	// Clients asks a fill for the Client and the Size of each entry.
 	Clients bool
-	Ref     Ref
-	Action  Action
+	// FirstClients asks for the same, but only for so many entries at the front, and only if they are due.
+	FirstClients int
+	Ref          Ref
+	Action       Action
 	// For an overdue entry, Delay is why it is late, Begun is when it began to age, and End is when it expires (Unix ms).
 	Delay      DelayReason
 	Begun, End int64

@@ -34,6 +34,7 @@ type entry struct {
 	orphanedSince int64 // when the watchdog first saw it in flight without a connection (Unix ms)
 	onDisk        *Ref  // what a fill found on disk while it was reserved
 	collected     bool  // it is in flight, and waits for a report; see round.go
+	probesUplink  bool  // it may pass a full pool; see uplink_trickle.go
 	sibling       int32 // its index in entries.multi plus one, or 0
 	// actions wait here while the entry is in flight or being written.
 	actions []Action
@@ -126,7 +127,7 @@ type Ref struct {
 	Attempts int          // made so far
 	Notified bool         // the delay notice was sent
 	Multi    bool         // the message is in other queues too
-	Client   quota.Client // not stored; it comes from the envelope, which a fill reads only for a limited link
+	Client   quota.Client // not stored; it comes from the envelope, which a fill reads only if its effect asks
 	Size     int64        // not stored either; 0 while it is not known, and then it counts as small
 	Tag      []byte
 	Failed   int64 // see [ondisk.Tag]

@@ -421,7 +421,7 @@ func TestLinksTakeTurns(t *testing.T) {
 			s.Closed(id, Ending{}, now)
 		}
 	}
-	if got := fmt.Sprint(who); got != "[0 1 2 0 1 2]" {
+	if got := fmt.Sprint(who); got != "[0 2 1 0 2 1]" { // link 2 has high priority
 		t.Errorf("turns %s", got)
 	}
 }

@@ -21,6 +21,7 @@ type link struct {
 	turn         int
 	problemTurns int // how often the next entry was one that had failed before; see problemShare
 	backlog      int
+	tookAt       int64  // when a connection last took a message (Unix ms)
 	favoured     *entry // goes next, because its client has been given a turn; see claims.go
 
 	conns map[ConnID]*conn

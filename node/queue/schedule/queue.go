@@ -245,6 +245,10 @@ func (s *Scheduler) refresh(q *queue, now int64) {
 	s.connect(q.link, now)
 }
 
+// firstClients is how many entries of a domain's queue get their client and size from disk, so that clients take turns after a
+// restart too. To read all would slow the start of a large spool. The other entries share the turn of the unknown client.
+const firstClients = 2
+
 // startFill emits an EffectFill if the queue needs one.
 func (s *Scheduler) startFill(q *queue, now int64) {
 	after := q.cursor
@@ -260,7 +264,11 @@ func (s *Scheduler) startFill(q *queue, now int64) {
 	}
 	q.filling = true
 	q.fillNo++
-	s.effect(Effect{Kind: EffectFill, Queue: q.name, After: after, Limit: limit, Fill: q.fillNo, Clients: q.lanes != nil})
+	fill := Effect{Kind: EffectFill, Queue: q.name, After: after, Limit: limit, Fill: q.fillNo, Clients: q.lanes != nil}
+	if q.link.hop.Kind == mail.HopMX && q.window.len() == 0 {
+		fill.FirstClients = firstClients
+	}
+	s.effect(fill)
 	q.stride = 0
 	if q.link.serving(now) {
 		q.stride = 2 * limit

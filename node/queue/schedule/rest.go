@@ -3,7 +3,7 @@ package schedule
 import "slices"
 
 // A connection that gets no message goes to sleep until an effect wakes it. It is idle unless it awaits a reply, or the
-// uplink for its first message. Only an idle connection is closed to make room for another link.
+// uplink for its first message. An idle connection is closed to make room for another link; see also uplink_yield.go.
 
 // Rest tells a connection what to do when it has got no message.
 type Rest uint8
@@ -31,6 +31,7 @@ func (s *Scheduler) Idle(id ConnID, now int64) Rest {
 		if _, ok := s.askUplink(l, c, now); ok {
 			return RestAgain
 		}
+		c.awaitedUplink = true
 		idle = idle && c.worked // if it made room, the next connection would only wait in its place
 	}
 	if len(c.underway) == 0 {

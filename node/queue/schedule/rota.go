@@ -21,7 +21,7 @@ type share struct {
 	lanes      []*lane
 	prev, next *share
 	// In a rota of claims, these replace the lanes; see claims.go.
-	connected, claims []claim
+	claims [claimRanks][]claim
 }
 
 func (sh *share) Len() int { return len(sh.lanes) }

@@ -95,7 +95,7 @@ func (s *Scheduler) choose(c *conn, now int64) *entry {
 	if e == nil {
 		return nil
 	}
-	l.favoured = nil
+	l.favoured, l.tookAt = nil, now
 	e.queue.enterRing() // its timer may not have fired yet
 	s.leaveWindow(e)
 	r := &l.rings[rank(e.queue.key.Class.Priority)]

@@ -12,11 +12,12 @@ import (
 
 // transaction is a message that a connection has taken, and that is not answered yet.
 type transaction struct {
-	entry   *entry
-	takenAt int64 // Unix ms
-	movedAt int64 // when it was taken, or more of it was last acknowledged (Unix ms)
-	left    int64 // its bulk that is not acknowledged yet
-	alone   bool  // nothing was ahead of it
+	entry    *entry
+	takenAt  int64 // Unix ms
+	movedAt  int64 // when it was taken, or more of it was last acknowledged (Unix ms)
+	left     int64 // its bulk that is not acknowledged yet
+	alone    bool  // nothing was ahead of it
+	trickles bool  // its host limits it, and not the uplink
 	// progress is the last report, and zero before the first.
 	progress mail.TransferProgress
 }
@@ -47,6 +48,7 @@ func (c *conn) transactionOf(message mail.ID) *transaction {
 
 // land ends the transaction of an entry in flight, if a connection still has it.
 func (s *Scheduler) land(e *entry, now int64) {
+	e.probesUplink = false
 	c := s.conns[e.conn]
 	if c == nil {
 		return
@@ -82,7 +84,7 @@ func (s *Scheduler) ended(queue string, message mail.ID, t *mail.Transfer, now i
 			c.measured = true
 		}
 		if c.link.needsSlots() && !t.Split {
-			s.uplink.transferred(e.Size, t.Sent.Sub(t.Began))
+			s.uplink.transferred(e.Size, t.Sent.Sub(t.Began), now)
 		}
 		if u.alone && e.Size <= smallMessage && t.Reconnecting == 0 && !t.Split {
 			known.alone.add(span(now - u.takenAt))

@@ -80,13 +80,19 @@ func (c *conn) releaseSlot() {
 
 // uplink has the slots of a node. Its timer runs only while mail waits for one.
 type uplink struct {
-	small, bulky, long *slotPool
-	timer              timer
+	small, bulky, long, probes *slotPool
+	timer                      timer
+	probedAt, nextProbe        int64 // Unix ms; see uplink_trickle.go
 }
 
 func newUplink() uplink {
-	return uplink{small: newSlotPool(smallSlots), bulky: newSlotPool(leastBulkySlots), long: newSlotPool(longSlots), timer: timer{index: -1}}
+	return uplink{
+		small: newSlotPool(smallSlots), bulky: newSlotPool(leastBulkySlots), long: newSlotPool(longSlots), probes: newSlotPool(probeSlots),
+		timer: timer{index: -1},
+	}
 }
+
+func (u *uplink) pools() [4]*slotPool { return [...]*slotPool{u.small, u.bulky, u.long, u.probes} }
 
 func (l *link) needsSlots() bool {
 	return l.hop.Kind == mail.HopMX && l.sends() && !l.paced() && l.handedOver == 0
@@ -95,9 +101,12 @@ func (l *link) needsSlots() bool {
 // restricts reports whether some mail of a link may have to wait for a slot.
 func (u *uplink) restricts(l *link) bool { return (u.small.full() || u.bulky.full()) && l.needsSlots() }
 
-// poolOf returns the pool for an entry. An entry from disk has no size yet. It counts as bulky while those slots are scarce, or a
+// poolOf returns the pool for an entry. An entry from disk may have no size yet. It counts as bulky while those slots are scarce, or a
 // restart would open a connection to every domain just to learn that its mail must wait.
 func (u *uplink) poolOf(e *entry) *slotPool {
+	if e.probesUplink {
+		return u.probes
+	}
 	scarce := u.bulky.full() || u.bulky.claims.first != nil
 	if bulk(e.Size) > 0 || e.Size == 0 && scarce {
 		return u.bulky
@@ -109,7 +118,7 @@ func (u *uplink) poolOf(e *entry) *slotPool {
 func (u *uplink) admits(c *conn, e *entry) bool {
 	p := u.poolOf(e)
 	reserved := c != nil && c.slot.pool == p && len(c.underway) == 0
-	return reserved || p.admits(e.Client) || !e.queue.link.needsSlots()
+	return reserved || e.probesUplink || p.admits(e.Client) || !e.queue.link.needsSlots()
 }
 
 // reserve gives a slot to a connection that is dialled or woken for an entry, or that takes it. e may be nil.
@@ -121,6 +130,7 @@ func (u *uplink) reserve(c *conn, e *entry, now int64) {
 	if p == u.bulky && !c.opened {
 		lease = bulkyDialLease
 	}
+	c.client = e.Client
 	c.holdSlot(p, e.Client, now+lease)
 }
 
@@ -136,7 +146,7 @@ func (u *uplink) resize(c *conn, e *entry, now int64) bool {
 // progressed renews or ends the slot of a transfer. A transfer that resumes cannot wait, so it may overfill its pool.
 func (u *uplink) progressed(c *conn, t *transaction, now int64) {
 	until := t.movedAt + flowLease
-	if !t.progress.Unacked || now >= until || !c.link.needsSlots() {
+	if t.trickles || !t.progress.Unacked || now >= until || !c.link.needsSlots() {
 		c.releaseSlot()
 		return
 	}
@@ -148,12 +158,17 @@ func (u *uplink) progressed(c *conn, t *transaction, now int64) {
 }
 
 // transferred adapts the number of bulky slots to the time that the content of a message has needed. That is 0 if none was sent.
-func (u *uplink) transferred(size int64, took time.Duration) {
+func (u *uplink) transferred(size int64, took time.Duration, now int64) {
 	if bulk(size) == 0 || took <= 0 {
 		return
 	}
 	p := u.bulky
 	quick := took <= max(quickTransfer, time.Duration(size/quickRate)*time.Second)
+	u.nextProbe = now + probeEvery
+	if quick {
+		u.nextProbe = now
+		u.releaseTrickling(size, took, now)
+	}
 	if quick && p.claims.first != nil {
 		p.max = min(p.max+1, mostBulkySlots)
 	} else {
@@ -163,7 +178,7 @@ func (u *uplink) transferred(size int64, took time.Duration) {
 
 // expire ends the leases that have run out, or that a clock step has made too long.
 func (u *uplink) expire(now int64) {
-	for _, p := range []*slotPool{u.small, u.bulky, u.long} {
+	for _, p := range u.pools() {
 		for c := range p.holders {
 			if now >= c.slot.until || c.slot.until > now+flowLease {
 				c.releaseSlot()

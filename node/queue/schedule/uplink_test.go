@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -92,6 +93,7 @@ func TestUplinkIsNotBlockedByBadHosts(t *testing.T) {
 		"tarpits":             {mxHost{rcpt: day}, 2000, 4000},
 		"tarpits, bulky mail": {mxHost{rcpt: day}, newsletterSize, 11_000},
 		"hung filters":        {mxHost{dot: day}, 2000, 4000},
+		"trickling":           {mxHost{trickles: true}, newsletterSize, 10_000},
 		"MTU black holes":     {mxHost{blackHole: true}, 2000, 12_000},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -101,6 +103,59 @@ func TestUplinkIsNotBlockedByBadHosts(t *testing.T) {
 			m.wantDelivered(m.send(alarmApp, "pager", c.size), 2000)
 			m.wantDelivered(last, c.within)
 		})
+	}
+}
+
+func TestUplinkLetsAClientPassItsOwnTricklingMail(t *testing.T) {
+	m := newMailing(t, Senders{})
+	m.batch(300, newsletterSize, mxHost{trickles: true})
+	m.pass(4 * minute)
+	for i := range 20 {
+		m.wantDelivered(m.send(newsletterApp, fmt.Sprint("partner", i), newsletterSize), 7000)
+	}
+}
+
+// On a slow uplink, healthy hosts look as if they trickled.
+func TestUplinkThatIsSlowGetsFewProbes(t *testing.T) {
+	m := newMailing(t, Senders{})
+	m.rate = tenMbit / 10
+	m.batch(300, 5_000_000, mxHost{})
+	m.pass(5 * minute)
+	if m.mostSending > 52 {
+		t.Errorf("%d transfers at once", m.mostSending)
+	}
+}
+
+func TestUplinkUnusedConnectionYieldsToAnotherClient(t *testing.T) {
+	m := newMailing(t, Senders{Connections: 100})
+	m.batch(1000, 20_000_000, mxHost{greeting: 2000})
+	m.pass(5000)
+	before := m.dials
+	m.wantDelivered(m.send(alarmApp, "pager", 2000), 2000)
+	if m.pass(5000); m.dials > before+3 || m.mostOpen > 100 {
+		t.Errorf("%d new connections, and %d at once", m.dials-before, m.mostOpen)
+	}
+}
+
+func TestUplinkUnusedConnectionMayBeDropped(t *testing.T) {
+	m := newMailing(t, Senders{})
+	m.batch(100, 20_000_000, mxHost{greeting: 2000})
+	m.pass(5000)
+	id := m.conns[slices.IndexFunc(m.conns, func(c *mxConn) bool { return c.sleptAt != 0 })].id
+	l := m.s.conns[id].link
+	m.s.Closed(id, Ending{Err: "421 4.4.2 idle for too long"}, m.now)
+	if !l.serving(m.now) {
+		t.Errorf("the link backs off for %d ms", l.nextTry-m.now)
+	}
+}
+
+func TestUplinkServesHighPriorityFirst(t *testing.T) {
+	for _, limit := range []int{0, 10} {
+		m := newMailing(t, Senders{Connections: limit})
+		m.batch(1000, 50_000, mxHost{})
+		m.pass(1000)
+		m.priority = 1
+		m.wantDelivered(m.send(newsletterApp, "pager", 2000), 6000)
 	}
 }
 
@@ -154,7 +209,7 @@ func TestUplinkProperties(t *testing.T) {
 		if m.mostOpen > limit || m.s.Next() != 0 || len(m.s.links) != 0 {
 			t.Fatalf("%d connections at once; a timer at %d and %d links are left", m.mostOpen, m.s.Next(), len(m.s.links))
 		}
-		for _, p := range []*slotPool{u.small, u.bulky, u.long} {
+		for _, p := range u.pools() {
 			if len(p.holders)+len(p.held)+len(p.claims.filed)+len(p.claims.of) != 0 {
 				t.Fatalf("a pool is left with %+v", *p)
 			}

@@ -86,7 +86,7 @@ func (cs *connections) claimSlots(l *link, c *conn, now int64) {
 	for e := range l.sendable(now) {
 		wanted := slot{pool: u.poolOf(e), client: e.Client}
 		if wanted != last && !u.admits(c, e) {
-			wanted.pool.claims.file(claim{link: l, client: e.Client, connected: c != nil && c.unused()})
+			wanted.pool.claims.file(claim{link: l, client: e.Client, urgent: e.urgent(), connected: c != nil && c.unused()})
 			cs.timers.setSooner(&u.timer, now+uplinkTick)
 		}
 		last = wanted
@@ -100,6 +100,8 @@ func (s *Scheduler) tickUplink(now int64) {
 	u := &s.uplink
 	u.expire(now)
 	s.serveUplink(missesPerTick, now)
+	s.probeUplink(now)
+	s.yieldUnused(now)
 	if u.small.claims.first != nil || u.bulky.claims.first != nil {
 		s.timers.setSooner(&u.timer, now+uplinkTick)
 	}

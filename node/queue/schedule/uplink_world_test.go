@@ -23,6 +23,7 @@ type mailing struct {
 	conns  []*mxConn
 	// fromDisk hides the clients and sizes of new mail, as after a restart.
 	fromDisk bool
+	priority mail.Priority // of new mail
 
 	delivered, dials, mostSending, mostOpen int
 }
@@ -31,6 +32,7 @@ type mailing struct {
 type mxHost struct {
 	greeting, rcpt, dot int64
 	blackHole           bool // no content is acknowledged
+	trickles            bool // one packet is acknowledged every 2 s
 	kind                mail.HopKind
 }
 
@@ -62,7 +64,7 @@ func newMailing(t rapid.TB, terms Senders) *mailing {
 }
 
 func (m *mailing) send(client quota.Client, domain string, size int64) *mailCopy {
-	key := ondisk.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: domain}, mail.Class{}, nil)
+	key := ondisk.KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: domain}, mail.Class{Priority: m.priority}, nil)
 	c := &mailCopy{id: letterID(len(m.copies)), queue: key.Name(), size: size}
 	m.copies[c.id] = c
 	hop := mail.Hop{Kind: mail.HopMX, Name: domain, Domain: domain}
@@ -114,7 +116,7 @@ func (m *mailing) pass(ms int64) {
 		m.perform()
 		sending := 0
 		for _, c := range m.conns {
-			if m.sends(c) && !c.host.blackHole {
+			if m.sends(c) && !c.host.blackHole && !c.host.trickles {
 				sending++
 			}
 		}
@@ -134,6 +136,9 @@ func (m *mailing) sends(c *mxConn) bool { return c.left > 0 && m.now >= c.began+
 
 func (m *mailing) transfer(c *mxConn, share int64) {
 	moves := m.sends(c) && !c.host.blackHole
+	if c.host.trickles {
+		moves, share = (m.now-c.began)%2000 == 250, 1400
+	}
 	if moves {
 		c.left, c.sent = max(c.left-share, 0), m.now
 	}
