@@ -47,9 +47,9 @@ func (p *Pipeline) TestConnector(ctx context.Context, c directory.SMTPConnector,
 	}
 	routed := p.Table.Router().Hop(t.Targets[0].Destination, mail.Class{Sender: sender}, nil)
 	test := ConnectorTest{ID: t.Envelope.ID, Excluded: routed.Connector != c.GUID && routed.Travel != c.GUID}
-	p.events.received(t.Envelope)
+	p.events.testBegins(t.Envelope, hop)
 	test.Outcome, test.Fix = p.sendOnce(ctx, hop, t)
-	p.events.tested(t.Envelope, hop, test.Outcome)
+	p.events.testEnds(t.Envelope, hop, test.Outcome)
 	return test, nil
 }
 
@@ -108,6 +108,11 @@ func (p *Pipeline) sendOnce(ctx context.Context, hop mail.Hop, t *mail.Transacti
 	case o.Reply != nil:
 		known, _ := codes.AboutAccount(*o.Reply)
 		fix = cmp.Or(fix, known.Cure)
+		if codes.Read(*o.Reply, o.Command).Meaning() == codes.BadSender {
+			key := directory.Key{Kind: directory.KindSMTPConnector, Name: hop.ConnectorName}
+			fix = "name a sender that the provider accepts with `" + directory.PatchCommand(key, "senderPolicy.replaceWith=ADDRESS") +
+				"`, and check senderPolicy.allow; otherwise " + cmp.Or(fix, "permit the sender at the provider")
+		}
 	case o.Result != mail.Delivered && ctx.Err() != nil:
 		o.Text = "the test timed out before the host confirmed the message"
 	}
@@ -117,15 +122,30 @@ func (p *Pipeline) sendOnce(ctx context.Context, hop mail.Hop, t *mail.Transacti
 	return o, fix
 }
 
-// tested records the end of a test message. Nothing retries it, so even a temporary error is a failure.
-func (v *events) tested(e *mail.Envelope, hop mail.Hop, o mail.Outcome) {
-	kind := mail.EventFail
+// testBegins records the arrival and the route of a test message. Without the route, tracking would report a gap.
+func (v *events) testBegins(e *mail.Envelope, hop mail.Hop) {
+	v.received(e)
+	route := testEvent(e, hop, mail.EventRoute, "ROUTING")
+	route.Detail = "an administrator tests the connector, without failover or retry"
+	v.record(route)
+}
+
+// testEnds records the result. Nothing retries the message, so even a temporary error is a failure.
+func (v *events) testEnds(e *mail.Envelope, hop mail.Hop, o mail.Outcome) {
+	end := testEvent(e, hop, mail.EventFail, "QUEUE")
 	if o.Result == mail.Delivered {
-		kind = mail.EventSend
+		end.Kind = mail.EventSend
 	}
-	v.record(mail.Event{
-		Kind: kind, Source: "QUEUE", ID: e.ID, Origin: e.Origin, MessageID: e.MessageID, Sender: e.From.String(), Recipients: addresses(e.Recipients),
-		Peer: cmp.Or(o.Remote, hop.Name), Connector: hop.ConnectorName, Status: o.Status.String(), Detail: o.Text + " (a test of the connector)",
-		Size: e.Size, Tally: e.Tally(e.Arrival()),
-	})
+	end.Peer = cmp.Or(o.Remote, hop.Name)
+	end.Status = o.Status.String()
+	end.Detail = o.Text
+	end.Tally.Counts = e.Arrival()
+	v.record(end)
+}
+
+func testEvent(e *mail.Envelope, hop mail.Hop, kind mail.EventKind, source string) mail.Event {
+	return mail.Event{
+		Kind: kind, Source: source, ID: e.ID, Origin: e.Origin, MessageID: e.MessageID, Sender: e.From.String(), Recipients: addresses(e.Recipients),
+		Peer: hop.Name, Connector: hop.ConnectorName, Size: e.Size,
+	}
 }

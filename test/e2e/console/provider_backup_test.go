@@ -50,7 +50,8 @@ func TestABackupIsTestedBeforeTheOutage(t *testing.T) {
 	k.See("OK: mail-2 has sent the test message through the connector backup")
 	harness.Has(t, backup.Wait(pat, "Reply-To").From, "devices@example.test")
 	k.Press("See the message in tracking")
-	k.See(pat)
+	k.See(pat, "an administrator tests the connector")
+	k.Wait(`!document.body.innerText.includes("record is missing")`)
 	k.picture()
 	if len(provider.Mailbox(pat)) > 0 {
 		t.Error("the test has failed over to the first provider")

@@ -4,6 +4,7 @@ package probes
 
 import (
 	"fmt"
+	"net"
 	"testing"
 	"time"
 
@@ -22,7 +23,7 @@ func TestATestMessageUsesOnlyItsConnector(t *testing.T) {
 		}
 		return read()
 	}}).Serve(t, harness.Listen(t, "127.0.0.1:0"))
-	silent := harness.Listen(t, "127.0.0.1:0").Addr().String()
+	silent := fmt.Sprintf("[127.0.0.1]:%d", harness.Listen(t, "127.0.0.1:0").Addr().(*net.TCPAddr).Port)
 	const connector = `{kind: SMTPConnector, name: %s, spec: {routingGroup: %s, addressSpaces: [{pattern: %q, cost: %d}], smartHosts: [%q]}}`
 	c := harness.Up(t, organization(
 		fmt.Sprintf(connector, "usual", "a", "*", 1, usual.Host),
@@ -41,7 +42,7 @@ func TestATestMessageUsesOnlyItsConnector(t *testing.T) {
 	c.Ctl("patch", "SMTPConnector", "narrow", "senderPolicy.replaceWith=narrow@example.test").OK(t)
 	c.Settle()
 	harness.Must(t, send("narrow", pat).Says(0, "OK: b-1", "MAIL FROM:<narrow@example.test>", "cannot use the connector now"))
-	harness.Must(t, send("backup", "refused@partner.test").Says(1, "FAILED", "not verified", "Fix: "))
+	harness.Must(t, send("backup", "refused@partner.test").Says(1, "FAILED", "not verified", "senderPolicy.replaceWith"))
 	harness.Must(t, send("silent", pat, "--timeout", "8s").Says(1, "FAILED", "timed out"))
 	harness.Shows(t, time.Minute, c.Prints("track", "find", "--recipient", "refused@partner.test"), "FAIL")
 
@@ -49,7 +50,7 @@ func TestATestMessageUsesOnlyItsConnector(t *testing.T) {
 	harness.Must(t, send("direct", pat).Says(4, "has no smart host"))
 	harness.Must(t, send("backup", pat, "--from", "a-1").Says(4, "not a bridgehead", "choose c-1"))
 	harness.Must(t, send("backup", pat, "--sender", "a@b.test\r\nBcc: c@d.test").Says(2, "not one mail address"))
-	c.Ctl("node", "outbound", "disable", "c-1", "--yes").OK(t)
+	c.Ctl("node", "outbound", "disable", "c-1", "--yes", "--reason", "maintenance").OK(t)
 	harness.Must(t, send("backup", pat).Says(4, "outbound mail is disabled on c-1"))
 
 	harness.Has(t, c.Ctl("queue", "messages").Stdout, "!partner.test")
