@@ -72,7 +72,10 @@ func (t filterTerm) mayOverlap(other filterTerm) bool {
 
 // asEquality returns a comparison that names one value, domain or network of a field with a single value.
 func asEquality(e filter.Expr) (filter.Compare, bool) {
-	is, _ := e.(filter.Compare)
+	is, ok := e.(filter.Compare)
+	if !ok {
+		return is, false
+	}
 	switch is.Field {
 	case filter.Sender, filter.Recipient:
 		if is.Op == filter.Like && !strings.ContainsAny(strings.TrimPrefix(is.Text, "*@"), `*?\`) {

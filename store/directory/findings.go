@@ -23,6 +23,7 @@ const (
 	CodeOpenRelay          = "open-relay"
 	CodeOutsideRecipients  = "outside-recipients"
 	CodePasswordEnding     = "password-ending"
+	CodeProviderSenders    = "provider-senders"
 	CodeRateLimitGap       = "rate-limit-gap"
 	CodeRuleAddress        = "rule-address"
 	CodeSharedPort         = "shared-port"
@@ -79,9 +80,11 @@ func (c *Configuration) judge() (found []Finding) {
 	found = slices.Concat(found, c.cleartextSources(), c.wideDevices(), c.idleRedirects(), c.loginsWithoutSmartHost(), c.endingPasswords(), c.outsideRecipients())
 	found = append(found, c.smallSizeLimits()...)
 	found = append(found, c.cancelledRedirects(time.Now())...)
+	found = append(found, c.ineffectiveRules(time.Now())...)
 	if !c.HasOrganization() { // a part of a configuration cannot show that something is missing
 		return found
 	}
+	found = append(found, c.unusableSenders(time.Now())...)
 	return slices.Concat(found, c.sharedPorts(), c.devicesWithoutEntrance(), c.unsignedPerimeter(), c.undecidedCopies(), c.undecidedFailedMail())
 }
 

@@ -85,6 +85,11 @@ func TestObjectsOfEachProvider(t *testing.T) {
 		noError(t, new(prompter).complete(t.Context(), &a))
 		objs, err := a.objects("/e/" + organizationFile)
 		noError(t, err, directory.Invalid(directory.Validate(objs)))
+		for _, w := range directory.Warnings(objs) {
+			if w.Has(directory.CodeProviderSenders) || w.Has(directory.CodeRuleAddress) {
+				t.Errorf("%+v: %v", c.flags, w)
+			}
+		}
 		for _, want := range []*directoryv1.Object{
 			objectOf(t, "SMTPConnector", "internet", `routingGroup: office, addressSpaces: ["SMTP:*"], `+c.connector),
 			objectOf(t, "MailRule", "one-sender", "match: "+c.match+", action: rewrite, addresses: [{to: "+devices+"}], keepInReplyTo: true, reportsTo: ada@example.com"),

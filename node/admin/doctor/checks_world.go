@@ -37,6 +37,7 @@ const (
 	RuleAddress        = directory.CodeRuleAddress
 	PasswordEnding     = directory.CodePasswordEnding
 	OutsideRecipients  = directory.CodeOutsideRecipients
+	ProviderSenders    = directory.CodeProviderSenders
 	LoginWithoutHost   = directory.CodeLoginWithoutHost
 	NoSecondCopy       = directory.CodeNoSecondCopy
 )
@@ -209,12 +210,14 @@ var worldChecks = []Check{
 		Explanation: "Without `security: strict`, a compromised node can stop, redirect or delete mail on all other nodes. " +
 			"The check warns if there are several servers and one of them accepts mail on a public address or has `hashedRecipients`."},
 	{Code: RuleAddress, Area: World, Limit: localLimit, Cheap: true, Passed: "No mail rule redirects to an address that cannot get mail.",
-		Impact: Endangers, Title: "a mail rule does not redirect mail as intended",
+		Impact: Endangers, Title: "a mail rule does not work as intended",
 		Explanation: "The node looks up each address to which a MailRule redirects. If nobody has the address, " +
 			"or no route leads to it, the redirected mail bounces to its senders. " +
 			"The check also warns of a rule that has no effect, because it redirects to a RoutingGroupConnector, " +
 			"to a connector that is disabled or has no address space, or to a connector's name without `connector:`. " +
-			"It warns too if an earlier rule that only chooses a route can cancel a redirect to an address."},
+			"It warns too if an earlier rule that only chooses a route can cancel a redirect to an address. " +
+			"Further warnings concern a redirect of senders or recipients that the connector does not serve, a condition that contradicts itself, " +
+			"and a rewrite rule that the connector's sender policy overrides."},
 	{Code: APIKeyDead, Area: World, Limit: localLimit, Cheap: true, Passed: "Every listed API key works.",
 		Impact: Endangers, Title: "an API key is listed but does not work",
 		Explanation: "An Account lists an API key that has lost its hash, or that was withdrawn but not removed. This happened when a member of etcd " +
@@ -228,6 +231,12 @@ var worldChecks = []Check{
 		Impact: Endangers, Title: "High Volume Email would get outside recipients",
 		Explanation: "Microsoft's [High Volume Email](../microsoft-365.md#microsofts-high-volume-email) takes only recipients inside your tenant. " +
 			"The check warns if its connector has the address space `*`, because mail for other domains would be refused."},
+	{Code: ProviderSenders, Area: World, Limit: localLimit, Cheap: true, Passed: "The configuration shows no sender that a provider would refuse.",
+		Impact: Endangers, Title: "a provider would get senders that it does not accept",
+		Explanation: "The check warns if your usual route replaces senders, and another provider's connector has neither a " +
+			"[sender policy](../providers.md#sender-addresses) nor a rewrite rule. It also warns if a whole domain sends through one mailbox " +
+			"without either, or if a policy for High Volume Email permits further senders. " +
+			"It cannot see the permissions at the provider, so send a test message too."},
 	{Code: NoSecondCopy, Area: World, Limit: localLimit, Cheap: true, Passed: "Second copies are set up, declined, or not possible.",
 		Impact: Advice, Title: "second copies are not set up",
 		Explanation: "Queued mail is lost with its server unless another server has a second copy. " +

@@ -33,6 +33,8 @@ func provocations() map[string]string {
 			"---\n{kind: MailRule, name: r, spec: {match: size > 1MB, action: redirect, to: $MORE}}", "'connector:out'"),
 		doctor.SharedPort: with(second, ", smtpAddress: '10.0.0.2:25'") +
 			strings.NewReplacer("$MORE", "clients: [10.0.0.0/8], protocol: {without: [STARTTLS]}", ":26", ":25").Replace(other),
+		doctor.ProviderSenders: with(provider, "preset: google-relay") +
+			"---\n{kind: MailRule, name: one-sender, spec: {match: connector != out, action: rewrite, addresses: [{to: devices@example.com}]}}",
 		doctor.PasswordEnding:    with(provider, "smartHosts: ['smtp.office365.com:587']"),
 		doctor.OutsideRecipients: with(provider, "preset: microsoft365-hve"),
 		doctor.LoginWithoutHost:  with(provider, "tls: required"),

@@ -63,7 +63,7 @@ func (w *world) exams() []Exam {
 		{[]string{doctor.SmartHostSize}, w.sizeLimits},
 		{[]string{doctor.SmallSizeLimit}, func(context.Context) []doctor.Finding { return w.configured() }},
 		{doctor.SettingChecks(), w.settings},
-		{[]string{doctor.PasswordEnding, doctor.OutsideRecipients}, func(context.Context) []doctor.Finding { return w.configured() }},
+		{[]string{doctor.PasswordEnding, doctor.OutsideRecipients, doctor.ProviderSenders}, func(context.Context) []doctor.Finding { return w.configured() }},
 		{[]string{doctor.APIKeyDead}, func(context.Context) []doctor.Finding { return doctor.JudgeAPIKeys(w.conf.Accounts()) }},
 		{[]string{doctor.SharedPort}, w.sharedPort},
 		Exam{[]string{doctor.AccountSenders}, w.accountSenders}.unless(w.catalogGaps),

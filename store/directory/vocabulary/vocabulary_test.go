@@ -124,6 +124,7 @@ func TestWhatReleasedVersionsDoNotKnow(t *testing.T) {
 		"{kind: VirtualServer, name: v, spec: {server: five, checks: [{match: addressee = a@b}]}}":                     "the filter field addressee in checks[0].match [five]",
 		"{kind: Server, name: s, spec: {localSenders: [{scanner: inbound}, {scanner: inbound}]}}":                      "the field localSenders[0].scanner [four hash]",
 		"{kind: Organization, name: o, spec: {secondCopy: {insideOnly: true}}}":                                        "the field secondCopy.insideOnly [four hash five devel]",
+		"{kind: SMTPConnector, name: c, spec: {senderPolicy: {}}}":                                                     "the field senderPolicy [four hash five devel]",
 		"{kind: Device, name: d, spec: {addresses: [10.0.0.1]}}":                                                       "the kind Device [four hash]",
 		"{kind: MailRule, name: r, spec: {to: 'unix:/scan', servers: [four, five]}}":                                   "a socket in the field to [four]",
 		"{kind: MailRule, name: r, spec: {match: sender = a@b or addressee = a@b}}":                                    "the filter field addressee in match [four hash five devel]",

@@ -16,10 +16,11 @@ func settingsOfThisRelease(t *testing.T, p pair) {
 		mx = p.there.Name + "-mx"
 	}
 	for field, object := range map[string]string{
-		"distrustOwnAddress=true":  "Organization example",
-		"reserveQuota=true":        "SMTPConnector internet",
-		"completeAddresses=true":   "VirtualServer " + mx,
-		"tls.hiddenFrom=192.0.2.7": "VirtualServer " + mx,
+		"distrustOwnAddress=true":                      "Organization example",
+		"reserveQuota=true":                            "SMTPConnector internet",
+		"senderPolicy.replaceWith=devices@example.com": "SMTPConnector internet",
+		"completeAddresses=true":                       "VirtualServer " + mx,
+		"tls.hiddenFrom=192.0.2.7":                     "VirtualServer " + mx,
 	} {
 		r := p.ask(p.here, "patch %s %s --dry-run", object, field)
 		if p.here.release == current {
