@@ -186,6 +186,9 @@ func (c *change) plan(ctx context.Context, now, next Answers) (p plan, err error
 		m := merge{was: counterpart(before, o), next: counterpart(after, o)}
 		if o.GetSmtpConnector() != nil {
 			m.tied = tiedFields(now, next)
+			if next.Sender != "" && next.Sender != now.Sender { // An address in this field would override the new sender.
+				m.tied = append(m.tied, "senderPolicy.replaceWith")
+			}
 		}
 		m.tied = append(m.tied, typed[directory.KeyOf(o)]...)
 		if proto.Equal(m.was, m.next) && m.tied == nil && m.next != nil {

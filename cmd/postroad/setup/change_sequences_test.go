@@ -211,7 +211,7 @@ func (l *life) drawPatch() {
 		"VirtualServer mx relay.networks+=10.9.0.0/16", "VirtualServer mx completeAddresses=false", "VirtualServer submission connectorsOnly=true",
 		"SMTPConnector internet reserveQuota=false", "SMTPConnector internet limits.maxRecipientsPerMessage=50",
 		"Organization example postmaster=it@example.com",
-		"MailRule one-sender reportsTo=it@example.com", "MailRule one-sender match=connector = internet and sender != @example.com",
+		"MailRule one-sender reportsTo=it@example.com", "MailRule one-sender match=connector = internet and client != 10.9.0.7",
 	), " ", 3)
 	_, err := document.ParsePatch(p[0], p[2], nil)
 	noError(l.t, err)

@@ -90,6 +90,12 @@ func (m *merge) field(path string, fd protoreflect.FieldDescriptor, was, next, s
 	if path == relayNetworks && mergeNetworks(was, next, stored) {
 		return
 	}
+	if path == "match" && next.Has(fd) {
+		if match, ok := mergeExemptions(was.Get(fd).String(), next.Get(fd).String(), stored.Get(fd).String()); ok {
+			stored.Set(fd, protoreflect.ValueOfString(match))
+			return
+		}
+	}
 	if !same(stored, was) {
 		m.conflicts = append(m.conflicts, path)
 	}
@@ -98,6 +104,17 @@ func (m *merge) field(path string, fd protoreflect.FieldDescriptor, was, next, s
 	} else {
 		stored.Clear(fd)
 	}
+}
+
+// mergeExemptions keeps the senders that an administrator has exempted at the end of the sender rule's condition.
+// It reports false for any other edit.
+func mergeExemptions(was, next, stored string) (merged string, ok bool) {
+	parts := strings.Split(stored, " and sender != ")
+	generated := parts[0] == was || parts[0] == next
+	if !generated || slices.ContainsFunc(parts[1:], func(sender string) bool { return len(strings.Fields(sender)) != 1 }) {
+		return "", false
+	}
+	return next + strings.TrimPrefix(stored, parts[0]), true
 }
 
 // mergeNetworks keeps the networks that a person has added. It reports false if a person has removed a network of the flags.

@@ -188,14 +188,8 @@ func (a Answers) NeedsTenantDomain() bool {
 // InsideOnly says whether the provider takes only recipients in the organisation's own domain.
 func (a Answers) InsideOnly() bool { return a.provider().InsideOnly }
 
-// SparesUsers says whether clients that have signed in keep their own sender. A smart host that wants a
-// password may take only one sender, so it counts as a mailbox.
-func (a Answers) SparesUsers() bool {
-	if a.Provider == "" {
-		return a.SecretKind == ""
-	}
-	return !a.provider().OneSender
-}
+// SparesUsers says whether clients that have signed in keep their own sender.
+func (a Answers) SparesUsers() bool { return a.provider().AcceptsDomain(a.SecretKind != "") }
 
 // SignedMail is the filter for the signed mail whose sender the provider takes, because a new From would break its signature.
 func (a Answers) SignedMail() string {
