@@ -132,7 +132,8 @@ func TestUplinkUnusedConnectionYieldsToAnotherClient(t *testing.T) {
 	m.pass(5000)
 	before := m.dials
 	m.wantDelivered(m.send(alarmApp, "pager", 2000), 2000)
-	if m.pass(5000); m.dials > before+3 || m.mostOpen > 100 {
+	m.pass(5000)
+	if m.dials > before+3 || m.mostOpen > 100 {
 		t.Errorf("%d new connections, and %d at once", m.dials-before, m.mostOpen)
 	}
 }
