@@ -38,7 +38,7 @@ func TestOneCommandForGraphBehindAProxy(t *testing.T) {
 	s.run(t, scan(t, pat)).OK(t)
 	harness.Shows(t, time.Minute, func() string { return fmt.Sprintf("%+v", g.Accepted()) }, "From:"+devices+" To:["+pat+"]", "Reply-To:", scanner)
 	s.isWell(t)
-	needless := regexp.MustCompile(`WARN +(resolver|dkim|spf|smart-host|rewriting|connector|path-mtu)`)
+	needless := regexp.MustCompile(`WARN +(resolver|dkim|spf|smart-host|rewriting|connector|provider-senders|rule-address|path-mtu)`)
 	if said := s.run(t, "postroadctl doctor").OK(t).Stdout; needless.MatchString(said) {
 		t.Errorf("doctor warns of the guide's own setup:\n%s", said)
 	}

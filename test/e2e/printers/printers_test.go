@@ -113,7 +113,7 @@ func TestOneCommandForEachProvider(t *testing.T) {
 			harness.Has(t, s.run(t, strings.Replace(explain("10.1.0.40"), pat, to, 1)).OK(t).Stdout, p.Host, p.explained)
 
 			// Other warnings, such as those of a full disk, depend on the machine.
-			needless := regexp.MustCompile(`WARN +(internal-certificate|dkim|spf|smart-host|rewriting|connector)`)
+			needless := regexp.MustCompile(`WARN +(internal-certificate|dkim|spf|smart-host|rewriting|connector|provider-senders|rule-address)`)
 			if said := s.run(t, "postroadctl doctor").OK(t).Stdout; needless.MatchString(said) {
 				t.Errorf("doctor warns of the guide's own setup:\n%s", said)
 			}
