@@ -22,6 +22,7 @@ import (
 	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/authority/trustsync"
 	"github.com/postroad/postroad/node/cluster/cutoff"
+	"github.com/postroad/postroad/node/cluster/forward"
 	"github.com/postroad/postroad/node/cluster/reach"
 	"github.com/postroad/postroad/node/mail/dialog"
 	"github.com/postroad/postroad/node/observe/devices"
@@ -100,6 +101,8 @@ type Node struct {
 
 	// hosts connects to other nodes and to etcd; the boot opens it.
 	hosts *reach.Dialer
+	// forwarder falls back on neighbours where a firewall blocks hosts; the boot starts it.
+	forwarder *forward.Forwarder
 	// connections are those to holders of certificates, which a withdrawal ends.
 	connections *cutoff.Set
 	// record follows the authorities and withdrawals in etcd; the boot starts it.
@@ -294,6 +297,7 @@ func (n *Node) start(ctx context.Context, p *parts) error {
 		return err
 	}
 	n.openHosts(p, c)
+	n.startForwarder(p, c)
 	d, err := n.followDirectory(ctx, p, c)
 	if err != nil {
 		return err
@@ -360,6 +364,7 @@ func (n *Node) startPipeline(p *parts, with pipelineParts) (*pipeline.Pipeline, 
 		Tracking: with.tracking, Top: n.top.Add, Devices: n.devices, Identity: n.identity, Connections: n.connections,
 		Gossip: l, Dial: n.hosts.Dial, Lines: &n.hosts.Lines, Metrics: with.metrics, Logger: n.log,
 		Memory:         n.memory,
+		Forwarder:      n.forwarder,
 		Listen:         n.deps.ListenSMTP,
 		MaySend:        n.maySend(with.spool),
 		HearsDirectory: with.directory.Connected,
@@ -369,6 +374,7 @@ func (n *Node) startPipeline(p *parts, with pipelineParts) (*pipeline.Pipeline, 
 		return nil, err
 	}
 	pipe.Announce = n.announce
+	n.forwarder.SetLinkState(pipe.Links)
 	n.copies.Store(pipe.Copies)
 	p.add("history", func() { n.closed("history", pipe.Close()) })
 	p.serve("link state", pipe.Links.Run) // other nodes send mail as soon as they hear of this one
@@ -393,6 +399,7 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 	if err != nil {
 		return nil, err
 	}
+	n.forwarder.SetAdminAddress(l.Addr().String())
 	web := n.openConsole(p, v)
 	notices := n.newNotifier(v)
 	a, err := admin.New(admin.Config{
@@ -405,6 +412,7 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 
 		Log: n.liveLog, Taps: []*dialog.Tap{&v.stages.Inbound, &v.stages.Outbound}, Lookup: net.DefaultResolver.LookupNetIP,
 		Sources: sources, Keys: keys, Issuer: n.issuer, Trust: n.adminTrust(v.directory), Recovery: v.directory, Connections: n.connections,
+		DialAdmin: n.forwarder.DialAdmin, Via: n.forwarder.Via,
 		Notices: notices, Probes: v, Examiner: n.startDoctor(p, v, sources, v.stages.Metrics),
 	})
 	if err != nil {

@@ -92,7 +92,7 @@ func (n *Node) openHosts(p *parts, c *catalog.Catalog) {
 func (c Config) etcdEndpoints() []string { return etcd.KnownEndpoints(c.Data, c.Etcd.Endpoints) }
 
 func (n *Node) followDirectory(ctx context.Context, p *parts, c *catalog.Catalog) (*etcd.Directory, error) {
-	to := etcd.Config{Endpoints: n.cfg.etcdEndpoints(), Dial: n.hosts.Dial, Organization: n.cfg.Organization, Logger: n.log.Named("directory")}
+	to := etcd.Config{Endpoints: n.cfg.etcdEndpoints(), Dial: n.forwarder.DialEtcd, Organization: n.cfg.Organization, Logger: n.log.Named("directory")}
 	n.etcdTLS(&to)
 	d, err := etcd.Open(ctx, to)
 	if err != nil {

@@ -45,7 +45,7 @@ func (n *Node) maySend(s *spool.Spool) func(context.Context) error {
 // a member that has shown a certificate itself.
 func (n *Node) recheck(ctx context.Context) error {
 	unauthenticated := func(url string) bool { return !strings.HasPrefix(url, "https://") }
-	to := etcd.Config{Dial: n.hosts.Dial, Organization: n.cfg.Organization}
+	to := etcd.Config{Dial: n.forwarder.DialEtcd, Organization: n.cfg.Organization}
 	to.Endpoints = slices.DeleteFunc(slices.Clone(n.cfg.etcdEndpoints()), unauthenticated)
 	n.etcdTLS(&to)
 	d, err := etcd.Open(ctx, to)

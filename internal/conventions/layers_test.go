@@ -124,6 +124,7 @@ var rules = []rule{
 	// routing on top of linkstate/sim, which must not know routing.
 	{pkg: "node/cluster/cutoff"},
 	{pkg: "node/cluster/dirsync", imports: []string{"proto/", "store/directory", "store/ldap"}},
+	{pkg: "node/cluster/forward", imports: []string{"internal/tcpline", "linkstate", "node/cluster/cutoff", "node/cluster/topo", "node/cluster/transport", "node/mail", "proto/", "store/directory"}},
 	{pkg: "node/cluster/gossip", imports: []string{"internal/intake", "linkstate", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "proto/", "store/safefile"}},
 	{pkg: "node/cluster/history", imports: []string{"proto/"}},
 	{pkg: "node/cluster/rollback", imports: []string{"proto/", "store/spool"}},

@@ -27,8 +27,11 @@ type Flow struct {
 	Established bool
 }
 
-// FlowOf asks the kernel. ok is false if conn is no open TCP connection.
+// FlowOf asks the kernel. ok is false if conn is no open TCP connection. A forwarded connection answers for its whole path.
 func FlowOf(conn net.Conn) (f Flow, ok bool) {
+	if path, forwarded := conn.(interface{ Flow() (Flow, bool) }); forwarded {
+		return path.Flow()
+	}
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok {
 		return f, false

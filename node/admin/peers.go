@@ -41,20 +41,21 @@ const answerWindow = 4 << 20
 
 // peers keeps a connection to each node that was asked before.
 type peers struct {
-	list    func() []Peer
-	tls     func(node string) *tls.Config
-	dial    func(ctx context.Context, address string) (net.Conn, error)
-	lines   *transport.Lines
-	open    *cutoff.Set
-	timeout time.Duration
-	most    int64 // the memory that one answer may take
+	list      func() []Peer
+	tls       func(node string) *tls.Config
+	dial      func(ctx context.Context, address string) (net.Conn, error)
+	dialAdmin transport.DialFunc
+	lines     *transport.Lines
+	open      *cutoff.Set
+	timeout   time.Duration
+	most      int64 // the memory that one answer may take
 
 	mu    sync.Mutex
 	conns map[Peer]*grpc.ClientConn
 }
 
 func newPeers(c Config, timeout time.Duration) *peers {
-	return &peers{list: c.Node.Peers, tls: c.ClientTLS, dial: c.Dial, lines: c.Lines, open: c.Connections, most: c.Memory.Most(),
+	return &peers{list: c.Node.Peers, tls: c.ClientTLS, dial: c.Dial, dialAdmin: c.DialAdmin, lines: c.Lines, open: c.Connections, most: c.Memory.Most(),
 		timeout: cmp.Or(c.PeerTimeout, timeout), conns: make(map[Peer]*grpc.ClientConn)}
 }
 
@@ -64,10 +65,14 @@ func (p *peers) conn(to Peer) (*grpc.ClientConn, error) {
 	if c := p.conns[to]; c != nil {
 		return c, nil
 	}
+	dial := p.dialAdmin
+	if dial == nil {
+		dial = p.dialer()
+	}
 	again := backoff.DefaultConfig
 	again.MaxDelay = time.Second // else a node that was away for long stays silent for minutes more
 	c, err := grpc.NewClient("passthrough:///"+to.Address, grpc.WithTransportCredentials(p.open.Credentials(p.tls(to.Name))),
-		grpc.WithContextDialer(p.lines.Limiting(p.dialer(), connectTimeout)),
+		grpc.WithContextDialer(p.lines.Limiting(dial, connectTimeout)),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: handshakeTimeout}),
 		grpc.WithStaticStreamWindowSize(answerWindow), grpc.WithStaticConnWindowSize(answerWindow), intake.BoundAnswers(p.most/2, p.most))
 	if err != nil {

@@ -73,6 +73,10 @@ type Config struct {
 	ClientTLS func(node string) *tls.Config
 	// Dial connects to the "host:port" of another node; nil: gRPC's own way.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// DialAdmin replaces Dial for calls, and may go through neighbours. Checks of the direct path use Dial. It may be nil.
+	DialAdmin func(ctx context.Context, address string) (net.Conn, error)
+	// Via returns the neighbour through which calls to a node go, or "". It may be nil.
+	Via func(node string) string
 	// Lines extends the time limits for nodes behind slow lines. It may be nil.
 	Lines *transport.Lines
 	// Connections ends the connections of withdrawn certificates. It may be nil.

@@ -95,6 +95,8 @@ type Config struct {
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Lines extends the time limits for nodes behind slow lines. It may be nil.
 	Lines *transport.Lines
+	// Forwarder shares the gossip port and the SMTP port. It may be nil.
+	Forwarder gossip.Forwarder
 	// MaySend is called before each outbound connection. It may wait, and fails if the node must send nothing. It may be nil.
 	MaySend func(context.Context) error
 	// HearsDirectory says whether etcd answers.
@@ -221,6 +223,7 @@ func (p *Pipeline) wireLinks() (err error) {
 		Dial:         c.Dial,
 		Lines:        c.Lines,
 		Connections:  c.Connections,
+		Forwarder:    c.Forwarder,
 		DialMail:     p.dialMail,
 		StatePath:    filepath.Join(c.Data, "linkstate"),
 		Random:       c.Jitter,
@@ -300,6 +303,7 @@ func (p *Pipeline) wireIn() (err error) {
 		Node:          p.member.nodeAt,
 		Connections:   c.Connections,
 		LinkState:     p.Links,
+		Forwarder:     c.Forwarder,
 		Triggers:      triggers{p},
 		TLS:           c.Identity.MailTLS(),
 		ACME:          p.ACME.Certificate,

@@ -87,6 +87,10 @@ func Merge(want, current *directoryv1.Object) (Change, error) {
 	if org, has := next.GetOrganization(), current.GetOrganization(); org != nil && has != nil {
 		org.ProtectChanges = cmp.Or(org.ProtectChanges, has.ProtectChanges) // an outdated file must not switch off what stops it
 		org.DistrustOwnAddress = cmp.Or(org.DistrustOwnAddress, has.DistrustOwnAddress)
+		org.Forwarding = cmp.Or(org.Forwarding, has.Forwarding)
+		if !org.GetForwarding() {
+			org.Forwarding = nil // Nothing else removes the field, and an older version makes no backup of a field that it does not know.
+		}
 	}
 	if err := keepKey(next, current); err != nil {
 		return Change{}, err

@@ -16,6 +16,9 @@ func (c *Configuration) DistrustsOwnAddress() bool {
 	return c.Organization().Spec.GetDistrustOwnAddress()
 }
 
+// Forwards reports whether nodes forward connections for their neighbours.
+func (c *Configuration) Forwards() bool { return c.Organization().Spec.GetForwarding() }
+
 // protections are the settings that keep a compromised node from harming the others.
 var protections = []struct {
 	setting string

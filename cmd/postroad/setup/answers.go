@@ -60,6 +60,8 @@ type Answers struct {
 	SparesSigned  bool `json:"sparesSigned,omitempty"`
 	// DistrustsOwnAddress is no flag either. It is false in an organisation that was founded without that setting.
 	DistrustsOwnAddress bool `json:"distrustsOwnAddress,omitempty"`
+	// Forwards is no flag either. It is false in an organisation that was founded without the setting forwarding.
+	Forwards bool `json:"forwards,omitempty"`
 	// RemovesOmitted is no flag either. It is false in a container whose relay networks, smart host, channel and ACME stay when their variables are left out.
 	RemovesOmitted bool `json:"removesOmitted,omitempty"`
 	// LaterIdentity and LaterChannel say that the sign-in or the channel has changed since the first run, and so has the name of its copy.

@@ -31,6 +31,7 @@ func (a *Answers) laterDefaults(stored []*directoryv1.Object) []laterDefault {
 		// Each host on the Internet has a name and a certificate of its own.
 		{on: &a.GroupListens, newHost: relay, recovered: relay && hasProviderFlags, pods: true},
 		{on: &a.DistrustsOwnAddress, newHost: true},
+		{on: &a.Forwards, newHost: true, pods: newOr(forwards)},
 		{on: &a.RemovesOmitted, newHost: true},
 		{on: &a.CompletesAddresses, newHost: relay, pods: newOr(completesAddresses)},
 		{on: &a.ReservesQuota, newHost: relay, pods: newOr(reservesQuota)},
@@ -55,6 +56,8 @@ func (a *Answers) takePodDefaults(stored []*directoryv1.Object) {
 		*d.on = d.pods
 	}
 }
+
+func forwards(o *directoryv1.Object) bool { return o.GetOrganization().GetForwarding() }
 
 func completesAddresses(o *directoryv1.Object) bool {
 	name := directory.KeyOf(o).Name

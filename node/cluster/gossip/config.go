@@ -33,6 +33,8 @@ type Config struct {
 	// Services puts others on that server, whose messages have up to MaxMessage octets; nil: none.
 	Services   func(grpc.ServiceRegistrar)
 	MaxMessage int
+	// Forwarder may be nil.
+	Forwarder Forwarder
 	// Memory is the node's budget for requests. It may be nil.
 	Memory *budget.Budget
 	// Identify tells which server of the directory a caller's certificate names.

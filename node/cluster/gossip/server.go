@@ -47,7 +47,7 @@ func (r *Runner) serve() func() error {
 func (r *Runner) newServer() *intake.Server {
 	bounds := intake.Config{Memory: r.conf.Memory, MaxMessage: max(r.conf.MaxMessage, maxFrame), Window: window, MaxCalls: maxCalls}
 	if r.conf.ServerTLS != nil {
-		bounds.Credentials = r.conf.Connections.Credentials(r.conf.ServerTLS)
+		bounds.Credentials = r.conf.portCredentials()
 	}
 	s := intake.NewServer(bounds, grpc.ConnectionTimeout(busyTimeout), grpc.WaitForHandlers(true))
 	if r.conf.Services != nil {

@@ -80,6 +80,9 @@ func (s *session) read(r *Runner) {
 			r.checkpoints.hear(s.peer, k, r.conf.Now())
 			r.hearClone(k.GetClone())
 			r.conf.HearUsage(mail.GUID(s.peer), k)
+			if r.conf.Forwarder != nil {
+				r.conf.Forwarder.Hear(mail.GUID(s.peer), k)
+			}
 		}
 		f, err := decodeFrame(wire)
 		if err != nil {
@@ -115,6 +118,9 @@ func (s *session) write(r *Runner) {
 				r.checkpoints.tell(s.peer, k)
 				r.tellClone(s.peer, k)
 				addUsage(k)
+				if r.conf.Forwarder != nil {
+					r.conf.Forwarder.Tell(mail.GUID(s.peer), k)
+				}
 			}
 			if err := s.stream.Send(wire); err != nil {
 				s.end(fmt.Errorf("sending: %w", err))

@@ -115,6 +115,9 @@ func (o outlook) limit(began time.Time, base time.Duration) time.Duration {
 	return max(base+roundTrips*o.roundTrip, firstSign)
 }
 
+// RoundTrip returns the longest round trip to the host of a "host:port", or 0 if none is known.
+func (l *Lines) RoundTrip(address string) time.Duration { return l.look(address).roundTrip }
+
 // Longest returns the most time that [Lines.Within] would now allow. It is for a limit that cannot change once it is set.
 func (l *Lines) Longest(address string, base time.Duration) time.Duration {
 	if l.look(address).fixed {

@@ -29,6 +29,8 @@ type Config struct {
 
 	// TLS enables STARTTLS; nil: not offered.
 	TLS *tls.Config
+	// Tunnel may be nil.
+	Tunnel Tunnel
 	// HidesTLS says whether EHLO keeps quiet about STARTTLS to a client, which may use it all the same. It may be
 	// nil, and must not block.
 	HidesTLS func(client netip.Addr, helo string) bool
@@ -235,6 +237,9 @@ func (c Config) withDefaults() *Config {
 	}
 	if c.TLS = rememberCertificate(c.TLS); c.TLS != nil && c.Old.Certificate != nil {
 		allowOldTLS(c.TLS, c.Old.Certificate)
+	}
+	if c.TLS != nil && c.Tunnel != nil && !c.ImplicitTLS {
+		allowTunnel(c.TLS, c.Tunnel)
 	}
 	return &c
 }

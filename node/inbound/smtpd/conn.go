@@ -67,6 +67,7 @@ type Conn struct {
 	lastRefused  bool       // the last exchange that was observed ended in a refusal
 	closed       bool       // the loop ends after the present reply
 	broken       bool       // nothing can be written any more
+	tunnelled    bool       // Config.Tunnel owns the connection
 	hungUp       bool       // closed by this side, while the client may still be sending
 	bareCommand  bool       // the last command ended with a bare LF
 	lastMessage  bool       // content had an irregular end, so no further message is taken

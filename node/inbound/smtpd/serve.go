@@ -140,8 +140,10 @@ func (c *Conn) conclude() {
 	c.flush()
 	c.tapClose()
 	c.drainSocket()
-	c.conn.Close()
-	c.raw.Close()
+	if !c.tunnelled {
+		c.conn.Close()
+		c.raw.Close()
+	}
 	c.in.shrink()
 }
 

@@ -60,6 +60,7 @@ func (c *Conn) startTLS(arg string) reply {
 	c.mechanism = ""
 	c.tx = transaction{}
 	c.unforward()
+	c.offerToTunnel()
 	return reply{}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/postroad/postroad/node/cluster/cutoff"
 	"github.com/postroad/postroad/node/inbound/checkpoint"
 	"github.com/postroad/postroad/node/inbound/httpd"
+	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/dialog"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -94,6 +95,8 @@ type Deps struct {
 	// LinkState takes over the connections on which nodes send X-LINK2STATE to exchange routing information. If it is
 	// nil, that command is not offered.
 	LinkState LinkState
+	// Forwarder takes over the connections on which hosts of the organisation ask for forwarding. It may be nil.
+	Forwarder smtpd.Tunnel
 	// Triggers releases mail that waits until its receiver asks for it. If it is nil, ETRN, ATRN and TURN are not
 	// offered.
 	Triggers Triggers

@@ -159,6 +159,9 @@ func (v *virtual) fullEngineConfig(r *rules, spec *directoryv1.VirtualServer, ce
 	}
 	c.MayProxy = v.deps.mayNameClients(v.name, spec.GetProtocol().GetProxyNetworks())
 	c.MayXClient = v.deps.mayNameClients(v.name, spec.GetProtocol().GetXclientNetworks())
+	if !r.noIntegrated { // Only a virtual server that accepts nodes forwards for them.
+		c.Tunnel = v.deps.Forwarder
+	}
 	c.AuthGuard = v.guard
 	c.Tap = v.deps.Inbound
 	c.VirtualServer = v.name

@@ -69,6 +69,16 @@ func TestAFaultyMaskNamesItsEntry(t *testing.T) {
 	}
 }
 
+func TestOnlyFalseRemovesForwarding(t *testing.T) {
+	stored := objectWith(t, "Organization", "forwarding: true")
+	for spec, want := range map[string]bool{"": true, "forwarding: false": false} {
+		file := &directoryv1.Object{Metadata: stored.Metadata, Spec: objectWith(t, "Organization", spec).Spec}
+		if ch, err := directory.Merge(file, stored); err != nil || (ch.After.GetOrganization().Forwarding != nil) != want {
+			t.Errorf("%q: got %v, %v", spec, ch.After, err)
+		}
+	}
+}
+
 func TestAFileCannotDropTheDistrustOfTheOwnAddress(t *testing.T) {
 	stored := objectWith(t, "Organization", "distrustOwnAddress: true")
 	for spec, want := range map[string]bool{"": true, "distrustOwnAddress: false": false} {

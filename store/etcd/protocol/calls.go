@@ -35,6 +35,10 @@ const (
 	RenewalKey  = "postroad-renewal-bin"
 	// BackupsKey carries the state of the member's backups in the same answer.
 	BackupsKey = "postroad-backups-bin"
+	// ReachedKey and UnreachedKey carry, in the same answer, the hexadecimal IDs of the other members to which the member
+	// is connected and is not connected. Members up to 0.7.0 leave both out.
+	ReachedKey   = "postroad-reached"
+	UnreachedKey = "postroad-unreached"
 )
 
 const (

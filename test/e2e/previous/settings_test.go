@@ -17,6 +17,7 @@ func settingsOfThisRelease(t *testing.T, p pair) {
 	}
 	for field, object := range map[string]string{
 		"distrustOwnAddress=true":                      "Organization example",
+		"forwarding=true":                              "Organization example",
 		"reserveQuota=true":                            "SMTPConnector internet",
 		"senderPolicy.replaceWith=devices@example.com": "SMTPConnector internet",
 		"completeAddresses=true":                       "VirtualServer " + mx,

@@ -2510,8 +2510,13 @@ type Organization struct {
 	// `postroad init` sets it to true. Apply keeps the value if a file omits it.
 	// Default: the address counts like any other, and doctor warns. Example: true.
 	DistrustOwnAddress *bool `protobuf:"varint,471,opt,name=distrust_own_address,json=distrustOwnAddress,proto3,oneof" json:"distrust_own_address,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Lets a node reach other nodes, etcd and the issuer through its neighbours if a firewall blocks
+	// the direct path. A server in the perimeter can then reach etcd and the issuer, and forwards for
+	// nobody. `postroad init` sets it to true. Apply keeps the value if a file omits it.
+	// Default: each node connects only directly. Example: true.
+	Forwarding    *bool `protobuf:"varint,600,opt,name=forwarding,proto3,oneof" json:"forwarding,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Organization) Reset() {
@@ -2652,6 +2657,13 @@ func (x *Organization) GetProtectChanges() bool {
 func (x *Organization) GetDistrustOwnAddress() bool {
 	if x != nil && x.DistrustOwnAddress != nil {
 		return *x.DistrustOwnAddress
+	}
+	return false
+}
+
+func (x *Organization) GetForwarding() bool {
+	if x != nil && x.Forwarding != nil {
+		return *x.Forwarding
 	}
 	return false
 }
@@ -12485,7 +12497,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\awebhook\x18\x1d \x01(\v2\x1e.postroad.directory.v1.WebhookH\x00R\awebhook\x128\n" +
 	"\asign_in\x18\x1e \x01(\v2\x1d.postroad.directory.v1.SignInH\x00R\x06signIn\x12G\n" +
 	"\fconsole_user\x18\x1f \x01(\v2\".postroad.directory.v1.ConsoleUserH\x00R\vconsoleUserB\x06\n" +
-	"\x04spec\"\xa6\a\n" +
+	"\x04spec\"\xdb\a\n" +
 	"\fOrganization\x12\x1e\n" +
 	"\n" +
 	"postmaster\x18\x01 \x01(\tR\n" +
@@ -12509,9 +12521,13 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\vfailed_mail\x18\xf7\x01 \x01(\v2!.postroad.directory.v1.FailedMailR\n" +
 	"failedMail\x12-\n" +
 	"\x0fprotect_changes\x18\x84\x02 \x01(\bH\x00R\x0eprotectChanges\x88\x01\x01\x126\n" +
-	"\x14distrust_own_address\x18\xd7\x03 \x01(\bH\x01R\x12distrustOwnAddress\x88\x01\x01B\x12\n" +
+	"\x14distrust_own_address\x18\xd7\x03 \x01(\bH\x01R\x12distrustOwnAddress\x88\x01\x01\x12$\n" +
+	"\n" +
+	"forwarding\x18\xd8\x04 \x01(\bH\x02R\n" +
+	"forwarding\x88\x01\x01B\x12\n" +
 	"\x10_protect_changesB\x17\n" +
-	"\x15_distrust_own_address\"\x8c\x01\n" +
+	"\x15_distrust_own_addressB\r\n" +
+	"\v_forwarding\"\x8c\x01\n" +
 	"\n" +
 	"FailedMail\x12\x17\n" +
 	"\x04keep\x18\x01 \x01(\bH\x00R\x04keep\x88\x01\x01\x122\n" +

@@ -756,7 +756,10 @@ type Member struct {
 	StartedUnixMs int64 `protobuf:"varint,195,opt,name=started_unix_ms,json=startedUnixMs,proto3" json:"started_unix_ms,omitempty"`
 	// True if the member is a `postroad etcd` of an older version than the asked node. The field is
 	// false if both versions know the same settings.
-	Outdated      bool `protobuf:"varint,196,opt,name=outdated,proto3" json:"outdated,omitempty"`
+	Outdated bool `protobuf:"varint,196,opt,name=outdated,proto3" json:"outdated,omitempty"`
+	// For the ID of each other member, whether this member is connected to it on the peer port. Versions
+	// up to 0.7.0 leave it out, and so does an etcd that is not `postroad etcd`.
+	Reaches       map[string]bool `protobuf:"bytes,197,rep,name=reaches,proto3" json:"reaches,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -915,6 +918,13 @@ func (x *Member) GetOutdated() bool {
 		return x.Outdated
 	}
 	return false
+}
+
+func (x *Member) GetReaches() map[string]bool {
+	if x != nil {
+		return x.Reaches
+	}
+	return nil
 }
 
 // Renewal is the state of the automatic renewal of the certificate of a node or an etcd member.
@@ -3578,7 +3588,7 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\n" +
 	"ImportHold\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\tR\x05token\"\xd2\x04\n" +
+	"\x05token\x18\x02 \x01(\tR\x05token\"\xd5\x05\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x18\n" +
@@ -3598,7 +3608,11 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\aforeign\x18\xb4\x01 \x01(\bR\aforeign\x129\n" +
 	"\abackups\x18\xaa\x01 \x01(\v2\x1e.postroad.directory.v1.BackupsR\abackups\x12'\n" +
 	"\x0fstarted_unix_ms\x18\xc3\x01 \x01(\x03R\rstartedUnixMs\x12\x1b\n" +
-	"\boutdated\x18\xc4\x01 \x01(\bR\boutdated\"\xd2\x01\n" +
+	"\boutdated\x18\xc4\x01 \x01(\bR\boutdated\x12E\n" +
+	"\areaches\x18\xc5\x01 \x03(\v2*.postroad.directory.v1.Member.ReachesEntryR\areaches\x1a:\n" +
+	"\fReachesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"\xd2\x01\n" +
 	"\aRenewal\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x123\n" +
 	"\x16issuer_expires_unix_ms\x18\x02 \x01(\x03R\x13issuerExpiresUnixMs\x12\x1b\n" +
@@ -3814,7 +3828,7 @@ func file_postroad_directory_v1_service_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_directory_v1_service_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postroad_directory_v1_service_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_postroad_directory_v1_service_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_postroad_directory_v1_service_proto_goTypes = []any{
 	(RecipientClass)(0),                // 0: postroad.directory.v1.RecipientClass
 	(Action)(0),                        // 1: postroad.directory.v1.Action
@@ -3867,100 +3881,102 @@ var file_postroad_directory_v1_service_proto_goTypes = []any{
 	(*GetResponse)(nil),                // 48: postroad.directory.v1.GetResponse
 	(*DeleteRequest)(nil),              // 49: postroad.directory.v1.DeleteRequest
 	(*DeleteResponse)(nil),             // 50: postroad.directory.v1.DeleteResponse
-	nil,                                // 51: postroad.directory.v1.ListResponse.TotalsEntry
-	(*HomeServerRule)(nil),             // 52: postroad.directory.v1.HomeServerRule
-	(*Recipient)(nil),                  // 53: postroad.directory.v1.Recipient
-	(*Contact)(nil),                    // 54: postroad.directory.v1.Contact
-	(*Backups)(nil),                    // 55: postroad.directory.v1.Backups
-	(*Object)(nil),                     // 56: postroad.directory.v1.Object
+	nil,                                // 51: postroad.directory.v1.Member.ReachesEntry
+	nil,                                // 52: postroad.directory.v1.ListResponse.TotalsEntry
+	(*HomeServerRule)(nil),             // 53: postroad.directory.v1.HomeServerRule
+	(*Recipient)(nil),                  // 54: postroad.directory.v1.Recipient
+	(*Contact)(nil),                    // 55: postroad.directory.v1.Contact
+	(*Backups)(nil),                    // 56: postroad.directory.v1.Backups
+	(*Object)(nil),                     // 57: postroad.directory.v1.Object
 }
 var file_postroad_directory_v1_service_proto_depIdxs = []int32{
 	41, // 0: postroad.directory.v1.ApplyLabelledRequest.part:type_name -> postroad.directory.v1.ApplyRequest
 	44, // 1: postroad.directory.v1.ApplyLabelledResponse.part:type_name -> postroad.directory.v1.ApplyResponse
 	5,  // 2: postroad.directory.v1.ImportRequest.entries:type_name -> postroad.directory.v1.ImportEntry
-	52, // 3: postroad.directory.v1.ImportRequest.home_servers:type_name -> postroad.directory.v1.HomeServerRule
-	53, // 4: postroad.directory.v1.ImportEntry.recipient:type_name -> postroad.directory.v1.Recipient
-	54, // 5: postroad.directory.v1.ImportEntry.elsewhere:type_name -> postroad.directory.v1.Contact
+	53, // 3: postroad.directory.v1.ImportRequest.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	54, // 4: postroad.directory.v1.ImportEntry.recipient:type_name -> postroad.directory.v1.Recipient
+	55, // 5: postroad.directory.v1.ImportEntry.elsewhere:type_name -> postroad.directory.v1.Contact
 	44, // 6: postroad.directory.v1.ImportResponse.part:type_name -> postroad.directory.v1.ApplyResponse
 	7,  // 7: postroad.directory.v1.ImportResponse.notes:type_name -> postroad.directory.v1.ImportNote
 	8,  // 8: postroad.directory.v1.ImportResponse.hold:type_name -> postroad.directory.v1.ImportHold
 	10, // 9: postroad.directory.v1.Member.renewal:type_name -> postroad.directory.v1.Renewal
-	55, // 10: postroad.directory.v1.Member.backups:type_name -> postroad.directory.v1.Backups
-	9,  // 11: postroad.directory.v1.RemoveMemberResponse.removed:type_name -> postroad.directory.v1.Member
-	41, // 12: postroad.directory.v1.ApplyProvisionallyRequest.part:type_name -> postroad.directory.v1.ApplyRequest
-	44, // 13: postroad.directory.v1.ApplyProvisionallyResponse.part:type_name -> postroad.directory.v1.ApplyResponse
-	21, // 14: postroad.directory.v1.ConfirmResponse.confirmed:type_name -> postroad.directory.v1.Unconfirmed
-	28, // 15: postroad.directory.v1.LoggedResponse.entry:type_name -> postroad.directory.v1.LogEntry
-	45, // 16: postroad.directory.v1.LoggedResponse.changes:type_name -> postroad.directory.v1.Change
-	44, // 17: postroad.directory.v1.UndoResponse.part:type_name -> postroad.directory.v1.ApplyResponse
-	28, // 18: postroad.directory.v1.LogResponse.entries:type_name -> postroad.directory.v1.LogEntry
-	21, // 19: postroad.directory.v1.LogResponse.unconfirmed:type_name -> postroad.directory.v1.Unconfirmed
-	46, // 20: postroad.directory.v1.LogEntry.secrets:type_name -> postroad.directory.v1.SecretChange
-	47, // 21: postroad.directory.v1.ListRequest.get:type_name -> postroad.directory.v1.GetRequest
-	30, // 22: postroad.directory.v1.ListRequest.page:type_name -> postroad.directory.v1.Page
-	0,  // 23: postroad.directory.v1.Page.class:type_name -> postroad.directory.v1.RecipientClass
-	48, // 24: postroad.directory.v1.ListResponse.part:type_name -> postroad.directory.v1.GetResponse
-	51, // 25: postroad.directory.v1.ListResponse.totals:type_name -> postroad.directory.v1.ListResponse.TotalsEntry
-	41, // 26: postroad.directory.v1.ApplyAllRequest.part:type_name -> postroad.directory.v1.ApplyRequest
-	44, // 27: postroad.directory.v1.ApplyAllResponse.part:type_name -> postroad.directory.v1.ApplyResponse
-	35, // 28: postroad.directory.v1.BackupResponse.origin:type_name -> postroad.directory.v1.BackupOrigin
-	56, // 29: postroad.directory.v1.BackupResponse.objects:type_name -> postroad.directory.v1.Object
-	35, // 30: postroad.directory.v1.RestoreRequest.origin:type_name -> postroad.directory.v1.BackupOrigin
-	56, // 31: postroad.directory.v1.RestoreRequest.objects:type_name -> postroad.directory.v1.Object
-	44, // 32: postroad.directory.v1.RestoreResponse.part:type_name -> postroad.directory.v1.ApplyResponse
-	56, // 33: postroad.directory.v1.ApplyRequest.objects:type_name -> postroad.directory.v1.Object
-	42, // 34: postroad.directory.v1.ApplyRequest.files:type_name -> postroad.directory.v1.File
-	45, // 35: postroad.directory.v1.ApplyResponse.changes:type_name -> postroad.directory.v1.Change
-	1,  // 36: postroad.directory.v1.Change.action:type_name -> postroad.directory.v1.Action
-	56, // 37: postroad.directory.v1.Change.before:type_name -> postroad.directory.v1.Object
-	56, // 38: postroad.directory.v1.Change.after:type_name -> postroad.directory.v1.Object
-	43, // 39: postroad.directory.v1.Change.conflicts:type_name -> postroad.directory.v1.Conflict
-	46, // 40: postroad.directory.v1.Change.secrets:type_name -> postroad.directory.v1.SecretChange
-	1,  // 41: postroad.directory.v1.SecretChange.action:type_name -> postroad.directory.v1.Action
-	56, // 42: postroad.directory.v1.GetResponse.objects:type_name -> postroad.directory.v1.Object
-	42, // 43: postroad.directory.v1.GetResponse.file:type_name -> postroad.directory.v1.File
-	45, // 44: postroad.directory.v1.DeleteResponse.change:type_name -> postroad.directory.v1.Change
-	41, // 45: postroad.directory.v1.DirectoryService.Apply:input_type -> postroad.directory.v1.ApplyRequest
-	47, // 46: postroad.directory.v1.DirectoryService.Get:input_type -> postroad.directory.v1.GetRequest
-	49, // 47: postroad.directory.v1.DirectoryService.Delete:input_type -> postroad.directory.v1.DeleteRequest
-	39, // 48: postroad.directory.v1.DirectoryService.Accept:input_type -> postroad.directory.v1.AcceptRequest
-	29, // 49: postroad.directory.v1.DirectoryService.List:input_type -> postroad.directory.v1.ListRequest
-	32, // 50: postroad.directory.v1.DirectoryService.ApplyAll:input_type -> postroad.directory.v1.ApplyAllRequest
-	34, // 51: postroad.directory.v1.DirectoryService.Backup:input_type -> postroad.directory.v1.BackupRequest
-	37, // 52: postroad.directory.v1.DirectoryService.Restore:input_type -> postroad.directory.v1.RestoreRequest
-	13, // 53: postroad.directory.v1.DirectoryService.RemoveMember:input_type -> postroad.directory.v1.RemoveMemberRequest
-	15, // 54: postroad.directory.v1.DirectoryService.UseMembers:input_type -> postroad.directory.v1.UseMembersRequest
-	11, // 55: postroad.directory.v1.DirectoryService.RestartMember:input_type -> postroad.directory.v1.RestartMemberRequest
-	26, // 56: postroad.directory.v1.DirectoryService.Log:input_type -> postroad.directory.v1.LogRequest
-	22, // 57: postroad.directory.v1.DirectoryService.Logged:input_type -> postroad.directory.v1.LoggedRequest
-	24, // 58: postroad.directory.v1.DirectoryService.Undo:input_type -> postroad.directory.v1.UndoRequest
-	17, // 59: postroad.directory.v1.DirectoryService.ApplyProvisionally:input_type -> postroad.directory.v1.ApplyProvisionallyRequest
-	19, // 60: postroad.directory.v1.DirectoryService.Confirm:input_type -> postroad.directory.v1.ConfirmRequest
-	2,  // 61: postroad.directory.v1.DirectoryService.ApplyLabelled:input_type -> postroad.directory.v1.ApplyLabelledRequest
-	4,  // 62: postroad.directory.v1.DirectoryService.Import:input_type -> postroad.directory.v1.ImportRequest
-	44, // 63: postroad.directory.v1.DirectoryService.Apply:output_type -> postroad.directory.v1.ApplyResponse
-	48, // 64: postroad.directory.v1.DirectoryService.Get:output_type -> postroad.directory.v1.GetResponse
-	50, // 65: postroad.directory.v1.DirectoryService.Delete:output_type -> postroad.directory.v1.DeleteResponse
-	40, // 66: postroad.directory.v1.DirectoryService.Accept:output_type -> postroad.directory.v1.AcceptResponse
-	31, // 67: postroad.directory.v1.DirectoryService.List:output_type -> postroad.directory.v1.ListResponse
-	33, // 68: postroad.directory.v1.DirectoryService.ApplyAll:output_type -> postroad.directory.v1.ApplyAllResponse
-	36, // 69: postroad.directory.v1.DirectoryService.Backup:output_type -> postroad.directory.v1.BackupResponse
-	38, // 70: postroad.directory.v1.DirectoryService.Restore:output_type -> postroad.directory.v1.RestoreResponse
-	14, // 71: postroad.directory.v1.DirectoryService.RemoveMember:output_type -> postroad.directory.v1.RemoveMemberResponse
-	16, // 72: postroad.directory.v1.DirectoryService.UseMembers:output_type -> postroad.directory.v1.UseMembersResponse
-	12, // 73: postroad.directory.v1.DirectoryService.RestartMember:output_type -> postroad.directory.v1.RestartMemberResponse
-	27, // 74: postroad.directory.v1.DirectoryService.Log:output_type -> postroad.directory.v1.LogResponse
-	23, // 75: postroad.directory.v1.DirectoryService.Logged:output_type -> postroad.directory.v1.LoggedResponse
-	25, // 76: postroad.directory.v1.DirectoryService.Undo:output_type -> postroad.directory.v1.UndoResponse
-	18, // 77: postroad.directory.v1.DirectoryService.ApplyProvisionally:output_type -> postroad.directory.v1.ApplyProvisionallyResponse
-	20, // 78: postroad.directory.v1.DirectoryService.Confirm:output_type -> postroad.directory.v1.ConfirmResponse
-	3,  // 79: postroad.directory.v1.DirectoryService.ApplyLabelled:output_type -> postroad.directory.v1.ApplyLabelledResponse
-	6,  // 80: postroad.directory.v1.DirectoryService.Import:output_type -> postroad.directory.v1.ImportResponse
-	63, // [63:81] is the sub-list for method output_type
-	45, // [45:63] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	56, // 10: postroad.directory.v1.Member.backups:type_name -> postroad.directory.v1.Backups
+	51, // 11: postroad.directory.v1.Member.reaches:type_name -> postroad.directory.v1.Member.ReachesEntry
+	9,  // 12: postroad.directory.v1.RemoveMemberResponse.removed:type_name -> postroad.directory.v1.Member
+	41, // 13: postroad.directory.v1.ApplyProvisionallyRequest.part:type_name -> postroad.directory.v1.ApplyRequest
+	44, // 14: postroad.directory.v1.ApplyProvisionallyResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	21, // 15: postroad.directory.v1.ConfirmResponse.confirmed:type_name -> postroad.directory.v1.Unconfirmed
+	28, // 16: postroad.directory.v1.LoggedResponse.entry:type_name -> postroad.directory.v1.LogEntry
+	45, // 17: postroad.directory.v1.LoggedResponse.changes:type_name -> postroad.directory.v1.Change
+	44, // 18: postroad.directory.v1.UndoResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	28, // 19: postroad.directory.v1.LogResponse.entries:type_name -> postroad.directory.v1.LogEntry
+	21, // 20: postroad.directory.v1.LogResponse.unconfirmed:type_name -> postroad.directory.v1.Unconfirmed
+	46, // 21: postroad.directory.v1.LogEntry.secrets:type_name -> postroad.directory.v1.SecretChange
+	47, // 22: postroad.directory.v1.ListRequest.get:type_name -> postroad.directory.v1.GetRequest
+	30, // 23: postroad.directory.v1.ListRequest.page:type_name -> postroad.directory.v1.Page
+	0,  // 24: postroad.directory.v1.Page.class:type_name -> postroad.directory.v1.RecipientClass
+	48, // 25: postroad.directory.v1.ListResponse.part:type_name -> postroad.directory.v1.GetResponse
+	52, // 26: postroad.directory.v1.ListResponse.totals:type_name -> postroad.directory.v1.ListResponse.TotalsEntry
+	41, // 27: postroad.directory.v1.ApplyAllRequest.part:type_name -> postroad.directory.v1.ApplyRequest
+	44, // 28: postroad.directory.v1.ApplyAllResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	35, // 29: postroad.directory.v1.BackupResponse.origin:type_name -> postroad.directory.v1.BackupOrigin
+	57, // 30: postroad.directory.v1.BackupResponse.objects:type_name -> postroad.directory.v1.Object
+	35, // 31: postroad.directory.v1.RestoreRequest.origin:type_name -> postroad.directory.v1.BackupOrigin
+	57, // 32: postroad.directory.v1.RestoreRequest.objects:type_name -> postroad.directory.v1.Object
+	44, // 33: postroad.directory.v1.RestoreResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	57, // 34: postroad.directory.v1.ApplyRequest.objects:type_name -> postroad.directory.v1.Object
+	42, // 35: postroad.directory.v1.ApplyRequest.files:type_name -> postroad.directory.v1.File
+	45, // 36: postroad.directory.v1.ApplyResponse.changes:type_name -> postroad.directory.v1.Change
+	1,  // 37: postroad.directory.v1.Change.action:type_name -> postroad.directory.v1.Action
+	57, // 38: postroad.directory.v1.Change.before:type_name -> postroad.directory.v1.Object
+	57, // 39: postroad.directory.v1.Change.after:type_name -> postroad.directory.v1.Object
+	43, // 40: postroad.directory.v1.Change.conflicts:type_name -> postroad.directory.v1.Conflict
+	46, // 41: postroad.directory.v1.Change.secrets:type_name -> postroad.directory.v1.SecretChange
+	1,  // 42: postroad.directory.v1.SecretChange.action:type_name -> postroad.directory.v1.Action
+	57, // 43: postroad.directory.v1.GetResponse.objects:type_name -> postroad.directory.v1.Object
+	42, // 44: postroad.directory.v1.GetResponse.file:type_name -> postroad.directory.v1.File
+	45, // 45: postroad.directory.v1.DeleteResponse.change:type_name -> postroad.directory.v1.Change
+	41, // 46: postroad.directory.v1.DirectoryService.Apply:input_type -> postroad.directory.v1.ApplyRequest
+	47, // 47: postroad.directory.v1.DirectoryService.Get:input_type -> postroad.directory.v1.GetRequest
+	49, // 48: postroad.directory.v1.DirectoryService.Delete:input_type -> postroad.directory.v1.DeleteRequest
+	39, // 49: postroad.directory.v1.DirectoryService.Accept:input_type -> postroad.directory.v1.AcceptRequest
+	29, // 50: postroad.directory.v1.DirectoryService.List:input_type -> postroad.directory.v1.ListRequest
+	32, // 51: postroad.directory.v1.DirectoryService.ApplyAll:input_type -> postroad.directory.v1.ApplyAllRequest
+	34, // 52: postroad.directory.v1.DirectoryService.Backup:input_type -> postroad.directory.v1.BackupRequest
+	37, // 53: postroad.directory.v1.DirectoryService.Restore:input_type -> postroad.directory.v1.RestoreRequest
+	13, // 54: postroad.directory.v1.DirectoryService.RemoveMember:input_type -> postroad.directory.v1.RemoveMemberRequest
+	15, // 55: postroad.directory.v1.DirectoryService.UseMembers:input_type -> postroad.directory.v1.UseMembersRequest
+	11, // 56: postroad.directory.v1.DirectoryService.RestartMember:input_type -> postroad.directory.v1.RestartMemberRequest
+	26, // 57: postroad.directory.v1.DirectoryService.Log:input_type -> postroad.directory.v1.LogRequest
+	22, // 58: postroad.directory.v1.DirectoryService.Logged:input_type -> postroad.directory.v1.LoggedRequest
+	24, // 59: postroad.directory.v1.DirectoryService.Undo:input_type -> postroad.directory.v1.UndoRequest
+	17, // 60: postroad.directory.v1.DirectoryService.ApplyProvisionally:input_type -> postroad.directory.v1.ApplyProvisionallyRequest
+	19, // 61: postroad.directory.v1.DirectoryService.Confirm:input_type -> postroad.directory.v1.ConfirmRequest
+	2,  // 62: postroad.directory.v1.DirectoryService.ApplyLabelled:input_type -> postroad.directory.v1.ApplyLabelledRequest
+	4,  // 63: postroad.directory.v1.DirectoryService.Import:input_type -> postroad.directory.v1.ImportRequest
+	44, // 64: postroad.directory.v1.DirectoryService.Apply:output_type -> postroad.directory.v1.ApplyResponse
+	48, // 65: postroad.directory.v1.DirectoryService.Get:output_type -> postroad.directory.v1.GetResponse
+	50, // 66: postroad.directory.v1.DirectoryService.Delete:output_type -> postroad.directory.v1.DeleteResponse
+	40, // 67: postroad.directory.v1.DirectoryService.Accept:output_type -> postroad.directory.v1.AcceptResponse
+	31, // 68: postroad.directory.v1.DirectoryService.List:output_type -> postroad.directory.v1.ListResponse
+	33, // 69: postroad.directory.v1.DirectoryService.ApplyAll:output_type -> postroad.directory.v1.ApplyAllResponse
+	36, // 70: postroad.directory.v1.DirectoryService.Backup:output_type -> postroad.directory.v1.BackupResponse
+	38, // 71: postroad.directory.v1.DirectoryService.Restore:output_type -> postroad.directory.v1.RestoreResponse
+	14, // 72: postroad.directory.v1.DirectoryService.RemoveMember:output_type -> postroad.directory.v1.RemoveMemberResponse
+	16, // 73: postroad.directory.v1.DirectoryService.UseMembers:output_type -> postroad.directory.v1.UseMembersResponse
+	12, // 74: postroad.directory.v1.DirectoryService.RestartMember:output_type -> postroad.directory.v1.RestartMemberResponse
+	27, // 75: postroad.directory.v1.DirectoryService.Log:output_type -> postroad.directory.v1.LogResponse
+	23, // 76: postroad.directory.v1.DirectoryService.Logged:output_type -> postroad.directory.v1.LoggedResponse
+	25, // 77: postroad.directory.v1.DirectoryService.Undo:output_type -> postroad.directory.v1.UndoResponse
+	18, // 78: postroad.directory.v1.DirectoryService.ApplyProvisionally:output_type -> postroad.directory.v1.ApplyProvisionallyResponse
+	20, // 79: postroad.directory.v1.DirectoryService.Confirm:output_type -> postroad.directory.v1.ConfirmResponse
+	3,  // 80: postroad.directory.v1.DirectoryService.ApplyLabelled:output_type -> postroad.directory.v1.ApplyLabelledResponse
+	6,  // 81: postroad.directory.v1.DirectoryService.Import:output_type -> postroad.directory.v1.ImportResponse
+	64, // [64:82] is the sub-list for method output_type
+	46, // [46:64] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_service_proto_init() }
@@ -3977,7 +3993,7 @@ func file_postroad_directory_v1_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_directory_v1_service_proto_rawDesc), len(file_postroad_directory_v1_service_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   50,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -414,7 +414,10 @@ type Finding struct {
 	Undecided bool `protobuf:"varint,22,opt,name=undecided,proto3" json:"undecided,omitempty"`
 	// The remedy is the command of the cure as a value, for a front end that has a button for it.
 	// Older nodes leave it out.
-	Remedy        *Remedy `protobuf:"bytes,23,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	Remedy *Remedy `protobuf:"bytes,23,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	// True if the finding is about drained nodes that are off with empty queues. Its alert is
+	// delayed for the time of a reboot.
+	Maintenance   bool `protobuf:"varint,24,opt,name=maintenance,proto3" json:"maintenance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -545,6 +548,13 @@ func (x *Finding) GetRemedy() *Remedy {
 		return x.Remedy
 	}
 	return nil
+}
+
+func (x *Finding) GetMaintenance() bool {
+	if x != nil {
+		return x.Maintenance
+	}
+	return false
 }
 
 // Remedy is a step of a cure that needs no shell.
@@ -856,7 +866,7 @@ const file_postroad_doctor_v1_doctor_proto_rawDesc = "" +
 	"\rended_unix_ms\x18\x06 \x01(\x03R\vendedUnixMs\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd2\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf4\x03\n" +
 	"\aFinding\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12,\n" +
 	"\x04area\x18\x02 \x01(\x0e2\x18.postroad.doctor.v1.AreaR\x04area\x122\n" +
@@ -874,7 +884,8 @@ const file_postroad_doctor_v1_doctor_proto_rawDesc = "" +
 	"\fends_unix_ms\x18\x15 \x01(\x03R\n" +
 	"endsUnixMs\x12\x1c\n" +
 	"\tundecided\x18\x16 \x01(\bR\tundecided\x122\n" +
-	"\x06remedy\x18\x17 \x01(\v2\x1a.postroad.doctor.v1.RemedyR\x06remedy\"\x80\x01\n" +
+	"\x06remedy\x18\x17 \x01(\v2\x1a.postroad.doctor.v1.RemedyR\x06remedy\x12 \n" +
+	"\vmaintenance\x18\x18 \x01(\bR\vmaintenance\"\x80\x01\n" +
 	"\x06Remedy\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.postroad.doctor.v1.RemedyKindR\x04kind\x12\x16\n" +
 	"\x06filter\x18\x02 \x01(\tR\x06filter\x12\x12\n" +

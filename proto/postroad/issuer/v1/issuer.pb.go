@@ -321,7 +321,11 @@ type Token struct {
 	// The name of the Server that the token is for.
 	Server string `protobuf:"bytes,5,opt,name=server,proto3" json:"server,omitempty"`
 	// True if the host also gets an etcd member.
-	Member        bool `protobuf:"varint,6,opt,name=member,proto3" json:"member,omitempty"`
+	Member bool `protobuf:"varint,6,opt,name=member,proto3" json:"member,omitempty"`
+	// The nodes that can forward the host's connection to the issuer. It is empty if forwarding is off.
+	Neighbours []*Neighbour `protobuf:"bytes,7,rep,name=neighbours,proto3" json:"neighbours,omitempty"`
+	// The issuer's permission to use those nodes.
+	Ticket        *Ticket `protobuf:"bytes,8,opt,name=ticket,proto3" json:"ticket,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -398,6 +402,221 @@ func (x *Token) GetMember() bool {
 	return false
 }
 
+func (x *Token) GetNeighbours() []*Neighbour {
+	if x != nil {
+		return x.Neighbours
+	}
+	return nil
+}
+
+func (x *Token) GetTicket() *Ticket {
+	if x != nil {
+		return x.Ticket
+	}
+	return nil
+}
+
+// Neighbour is a node that a new host may be able to reach when a firewall blocks the issuer and etcd.
+type Neighbour struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the node's Server.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The "host:port" at which the node exchanges link state.
+	GossipAddress string `protobuf:"bytes,2,opt,name=gossip_address,json=gossipAddress,proto3" json:"gossip_address,omitempty"`
+	// The "host:port" at which the node accepts mail from other nodes.
+	SmtpAddress   string `protobuf:"bytes,3,opt,name=smtp_address,json=smtpAddress,proto3" json:"smtp_address,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Neighbour) Reset() {
+	*x = Neighbour{}
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Neighbour) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Neighbour) ProtoMessage() {}
+
+func (x *Neighbour) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Neighbour.ProtoReflect.Descriptor instead.
+func (*Neighbour) Descriptor() ([]byte, []int) {
+	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Neighbour) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Neighbour) GetGossipAddress() string {
+	if x != nil {
+		return x.GossipAddress
+	}
+	return ""
+}
+
+func (x *Neighbour) GetSmtpAddress() string {
+	if x != nil {
+		return x.SmtpAddress
+	}
+	return ""
+}
+
+// Ticket lets any node check a token without learning its secret.
+type Ticket struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The time when the token was made, in milliseconds since 1970.
+	IssuedUnixMs int64 `protobuf:"varint,1,opt,name=issued_unix_ms,json=issuedUnixMs,proto3" json:"issued_unix_ms,omitempty"`
+	// The time when the token expires, in milliseconds since 1970.
+	ExpiresUnixMs int64 `protobuf:"varint,2,opt,name=expires_unix_ms,json=expiresUnixMs,proto3" json:"expires_unix_ms,omitempty"`
+	// The host authority's signature over both times, the Server's GUID and the token's public key.
+	Signature     []byte `protobuf:"bytes,3,opt,name=signature,proto3" json:"signature,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Ticket) Reset() {
+	*x = Ticket{}
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Ticket) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Ticket) ProtoMessage() {}
+
+func (x *Ticket) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Ticket.ProtoReflect.Descriptor instead.
+func (*Ticket) Descriptor() ([]byte, []int) {
+	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Ticket) GetIssuedUnixMs() int64 {
+	if x != nil {
+		return x.IssuedUnixMs
+	}
+	return 0
+}
+
+func (x *Ticket) GetExpiresUnixMs() int64 {
+	if x != nil {
+		return x.ExpiresUnixMs
+	}
+	return 0
+}
+
+func (x *Ticket) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
+}
+
+// TokenProof shows a neighbour that a host holds a token. It is valid for one TLS connection.
+type TokenProof struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the Server in the token.
+	Server string `protobuf:"bytes,1,opt,name=server,proto3" json:"server,omitempty"`
+	// The ticket in the token.
+	Ticket *Ticket `protobuf:"bytes,2,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	// The Ed25519 public key that is derived from the token's secret.
+	PublicKey []byte `protobuf:"bytes,3,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
+	// That key's signature over keying material of the TLS connection.
+	Signature     []byte `protobuf:"bytes,4,opt,name=signature,proto3" json:"signature,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TokenProof) Reset() {
+	*x = TokenProof{}
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TokenProof) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TokenProof) ProtoMessage() {}
+
+func (x *TokenProof) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TokenProof.ProtoReflect.Descriptor instead.
+func (*TokenProof) Descriptor() ([]byte, []int) {
+	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *TokenProof) GetServer() string {
+	if x != nil {
+		return x.Server
+	}
+	return ""
+}
+
+func (x *TokenProof) GetTicket() *Ticket {
+	if x != nil {
+		return x.Ticket
+	}
+	return nil
+}
+
+func (x *TokenProof) GetPublicKey() []byte {
+	if x != nil {
+		return x.PublicKey
+	}
+	return nil
+}
+
+func (x *TokenProof) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
+}
+
 // Petition is what a host without a valid certificate may ask at the admin port of a node. The
 // host selects the TLS application protocol "postroad-issuer", sends one Petition and reads one
 // Reply. Each is preceded by its length as a varint.
@@ -415,7 +634,7 @@ type Petition struct {
 
 func (x *Petition) Reset() {
 	*x = Petition{}
-	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[6]
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -427,7 +646,7 @@ func (x *Petition) String() string {
 func (*Petition) ProtoMessage() {}
 
 func (x *Petition) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[6]
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -440,7 +659,7 @@ func (x *Petition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Petition.ProtoReflect.Descriptor instead.
 func (*Petition) Descriptor() ([]byte, []int) {
-	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{6}
+	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Petition) GetKind() isPetition_Kind {
@@ -519,7 +738,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[7]
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -531,7 +750,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[7]
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -544,7 +763,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{7}
+	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Reply) GetKind() isReply_Kind {
@@ -655,7 +874,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[8]
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -667,7 +886,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[8]
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -680,7 +899,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{8}
+	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *JoinRequest) GetServer() string {
@@ -737,14 +956,16 @@ type JoinResponse struct {
 	// The certificate chain of the node, in PEM form.
 	NodeChain []byte `protobuf:"bytes,11,opt,name=node_chain,json=nodeChain,proto3" json:"node_chain,omitempty"`
 	// The certificate chain of the etcd member, in PEM form.
-	MemberChain   []byte `protobuf:"bytes,12,opt,name=member_chain,json=memberChain,proto3" json:"member_chain,omitempty"`
+	MemberChain []byte `protobuf:"bytes,12,opt,name=member_chain,json=memberChain,proto3" json:"member_chain,omitempty"`
+	// The nodes through which the host can reach etcd until it has read the configuration.
+	Neighbours    []*Neighbour `protobuf:"bytes,13,rep,name=neighbours,proto3" json:"neighbours,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[9]
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -756,7 +977,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[9]
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -769,7 +990,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{9}
+	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *JoinResponse) GetOrganization() string {
@@ -856,6 +1077,13 @@ func (x *JoinResponse) GetMemberChain() []byte {
 	return nil
 }
 
+func (x *JoinResponse) GetNeighbours() []*Neighbour {
+	if x != nil {
+		return x.Neighbours
+	}
+	return nil
+}
+
 // RenewRequest asks for a new certificate with the same key, role and names.
 type RenewRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -865,7 +1093,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[10]
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -877,7 +1105,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[10]
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -890,7 +1118,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{10}
+	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{13}
 }
 
 // RenewResponse has a renewed certificate.
@@ -904,7 +1132,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[11]
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -916,7 +1144,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[11]
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -929,7 +1157,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{11}
+	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RenewResponse) GetChain() []byte {
@@ -948,7 +1176,7 @@ type EndpointsRequest struct {
 
 func (x *EndpointsRequest) Reset() {
 	*x = EndpointsRequest{}
-	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[12]
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -960,7 +1188,7 @@ func (x *EndpointsRequest) String() string {
 func (*EndpointsRequest) ProtoMessage() {}
 
 func (x *EndpointsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[12]
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -973,7 +1201,7 @@ func (x *EndpointsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointsRequest.ProtoReflect.Descriptor instead.
 func (*EndpointsRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{12}
+	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{15}
 }
 
 // EndpointsResponse has the members of etcd that a node knows.
@@ -987,7 +1215,7 @@ type EndpointsResponse struct {
 
 func (x *EndpointsResponse) Reset() {
 	*x = EndpointsResponse{}
-	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[13]
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -999,7 +1227,7 @@ func (x *EndpointsResponse) String() string {
 func (*EndpointsResponse) ProtoMessage() {}
 
 func (x *EndpointsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[13]
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1012,7 +1240,7 @@ func (x *EndpointsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointsResponse.ProtoReflect.Descriptor instead.
 func (*EndpointsResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{13}
+	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *EndpointsResponse) GetUrls() []string {
@@ -1044,14 +1272,33 @@ const file_postroad_issuer_v1_issuer_proto_rawDesc = "" +
 	"\n" +
 	"public_key\x18\x01 \x01(\fR\tpublicKey\x12\x1c\n" +
 	"\tsignature\x18\x02 \x01(\fR\tsignature\x12\x14\n" +
-	"\x05chain\x18\x03 \x03(\fR\x05chain\"\x9e\x01\n" +
+	"\x05chain\x18\x03 \x03(\fR\x05chain\"\x91\x02\n" +
 	"\x05Token\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12\x1b\n" +
 	"\troot_hash\x18\x03 \x01(\fR\brootHash\x12\x16\n" +
 	"\x06secret\x18\x04 \x01(\fR\x06secret\x12\x16\n" +
 	"\x06server\x18\x05 \x01(\tR\x06server\x12\x16\n" +
-	"\x06member\x18\x06 \x01(\bR\x06member\"\xc9\x01\n" +
+	"\x06member\x18\x06 \x01(\bR\x06member\x12=\n" +
+	"\n" +
+	"neighbours\x18\a \x03(\v2\x1d.postroad.issuer.v1.NeighbourR\n" +
+	"neighbours\x122\n" +
+	"\x06ticket\x18\b \x01(\v2\x1a.postroad.issuer.v1.TicketR\x06ticket\"i\n" +
+	"\tNeighbour\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
+	"\x0egossip_address\x18\x02 \x01(\tR\rgossipAddress\x12!\n" +
+	"\fsmtp_address\x18\x03 \x01(\tR\vsmtpAddress\"t\n" +
+	"\x06Ticket\x12$\n" +
+	"\x0eissued_unix_ms\x18\x01 \x01(\x03R\fissuedUnixMs\x12&\n" +
+	"\x0fexpires_unix_ms\x18\x02 \x01(\x03R\rexpiresUnixMs\x12\x1c\n" +
+	"\tsignature\x18\x03 \x01(\fR\tsignature\"\x95\x01\n" +
+	"\n" +
+	"TokenProof\x12\x16\n" +
+	"\x06server\x18\x01 \x01(\tR\x06server\x122\n" +
+	"\x06ticket\x18\x02 \x01(\v2\x1a.postroad.issuer.v1.TicketR\x06ticket\x12\x1d\n" +
+	"\n" +
+	"public_key\x18\x03 \x01(\fR\tpublicKey\x12\x1c\n" +
+	"\tsignature\x18\x04 \x01(\fR\tsignature\"\xc9\x01\n" +
 	"\bPetition\x125\n" +
 	"\x04join\x18\x01 \x01(\v2\x1f.postroad.issuer.v1.JoinRequestH\x00R\x04join\x128\n" +
 	"\x05renew\x18\x02 \x01(\v2 .postroad.issuer.v1.RenewRequestH\x00R\x05renew\x12D\n" +
@@ -1068,7 +1315,7 @@ const file_postroad_issuer_v1_issuer_proto_rawDesc = "" +
 	"\x06server\x18\x01 \x01(\tR\x06server\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12!\n" +
 	"\fnode_request\x18\x03 \x01(\fR\vnodeRequest\x12%\n" +
-	"\x0emember_request\x18\x04 \x01(\fR\rmemberRequest\"\xa1\x03\n" +
+	"\x0emember_request\x18\x04 \x01(\fR\rmemberRequest\"\xe0\x03\n" +
 	"\fJoinResponse\x12\"\n" +
 	"\forganization\x18\x01 \x01(\tR\forganization\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\tR\x06server\x12\x12\n" +
@@ -1083,7 +1330,10 @@ const file_postroad_issuer_v1_issuer_proto_rawDesc = "" +
 	" \x01(\fR\x06record\x12\x1d\n" +
 	"\n" +
 	"node_chain\x18\v \x01(\fR\tnodeChain\x12!\n" +
-	"\fmember_chain\x18\f \x01(\fR\vmemberChain\"\x0e\n" +
+	"\fmember_chain\x18\f \x01(\fR\vmemberChain\x12=\n" +
+	"\n" +
+	"neighbours\x18\r \x03(\v2\x1d.postroad.issuer.v1.NeighbourR\n" +
+	"neighbours\"\x0e\n" +
 	"\fRenewRequest\"%\n" +
 	"\rRenewResponse\x12\x14\n" +
 	"\x05chain\x18\x01 \x01(\fR\x05chain\"\x12\n" +
@@ -1107,7 +1357,7 @@ func file_postroad_issuer_v1_issuer_proto_rawDescGZIP() []byte {
 	return file_postroad_issuer_v1_issuer_proto_rawDescData
 }
 
-var file_postroad_issuer_v1_issuer_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_postroad_issuer_v1_issuer_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_postroad_issuer_v1_issuer_proto_goTypes = []any{
 	(*CreateTokenRequest)(nil),  // 0: postroad.issuer.v1.CreateTokenRequest
 	(*MemberAddresses)(nil),     // 1: postroad.issuer.v1.MemberAddresses
@@ -1115,33 +1365,40 @@ var file_postroad_issuer_v1_issuer_proto_goTypes = []any{
 	(*PrepareKeyRequest)(nil),   // 3: postroad.issuer.v1.PrepareKeyRequest
 	(*PrepareKeyResponse)(nil),  // 4: postroad.issuer.v1.PrepareKeyResponse
 	(*Token)(nil),               // 5: postroad.issuer.v1.Token
-	(*Petition)(nil),            // 6: postroad.issuer.v1.Petition
-	(*Reply)(nil),               // 7: postroad.issuer.v1.Reply
-	(*JoinRequest)(nil),         // 8: postroad.issuer.v1.JoinRequest
-	(*JoinResponse)(nil),        // 9: postroad.issuer.v1.JoinResponse
-	(*RenewRequest)(nil),        // 10: postroad.issuer.v1.RenewRequest
-	(*RenewResponse)(nil),       // 11: postroad.issuer.v1.RenewResponse
-	(*EndpointsRequest)(nil),    // 12: postroad.issuer.v1.EndpointsRequest
-	(*EndpointsResponse)(nil),   // 13: postroad.issuer.v1.EndpointsResponse
+	(*Neighbour)(nil),           // 6: postroad.issuer.v1.Neighbour
+	(*Ticket)(nil),              // 7: postroad.issuer.v1.Ticket
+	(*TokenProof)(nil),          // 8: postroad.issuer.v1.TokenProof
+	(*Petition)(nil),            // 9: postroad.issuer.v1.Petition
+	(*Reply)(nil),               // 10: postroad.issuer.v1.Reply
+	(*JoinRequest)(nil),         // 11: postroad.issuer.v1.JoinRequest
+	(*JoinResponse)(nil),        // 12: postroad.issuer.v1.JoinResponse
+	(*RenewRequest)(nil),        // 13: postroad.issuer.v1.RenewRequest
+	(*RenewResponse)(nil),       // 14: postroad.issuer.v1.RenewResponse
+	(*EndpointsRequest)(nil),    // 15: postroad.issuer.v1.EndpointsRequest
+	(*EndpointsResponse)(nil),   // 16: postroad.issuer.v1.EndpointsResponse
 }
 var file_postroad_issuer_v1_issuer_proto_depIdxs = []int32{
 	1,  // 0: postroad.issuer.v1.CreateTokenRequest.member:type_name -> postroad.issuer.v1.MemberAddresses
-	8,  // 1: postroad.issuer.v1.Petition.join:type_name -> postroad.issuer.v1.JoinRequest
-	10, // 2: postroad.issuer.v1.Petition.renew:type_name -> postroad.issuer.v1.RenewRequest
-	12, // 3: postroad.issuer.v1.Petition.endpoints:type_name -> postroad.issuer.v1.EndpointsRequest
-	9,  // 4: postroad.issuer.v1.Reply.joined:type_name -> postroad.issuer.v1.JoinResponse
-	11, // 5: postroad.issuer.v1.Reply.renewed:type_name -> postroad.issuer.v1.RenewResponse
-	13, // 6: postroad.issuer.v1.Reply.endpoints:type_name -> postroad.issuer.v1.EndpointsResponse
-	1,  // 7: postroad.issuer.v1.JoinResponse.member:type_name -> postroad.issuer.v1.MemberAddresses
-	0,  // 8: postroad.issuer.v1.IssuerService.CreateToken:input_type -> postroad.issuer.v1.CreateTokenRequest
-	3,  // 9: postroad.issuer.v1.IssuerService.PrepareKey:input_type -> postroad.issuer.v1.PrepareKeyRequest
-	2,  // 10: postroad.issuer.v1.IssuerService.CreateToken:output_type -> postroad.issuer.v1.CreateTokenResponse
-	4,  // 11: postroad.issuer.v1.IssuerService.PrepareKey:output_type -> postroad.issuer.v1.PrepareKeyResponse
-	10, // [10:12] is the sub-list for method output_type
-	8,  // [8:10] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	6,  // 1: postroad.issuer.v1.Token.neighbours:type_name -> postroad.issuer.v1.Neighbour
+	7,  // 2: postroad.issuer.v1.Token.ticket:type_name -> postroad.issuer.v1.Ticket
+	7,  // 3: postroad.issuer.v1.TokenProof.ticket:type_name -> postroad.issuer.v1.Ticket
+	11, // 4: postroad.issuer.v1.Petition.join:type_name -> postroad.issuer.v1.JoinRequest
+	13, // 5: postroad.issuer.v1.Petition.renew:type_name -> postroad.issuer.v1.RenewRequest
+	15, // 6: postroad.issuer.v1.Petition.endpoints:type_name -> postroad.issuer.v1.EndpointsRequest
+	12, // 7: postroad.issuer.v1.Reply.joined:type_name -> postroad.issuer.v1.JoinResponse
+	14, // 8: postroad.issuer.v1.Reply.renewed:type_name -> postroad.issuer.v1.RenewResponse
+	16, // 9: postroad.issuer.v1.Reply.endpoints:type_name -> postroad.issuer.v1.EndpointsResponse
+	1,  // 10: postroad.issuer.v1.JoinResponse.member:type_name -> postroad.issuer.v1.MemberAddresses
+	6,  // 11: postroad.issuer.v1.JoinResponse.neighbours:type_name -> postroad.issuer.v1.Neighbour
+	0,  // 12: postroad.issuer.v1.IssuerService.CreateToken:input_type -> postroad.issuer.v1.CreateTokenRequest
+	3,  // 13: postroad.issuer.v1.IssuerService.PrepareKey:input_type -> postroad.issuer.v1.PrepareKeyRequest
+	2,  // 14: postroad.issuer.v1.IssuerService.CreateToken:output_type -> postroad.issuer.v1.CreateTokenResponse
+	4,  // 15: postroad.issuer.v1.IssuerService.PrepareKey:output_type -> postroad.issuer.v1.PrepareKeyResponse
+	14, // [14:16] is the sub-list for method output_type
+	12, // [12:14] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_postroad_issuer_v1_issuer_proto_init() }
@@ -1149,12 +1406,12 @@ func file_postroad_issuer_v1_issuer_proto_init() {
 	if File_postroad_issuer_v1_issuer_proto != nil {
 		return
 	}
-	file_postroad_issuer_v1_issuer_proto_msgTypes[6].OneofWrappers = []any{
+	file_postroad_issuer_v1_issuer_proto_msgTypes[9].OneofWrappers = []any{
 		(*Petition_Join)(nil),
 		(*Petition_Renew)(nil),
 		(*Petition_Endpoints)(nil),
 	}
-	file_postroad_issuer_v1_issuer_proto_msgTypes[7].OneofWrappers = []any{
+	file_postroad_issuer_v1_issuer_proto_msgTypes[10].OneofWrappers = []any{
 		(*Reply_Refusal)(nil),
 		(*Reply_Referral)(nil),
 		(*Reply_Joined)(nil),
@@ -1167,7 +1424,7 @@ func file_postroad_issuer_v1_issuer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_issuer_v1_issuer_proto_rawDesc), len(file_postroad_issuer_v1_issuer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

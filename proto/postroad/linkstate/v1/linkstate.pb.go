@@ -1380,9 +1380,13 @@ type Keepalive struct {
 	// The checkpoints of the receiver that the sender remembers, one for each run.
 	RememberedCheckpoints []*Checkpoint `protobuf:"bytes,221,rep,name=remembered_checkpoints,json=rememberedCheckpoints,proto3" json:"remembered_checkpoints,omitempty"`
 	// The earlier runs of the sender whose checkpoints the receiver may forget.
-	SettledRuns   []uint64 `protobuf:"fixed64,222,rep,packed,name=settled_runs,json=settledRuns,proto3" json:"settled_runs,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SettledRuns []uint64 `protobuf:"fixed64,222,rep,packed,name=settled_runs,json=settledRuns,proto3" json:"settled_runs,omitempty"`
+	// True if the sender accepts forwarded connections.
+	Forwards bool `protobuf:"varint,230,opt,name=forwards,proto3" json:"forwards,omitempty"`
+	// True if the sender cannot connect to the receiver, and asks it to keep connections ready for forwarding.
+	WantsCallbacks bool `protobuf:"varint,231,opt,name=wants_callbacks,json=wantsCallbacks,proto3" json:"wants_callbacks,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Keepalive) Reset() {
@@ -1511,6 +1515,20 @@ func (x *Keepalive) GetSettledRuns() []uint64 {
 		return x.SettledRuns
 	}
 	return nil
+}
+
+func (x *Keepalive) GetForwards() bool {
+	if x != nil {
+		return x.Forwards
+	}
+	return false
+}
+
+func (x *Keepalive) GetWantsCallbacks() bool {
+	if x != nil {
+		return x.WantsCallbacks
+	}
+	return false
 }
 
 // Clone names two processes that run as one server.
@@ -3383,7 +3401,7 @@ const file_postroad_linkstate_v1_linkstate_proto_rawDesc = "" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x127\n" +
 	"\x18suppressed_until_unix_ms\x18\x05 \x01(\x03R\x15suppressedUntilUnixMs\x12(\n" +
 	"\x10max_message_size\x18\x06 \x01(\x03R\x0emaxMessageSize\x12>\n" +
-	"\bdegraded\x18\a \x01(\x0e2\".postroad.linkstate.v1.DegradationR\bdegraded\"\xac\x05\n" +
+	"\bdegraded\x18\a \x01(\x0e2\".postroad.linkstate.v1.DegradationR\bdegraded\"\xf3\x05\n" +
 	"\tKeepalive\x12-\n" +
 	"\x12directory_revision\x18\x01 \x01(\x03R\x11directoryRevision\x12\x1d\n" +
 	"\n" +
@@ -3403,7 +3421,9 @@ const file_postroad_linkstate_v1_linkstate_proto_rawDesc = "" +
 	"checkpoint\x18\xdc\x01 \x01(\v2!.postroad.linkstate.v1.CheckpointR\n" +
 	"checkpoint\x12Y\n" +
 	"\x16remembered_checkpoints\x18\xdd\x01 \x03(\v2!.postroad.linkstate.v1.CheckpointR\x15rememberedCheckpoints\x12\"\n" +
-	"\fsettled_runs\x18\xde\x01 \x03(\x06R\vsettledRuns\"\x8a\x01\n" +
+	"\fsettled_runs\x18\xde\x01 \x03(\x06R\vsettledRuns\x12\x1b\n" +
+	"\bforwards\x18\xe6\x01 \x01(\bR\bforwards\x12(\n" +
+	"\x0fwants_callbacks\x18\xe7\x01 \x01(\bR\x0ewantsCallbacks\"\x8a\x01\n" +
 	"\x05Clone\x124\n" +
 	"\x05older\x18\x01 \x01(\v2\x1e.postroad.linkstate.v1.ProcessR\x05older\x124\n" +
 	"\x05newer\x18\x02 \x01(\v2\x1e.postroad.linkstate.v1.ProcessR\x05newer\x12\x15\n" +

@@ -1512,9 +1512,11 @@ type StatusResponse struct {
 	Readiness *Readiness `protobuf:"bytes,480,opt,name=readiness,proto3" json:"readiness,omitempty"`
 	// The settings that the node's version knows, if the request asks for them. Versions up to 0.5.0
 	// leave it out.
-	Vocabulary    *Vocabulary `protobuf:"bytes,487,opt,name=vocabulary,proto3" json:"vocabulary,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Vocabulary *Vocabulary `protobuf:"bytes,487,opt,name=vocabulary,proto3" json:"vocabulary,omitempty"`
+	// The addresses in the node's bindings that other servers have in theirs too.
+	FloatingAddresses []*FloatingAddress `protobuf:"bytes,890,rep,name=floating_addresses,json=floatingAddresses,proto3" json:"floating_addresses,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -1771,6 +1773,77 @@ func (x *StatusResponse) GetVocabulary() *Vocabulary {
 	return nil
 }
 
+func (x *StatusResponse) GetFloatingAddresses() []*FloatingAddress {
+	if x != nil {
+		return x.FloatingAddresses
+	}
+	return nil
+}
+
+// An IP address on which several servers listen, and which moves between their hosts.
+type FloatingAddress struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The IP address.
+	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	// True if the node's host has the address now.
+	Assigned bool `protobuf:"varint,2,opt,name=assigned,proto3" json:"assigned,omitempty"`
+	// All servers that have a binding to the address.
+	Servers       []string `protobuf:"bytes,3,rep,name=servers,proto3" json:"servers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FloatingAddress) Reset() {
+	*x = FloatingAddress{}
+	mi := &file_postroad_node_v1_node_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FloatingAddress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FloatingAddress) ProtoMessage() {}
+
+func (x *FloatingAddress) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_node_v1_node_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FloatingAddress.ProtoReflect.Descriptor instead.
+func (*FloatingAddress) Descriptor() ([]byte, []int) {
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *FloatingAddress) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *FloatingAddress) GetAssigned() bool {
+	if x != nil {
+		return x.Assigned
+	}
+	return false
+}
+
+func (x *FloatingAddress) GetServers() []string {
+	if x != nil {
+		return x.Servers
+	}
+	return nil
+}
+
 // Whether a node takes new mail from clients.
 type Readiness struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1784,7 +1857,7 @@ type Readiness struct {
 
 func (x *Readiness) Reset() {
 	*x = Readiness{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[17]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1796,7 +1869,7 @@ func (x *Readiness) String() string {
 func (*Readiness) ProtoMessage() {}
 
 func (x *Readiness) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[17]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1809,7 +1882,7 @@ func (x *Readiness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Readiness.ProtoReflect.Descriptor instead.
 func (*Readiness) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{17}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Readiness) GetReady() bool {
@@ -1855,7 +1928,7 @@ type WebhookStatus struct {
 
 func (x *WebhookStatus) Reset() {
 	*x = WebhookStatus{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[18]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1867,7 +1940,7 @@ func (x *WebhookStatus) String() string {
 func (*WebhookStatus) ProtoMessage() {}
 
 func (x *WebhookStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[18]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1880,7 +1953,7 @@ func (x *WebhookStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookStatus.ProtoReflect.Descriptor instead.
 func (*WebhookStatus) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{18}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *WebhookStatus) GetName() string {
@@ -1967,7 +2040,7 @@ type Vocabulary struct {
 
 func (x *Vocabulary) Reset() {
 	*x = Vocabulary{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1979,7 +2052,7 @@ func (x *Vocabulary) String() string {
 func (*Vocabulary) ProtoMessage() {}
 
 func (x *Vocabulary) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1992,7 +2065,7 @@ func (x *Vocabulary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vocabulary.ProtoReflect.Descriptor instead.
 func (*Vocabulary) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{19}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Vocabulary) GetLines() []string {
@@ -2024,7 +2097,7 @@ type UnreadableObject struct {
 
 func (x *UnreadableObject) Reset() {
 	*x = UnreadableObject{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2036,7 +2109,7 @@ func (x *UnreadableObject) String() string {
 func (*UnreadableObject) ProtoMessage() {}
 
 func (x *UnreadableObject) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2049,7 +2122,7 @@ func (x *UnreadableObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadableObject.ProtoReflect.Descriptor instead.
 func (*UnreadableObject) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{20}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UnreadableObject) GetKind() string {
@@ -2094,7 +2167,7 @@ type CertificateInUse struct {
 
 func (x *CertificateInUse) Reset() {
 	*x = CertificateInUse{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2106,7 +2179,7 @@ func (x *CertificateInUse) String() string {
 func (*CertificateInUse) ProtoMessage() {}
 
 func (x *CertificateInUse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2119,7 +2192,7 @@ func (x *CertificateInUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateInUse.ProtoReflect.Descriptor instead.
 func (*CertificateInUse) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{21}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CertificateInUse) GetUse() string {
@@ -2180,7 +2253,7 @@ type LostSpool struct {
 
 func (x *LostSpool) Reset() {
 	*x = LostSpool{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2192,7 +2265,7 @@ func (x *LostSpool) String() string {
 func (*LostSpool) ProtoMessage() {}
 
 func (x *LostSpool) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2205,7 +2278,7 @@ func (x *LostSpool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostSpool.ProtoReflect.Descriptor instead.
 func (*LostSpool) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{22}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *LostSpool) GetSpool() []byte {
@@ -2288,7 +2361,7 @@ type SecondCopyStatus struct {
 
 func (x *SecondCopyStatus) Reset() {
 	*x = SecondCopyStatus{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2300,7 +2373,7 @@ func (x *SecondCopyStatus) String() string {
 func (*SecondCopyStatus) ProtoMessage() {}
 
 func (x *SecondCopyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2313,7 +2386,7 @@ func (x *SecondCopyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecondCopyStatus.ProtoReflect.Descriptor instead.
 func (*SecondCopyStatus) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{23}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SecondCopyStatus) GetMode() string {
@@ -2424,7 +2497,7 @@ type Keeper struct {
 
 func (x *Keeper) Reset() {
 	*x = Keeper{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2436,7 +2509,7 @@ func (x *Keeper) String() string {
 func (*Keeper) ProtoMessage() {}
 
 func (x *Keeper) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2449,7 +2522,7 @@ func (x *Keeper) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keeper.ProtoReflect.Descriptor instead.
 func (*Keeper) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{24}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Keeper) GetNode() string {
@@ -2503,7 +2576,7 @@ type Owner struct {
 
 func (x *Owner) Reset() {
 	*x = Owner{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2515,7 +2588,7 @@ func (x *Owner) String() string {
 func (*Owner) ProtoMessage() {}
 
 func (x *Owner) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2528,7 +2601,7 @@ func (x *Owner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Owner.ProtoReflect.Descriptor instead.
 func (*Owner) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{25}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Owner) GetNode() string {
@@ -2597,7 +2670,7 @@ type Taken struct {
 
 func (x *Taken) Reset() {
 	*x = Taken{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2609,7 +2682,7 @@ func (x *Taken) String() string {
 func (*Taken) ProtoMessage() {}
 
 func (x *Taken) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2622,7 +2695,7 @@ func (x *Taken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Taken.ProtoReflect.Descriptor instead.
 func (*Taken) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{26}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Taken) GetSpool() []byte {
@@ -2668,7 +2741,7 @@ type ClosedMailPort struct {
 
 func (x *ClosedMailPort) Reset() {
 	*x = ClosedMailPort{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2680,7 +2753,7 @@ func (x *ClosedMailPort) String() string {
 func (*ClosedMailPort) ProtoMessage() {}
 
 func (x *ClosedMailPort) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2693,7 +2766,7 @@ func (x *ClosedMailPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedMailPort.ProtoReflect.Descriptor instead.
 func (*ClosedMailPort) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{27}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ClosedMailPort) GetNode() string {
@@ -2737,7 +2810,7 @@ type Pressure struct {
 
 func (x *Pressure) Reset() {
 	*x = Pressure{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[28]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2749,7 +2822,7 @@ func (x *Pressure) String() string {
 func (*Pressure) ProtoMessage() {}
 
 func (x *Pressure) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[28]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2762,7 +2835,7 @@ func (x *Pressure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pressure.ProtoReflect.Descriptor instead.
 func (*Pressure) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{28}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Pressure) GetResource() string {
@@ -2813,7 +2886,7 @@ type BootEvent struct {
 
 func (x *BootEvent) Reset() {
 	*x = BootEvent{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[29]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2825,7 +2898,7 @@ func (x *BootEvent) String() string {
 func (*BootEvent) ProtoMessage() {}
 
 func (x *BootEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[29]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2838,7 +2911,7 @@ func (x *BootEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BootEvent.ProtoReflect.Descriptor instead.
 func (*BootEvent) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{29}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *BootEvent) GetName() string {
@@ -2864,7 +2937,7 @@ type NodesRequest struct {
 
 func (x *NodesRequest) Reset() {
 	*x = NodesRequest{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[30]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2876,7 +2949,7 @@ func (x *NodesRequest) String() string {
 func (*NodesRequest) ProtoMessage() {}
 
 func (x *NodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[30]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2889,7 +2962,7 @@ func (x *NodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesRequest.ProtoReflect.Descriptor instead.
 func (*NodesRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{30}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{31}
 }
 
 // NodesResponse is the answer of the call Nodes.
@@ -2900,14 +2973,16 @@ type NodesResponse struct {
 	// The nodes that did not answer, each with the reason.
 	Missing map[string]string `protobuf:"bytes,2,rep,name=missing,proto3" json:"missing,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The members of etcd as the asked node finds them, by name.
-	Etcd          []*v1.Member `protobuf:"bytes,3,rep,name=etcd,proto3" json:"etcd,omitempty"`
+	Etcd []*v1.Member `protobuf:"bytes,3,rep,name=etcd,proto3" json:"etcd,omitempty"`
+	// For each node that the asked node reaches by forwarding, the neighbour that forwards its calls.
+	Via           map[string]string `protobuf:"bytes,4,rep,name=via,proto3" json:"via,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodesResponse) Reset() {
 	*x = NodesResponse{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[31]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2919,7 +2994,7 @@ func (x *NodesResponse) String() string {
 func (*NodesResponse) ProtoMessage() {}
 
 func (x *NodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[31]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2932,7 +3007,7 @@ func (x *NodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesResponse.ProtoReflect.Descriptor instead.
 func (*NodesResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{31}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *NodesResponse) GetNodes() []*StatusResponse {
@@ -2952,6 +3027,13 @@ func (x *NodesResponse) GetMissing() map[string]string {
 func (x *NodesResponse) GetEtcd() []*v1.Member {
 	if x != nil {
 		return x.Etcd
+	}
+	return nil
+}
+
+func (x *NodesResponse) GetVia() map[string]string {
+	if x != nil {
+		return x.Via
 	}
 	return nil
 }
@@ -3097,7 +3179,7 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\rStatusRequest\x12\x1e\n" +
 	"\n" +
 	"vocabulary\x18\x01 \x01(\bR\n" +
-	"vocabulary\"\xb9\v\n" +
+	"vocabulary\"\x8c\f\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04guid\x18\x02 \x01(\tR\x04guid\x12\x14\n" +
@@ -3135,7 +3217,12 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\treadiness\x18\xe0\x03 \x01(\v2\x1b.postroad.node.v1.ReadinessR\treadiness\x12=\n" +
 	"\n" +
 	"vocabulary\x18\xe7\x03 \x01(\v2\x1c.postroad.node.v1.VocabularyR\n" +
-	"vocabulary\"9\n" +
+	"vocabulary\x12Q\n" +
+	"\x12floating_addresses\x18\xfa\x06 \x03(\v2!.postroad.node.v1.FloatingAddressR\x11floatingAddresses\"a\n" +
+	"\x0fFloatingAddress\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1a\n" +
+	"\bassigned\x18\x02 \x01(\bR\bassigned\x12\x18\n" +
+	"\aservers\x18\x03 \x03(\tR\aservers\"9\n" +
 	"\tReadiness\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xcb\x02\n" +
@@ -3229,12 +3316,16 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\tBootEvent\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\bafter_ms\x18\x02 \x01(\x03R\aafterMs\"\x0e\n" +
-	"\fNodesRequest\"\xfe\x01\n" +
+	"\fNodesRequest\"\xf2\x02\n" +
 	"\rNodesResponse\x126\n" +
 	"\x05nodes\x18\x01 \x03(\v2 .postroad.node.v1.StatusResponseR\x05nodes\x12F\n" +
 	"\amissing\x18\x02 \x03(\v2,.postroad.node.v1.NodesResponse.MissingEntryR\amissing\x121\n" +
-	"\x04etcd\x18\x03 \x03(\v2\x1d.postroad.directory.v1.MemberR\x04etcd\x1a:\n" +
+	"\x04etcd\x18\x03 \x03(\v2\x1d.postroad.directory.v1.MemberR\x04etcd\x12:\n" +
+	"\x03via\x18\x04 \x03(\v2(.postroad.node.v1.NodesResponse.ViaEntryR\x03via\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +
+	"\bViaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x012\xbd\x04\n" +
 	"\vNodeService\x12K\n" +
@@ -3259,7 +3350,7 @@ func file_postroad_node_v1_node_proto_rawDescGZIP() []byte {
 	return file_postroad_node_v1_node_proto_rawDescData
 }
 
-var file_postroad_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_postroad_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_postroad_node_v1_node_proto_goTypes = []any{
 	(*Passport)(nil),           // 0: postroad.node.v1.Passport
 	(*RestartRequest)(nil),     // 1: postroad.node.v1.RestartRequest
@@ -3278,82 +3369,86 @@ var file_postroad_node_v1_node_proto_goTypes = []any{
 	(*Certificate)(nil),        // 14: postroad.node.v1.Certificate
 	(*StatusRequest)(nil),      // 15: postroad.node.v1.StatusRequest
 	(*StatusResponse)(nil),     // 16: postroad.node.v1.StatusResponse
-	(*Readiness)(nil),          // 17: postroad.node.v1.Readiness
-	(*WebhookStatus)(nil),      // 18: postroad.node.v1.WebhookStatus
-	(*Vocabulary)(nil),         // 19: postroad.node.v1.Vocabulary
-	(*UnreadableObject)(nil),   // 20: postroad.node.v1.UnreadableObject
-	(*CertificateInUse)(nil),   // 21: postroad.node.v1.CertificateInUse
-	(*LostSpool)(nil),          // 22: postroad.node.v1.LostSpool
-	(*SecondCopyStatus)(nil),   // 23: postroad.node.v1.SecondCopyStatus
-	(*Keeper)(nil),             // 24: postroad.node.v1.Keeper
-	(*Owner)(nil),              // 25: postroad.node.v1.Owner
-	(*Taken)(nil),              // 26: postroad.node.v1.Taken
-	(*ClosedMailPort)(nil),     // 27: postroad.node.v1.ClosedMailPort
-	(*Pressure)(nil),           // 28: postroad.node.v1.Pressure
-	(*BootEvent)(nil),          // 29: postroad.node.v1.BootEvent
-	(*NodesRequest)(nil),       // 30: postroad.node.v1.NodesRequest
-	(*NodesResponse)(nil),      // 31: postroad.node.v1.NodesResponse
-	nil,                        // 32: postroad.node.v1.TakeOverResponse.TakenOverEntry
-	nil,                        // 33: postroad.node.v1.TakeOverResponse.MissingEntry
-	nil,                        // 34: postroad.node.v1.TakeOverResponse.EarlierEntry
-	nil,                        // 35: postroad.node.v1.LedgerResponse.MissingEntry
-	nil,                        // 36: postroad.node.v1.ObjectsResponse.MissingEntry
-	nil,                        // 37: postroad.node.v1.LostSpool.TakenOverEntry
-	nil,                        // 38: postroad.node.v1.NodesResponse.MissingEntry
-	(*v1.Renewal)(nil),         // 39: postroad.directory.v1.Renewal
-	(*v1.Member)(nil),          // 40: postroad.directory.v1.Member
+	(*FloatingAddress)(nil),    // 17: postroad.node.v1.FloatingAddress
+	(*Readiness)(nil),          // 18: postroad.node.v1.Readiness
+	(*WebhookStatus)(nil),      // 19: postroad.node.v1.WebhookStatus
+	(*Vocabulary)(nil),         // 20: postroad.node.v1.Vocabulary
+	(*UnreadableObject)(nil),   // 21: postroad.node.v1.UnreadableObject
+	(*CertificateInUse)(nil),   // 22: postroad.node.v1.CertificateInUse
+	(*LostSpool)(nil),          // 23: postroad.node.v1.LostSpool
+	(*SecondCopyStatus)(nil),   // 24: postroad.node.v1.SecondCopyStatus
+	(*Keeper)(nil),             // 25: postroad.node.v1.Keeper
+	(*Owner)(nil),              // 26: postroad.node.v1.Owner
+	(*Taken)(nil),              // 27: postroad.node.v1.Taken
+	(*ClosedMailPort)(nil),     // 28: postroad.node.v1.ClosedMailPort
+	(*Pressure)(nil),           // 29: postroad.node.v1.Pressure
+	(*BootEvent)(nil),          // 30: postroad.node.v1.BootEvent
+	(*NodesRequest)(nil),       // 31: postroad.node.v1.NodesRequest
+	(*NodesResponse)(nil),      // 32: postroad.node.v1.NodesResponse
+	nil,                        // 33: postroad.node.v1.TakeOverResponse.TakenOverEntry
+	nil,                        // 34: postroad.node.v1.TakeOverResponse.MissingEntry
+	nil,                        // 35: postroad.node.v1.TakeOverResponse.EarlierEntry
+	nil,                        // 36: postroad.node.v1.LedgerResponse.MissingEntry
+	nil,                        // 37: postroad.node.v1.ObjectsResponse.MissingEntry
+	nil,                        // 38: postroad.node.v1.LostSpool.TakenOverEntry
+	nil,                        // 39: postroad.node.v1.NodesResponse.MissingEntry
+	nil,                        // 40: postroad.node.v1.NodesResponse.ViaEntry
+	(*v1.Renewal)(nil),         // 41: postroad.directory.v1.Renewal
+	(*v1.Member)(nil),          // 42: postroad.directory.v1.Member
 }
 var file_postroad_node_v1_node_proto_depIdxs = []int32{
-	32, // 0: postroad.node.v1.TakeOverResponse.taken_over:type_name -> postroad.node.v1.TakeOverResponse.TakenOverEntry
-	33, // 1: postroad.node.v1.TakeOverResponse.missing:type_name -> postroad.node.v1.TakeOverResponse.MissingEntry
-	34, // 2: postroad.node.v1.TakeOverResponse.earlier:type_name -> postroad.node.v1.TakeOverResponse.EarlierEntry
+	33, // 0: postroad.node.v1.TakeOverResponse.taken_over:type_name -> postroad.node.v1.TakeOverResponse.TakenOverEntry
+	34, // 1: postroad.node.v1.TakeOverResponse.missing:type_name -> postroad.node.v1.TakeOverResponse.MissingEntry
+	35, // 2: postroad.node.v1.TakeOverResponse.earlier:type_name -> postroad.node.v1.TakeOverResponse.EarlierEntry
 	9,  // 3: postroad.node.v1.LedgerResponse.nodes:type_name -> postroad.node.v1.NodeLedger
-	35, // 4: postroad.node.v1.LedgerResponse.missing:type_name -> postroad.node.v1.LedgerResponse.MissingEntry
+	36, // 4: postroad.node.v1.LedgerResponse.missing:type_name -> postroad.node.v1.LedgerResponse.MissingEntry
 	10, // 5: postroad.node.v1.NodeLedger.lines:type_name -> postroad.node.v1.LedgerLine
 	10, // 6: postroad.node.v1.NodeLedger.queued:type_name -> postroad.node.v1.LedgerLine
 	10, // 7: postroad.node.v1.NodeLedger.held:type_name -> postroad.node.v1.LedgerLine
-	22, // 8: postroad.node.v1.NodeLedger.lost_spools:type_name -> postroad.node.v1.LostSpool
+	23, // 8: postroad.node.v1.NodeLedger.lost_spools:type_name -> postroad.node.v1.LostSpool
 	13, // 9: postroad.node.v1.ObjectsResponse.objects:type_name -> postroad.node.v1.ObjectStatus
-	36, // 10: postroad.node.v1.ObjectsResponse.missing:type_name -> postroad.node.v1.ObjectsResponse.MissingEntry
+	37, // 10: postroad.node.v1.ObjectsResponse.missing:type_name -> postroad.node.v1.ObjectsResponse.MissingEntry
 	14, // 11: postroad.node.v1.ObjectStatus.certificates:type_name -> postroad.node.v1.Certificate
-	29, // 12: postroad.node.v1.StatusResponse.boot:type_name -> postroad.node.v1.BootEvent
-	28, // 13: postroad.node.v1.StatusResponse.pressure:type_name -> postroad.node.v1.Pressure
-	27, // 14: postroad.node.v1.StatusResponse.closed_mail_ports:type_name -> postroad.node.v1.ClosedMailPort
-	23, // 15: postroad.node.v1.StatusResponse.second_copy:type_name -> postroad.node.v1.SecondCopyStatus
-	22, // 16: postroad.node.v1.StatusResponse.lost_spools:type_name -> postroad.node.v1.LostSpool
-	21, // 17: postroad.node.v1.StatusResponse.certificates:type_name -> postroad.node.v1.CertificateInUse
-	39, // 18: postroad.node.v1.StatusResponse.renewal:type_name -> postroad.directory.v1.Renewal
-	18, // 19: postroad.node.v1.StatusResponse.webhooks:type_name -> postroad.node.v1.WebhookStatus
-	21, // 20: postroad.node.v1.StatusResponse.public_certificates:type_name -> postroad.node.v1.CertificateInUse
-	17, // 21: postroad.node.v1.StatusResponse.readiness:type_name -> postroad.node.v1.Readiness
-	19, // 22: postroad.node.v1.StatusResponse.vocabulary:type_name -> postroad.node.v1.Vocabulary
-	20, // 23: postroad.node.v1.Vocabulary.unreadable:type_name -> postroad.node.v1.UnreadableObject
-	37, // 24: postroad.node.v1.LostSpool.taken_over:type_name -> postroad.node.v1.LostSpool.TakenOverEntry
-	24, // 25: postroad.node.v1.SecondCopyStatus.keepers:type_name -> postroad.node.v1.Keeper
-	25, // 26: postroad.node.v1.SecondCopyStatus.owners:type_name -> postroad.node.v1.Owner
-	26, // 27: postroad.node.v1.Owner.taken:type_name -> postroad.node.v1.Taken
-	16, // 28: postroad.node.v1.NodesResponse.nodes:type_name -> postroad.node.v1.StatusResponse
-	38, // 29: postroad.node.v1.NodesResponse.missing:type_name -> postroad.node.v1.NodesResponse.MissingEntry
-	40, // 30: postroad.node.v1.NodesResponse.etcd:type_name -> postroad.directory.v1.Member
-	15, // 31: postroad.node.v1.NodeService.Status:input_type -> postroad.node.v1.StatusRequest
-	30, // 32: postroad.node.v1.NodeService.Nodes:input_type -> postroad.node.v1.NodesRequest
-	11, // 33: postroad.node.v1.NodeService.Objects:input_type -> postroad.node.v1.ObjectsRequest
-	7,  // 34: postroad.node.v1.NodeService.Ledger:input_type -> postroad.node.v1.LedgerRequest
-	5,  // 35: postroad.node.v1.NodeService.AcceptLoss:input_type -> postroad.node.v1.AcceptLossRequest
-	3,  // 36: postroad.node.v1.NodeService.TakeOver:input_type -> postroad.node.v1.TakeOverRequest
-	1,  // 37: postroad.node.v1.NodeService.Restart:input_type -> postroad.node.v1.RestartRequest
-	16, // 38: postroad.node.v1.NodeService.Status:output_type -> postroad.node.v1.StatusResponse
-	31, // 39: postroad.node.v1.NodeService.Nodes:output_type -> postroad.node.v1.NodesResponse
-	12, // 40: postroad.node.v1.NodeService.Objects:output_type -> postroad.node.v1.ObjectsResponse
-	8,  // 41: postroad.node.v1.NodeService.Ledger:output_type -> postroad.node.v1.LedgerResponse
-	6,  // 42: postroad.node.v1.NodeService.AcceptLoss:output_type -> postroad.node.v1.AcceptLossResponse
-	4,  // 43: postroad.node.v1.NodeService.TakeOver:output_type -> postroad.node.v1.TakeOverResponse
-	2,  // 44: postroad.node.v1.NodeService.Restart:output_type -> postroad.node.v1.RestartResponse
-	38, // [38:45] is the sub-list for method output_type
-	31, // [31:38] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	30, // 12: postroad.node.v1.StatusResponse.boot:type_name -> postroad.node.v1.BootEvent
+	29, // 13: postroad.node.v1.StatusResponse.pressure:type_name -> postroad.node.v1.Pressure
+	28, // 14: postroad.node.v1.StatusResponse.closed_mail_ports:type_name -> postroad.node.v1.ClosedMailPort
+	24, // 15: postroad.node.v1.StatusResponse.second_copy:type_name -> postroad.node.v1.SecondCopyStatus
+	23, // 16: postroad.node.v1.StatusResponse.lost_spools:type_name -> postroad.node.v1.LostSpool
+	22, // 17: postroad.node.v1.StatusResponse.certificates:type_name -> postroad.node.v1.CertificateInUse
+	41, // 18: postroad.node.v1.StatusResponse.renewal:type_name -> postroad.directory.v1.Renewal
+	19, // 19: postroad.node.v1.StatusResponse.webhooks:type_name -> postroad.node.v1.WebhookStatus
+	22, // 20: postroad.node.v1.StatusResponse.public_certificates:type_name -> postroad.node.v1.CertificateInUse
+	18, // 21: postroad.node.v1.StatusResponse.readiness:type_name -> postroad.node.v1.Readiness
+	20, // 22: postroad.node.v1.StatusResponse.vocabulary:type_name -> postroad.node.v1.Vocabulary
+	17, // 23: postroad.node.v1.StatusResponse.floating_addresses:type_name -> postroad.node.v1.FloatingAddress
+	21, // 24: postroad.node.v1.Vocabulary.unreadable:type_name -> postroad.node.v1.UnreadableObject
+	38, // 25: postroad.node.v1.LostSpool.taken_over:type_name -> postroad.node.v1.LostSpool.TakenOverEntry
+	25, // 26: postroad.node.v1.SecondCopyStatus.keepers:type_name -> postroad.node.v1.Keeper
+	26, // 27: postroad.node.v1.SecondCopyStatus.owners:type_name -> postroad.node.v1.Owner
+	27, // 28: postroad.node.v1.Owner.taken:type_name -> postroad.node.v1.Taken
+	16, // 29: postroad.node.v1.NodesResponse.nodes:type_name -> postroad.node.v1.StatusResponse
+	39, // 30: postroad.node.v1.NodesResponse.missing:type_name -> postroad.node.v1.NodesResponse.MissingEntry
+	42, // 31: postroad.node.v1.NodesResponse.etcd:type_name -> postroad.directory.v1.Member
+	40, // 32: postroad.node.v1.NodesResponse.via:type_name -> postroad.node.v1.NodesResponse.ViaEntry
+	15, // 33: postroad.node.v1.NodeService.Status:input_type -> postroad.node.v1.StatusRequest
+	31, // 34: postroad.node.v1.NodeService.Nodes:input_type -> postroad.node.v1.NodesRequest
+	11, // 35: postroad.node.v1.NodeService.Objects:input_type -> postroad.node.v1.ObjectsRequest
+	7,  // 36: postroad.node.v1.NodeService.Ledger:input_type -> postroad.node.v1.LedgerRequest
+	5,  // 37: postroad.node.v1.NodeService.AcceptLoss:input_type -> postroad.node.v1.AcceptLossRequest
+	3,  // 38: postroad.node.v1.NodeService.TakeOver:input_type -> postroad.node.v1.TakeOverRequest
+	1,  // 39: postroad.node.v1.NodeService.Restart:input_type -> postroad.node.v1.RestartRequest
+	16, // 40: postroad.node.v1.NodeService.Status:output_type -> postroad.node.v1.StatusResponse
+	32, // 41: postroad.node.v1.NodeService.Nodes:output_type -> postroad.node.v1.NodesResponse
+	12, // 42: postroad.node.v1.NodeService.Objects:output_type -> postroad.node.v1.ObjectsResponse
+	8,  // 43: postroad.node.v1.NodeService.Ledger:output_type -> postroad.node.v1.LedgerResponse
+	6,  // 44: postroad.node.v1.NodeService.AcceptLoss:output_type -> postroad.node.v1.AcceptLossResponse
+	4,  // 45: postroad.node.v1.NodeService.TakeOver:output_type -> postroad.node.v1.TakeOverResponse
+	2,  // 46: postroad.node.v1.NodeService.Restart:output_type -> postroad.node.v1.RestartResponse
+	40, // [40:47] is the sub-list for method output_type
+	33, // [33:40] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_postroad_node_v1_node_proto_init() }
@@ -3367,7 +3462,7 @@ func file_postroad_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_node_v1_node_proto_rawDesc), len(file_postroad_node_v1_node_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   39,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -3084,9 +3084,12 @@ type TrafficResponse struct {
 	// The number of messages that wait for each connector.
 	Queued map[string]int64 `protobuf:"bytes,5,rep,name=queued,proto3" json:"queued,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The servers with which the node has a connection for link state now.
-	Hears         []string `protobuf:"bytes,6,rep,name=hears,proto3" json:"hears,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Hears []string `protobuf:"bytes,6,rep,name=hears,proto3" json:"hears,omitempty"`
+	// For each neighbour without such a connection, the number of queued messages that it last reported.
+	// Versions up to 0.7.0 leave it out.
+	QueuedAtLostNeighbours map[string]int64 `protobuf:"bytes,7,rep,name=queued_at_lost_neighbours,json=queuedAtLostNeighbours,proto3" json:"queued_at_lost_neighbours,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *TrafficResponse) Reset() {
@@ -3157,6 +3160,13 @@ func (x *TrafficResponse) GetQueued() map[string]int64 {
 func (x *TrafficResponse) GetHears() []string {
 	if x != nil {
 		return x.Hears
+	}
+	return nil
+}
+
+func (x *TrafficResponse) GetQueuedAtLostNeighbours() map[string]int64 {
+	if x != nil {
+		return x.QueuedAtLostNeighbours
 	}
 	return nil
 }
@@ -4501,15 +4511,19 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\ainbound\x18\x02 \x01(\bR\ainbound\x12\x1a\n" +
 	"\boutbound\x18\x03 \x01(\bR\boutbound\"\x10\n" +
-	"\x0eTrafficRequest\"\xad\x02\n" +
+	"\x0eTrafficRequest\"\xf6\x03\n" +
 	"\x0fTrafficResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\"\n" +
 	"\rsince_unix_ms\x18\x03 \x01(\x03R\vsinceUnixMs\x120\n" +
 	"\x05flows\x18\x04 \x03(\v2\x1a.postroad.topology.v1.FlowR\x05flows\x12I\n" +
 	"\x06queued\x18\x05 \x03(\v21.postroad.topology.v1.TrafficResponse.QueuedEntryR\x06queued\x12\x14\n" +
-	"\x05hears\x18\x06 \x03(\tR\x05hears\x1a9\n" +
+	"\x05hears\x18\x06 \x03(\tR\x05hears\x12|\n" +
+	"\x19queued_at_lost_neighbours\x18\a \x03(\v2A.postroad.topology.v1.TrafficResponse.QueuedAtLostNeighboursEntryR\x16queuedAtLostNeighbours\x1a9\n" +
 	"\vQueuedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1aI\n" +
+	"\x1bQueuedAtLostNeighboursEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xee\x01\n" +
 	"\x04Flow\x12\x1c\n" +
@@ -4618,7 +4632,7 @@ func file_postroad_topology_v1_topology_proto_rawDescGZIP() []byte {
 	return file_postroad_topology_v1_topology_proto_rawDescData
 }
 
-var file_postroad_topology_v1_topology_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_postroad_topology_v1_topology_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_postroad_topology_v1_topology_proto_goTypes = []any{
 	(*ShowRequest)(nil),         // 0: postroad.topology.v1.ShowRequest
 	(*ShowResponse)(nil),        // 1: postroad.topology.v1.ShowResponse
@@ -4668,9 +4682,10 @@ var file_postroad_topology_v1_topology_proto_goTypes = []any{
 	nil,                         // 45: postroad.topology.v1.ShowResponse.MissingEntry
 	nil,                         // 46: postroad.topology.v1.WhatIfResponse.MissingEntry
 	nil,                         // 47: postroad.topology.v1.TrafficResponse.QueuedEntry
-	(v1.Degradation)(0),         // 48: postroad.linkstate.v1.Degradation
-	(*v11.Object)(nil),          // 49: postroad.directory.v1.Object
-	(*v1.Record)(nil),           // 50: postroad.linkstate.v1.Record
+	nil,                         // 48: postroad.topology.v1.TrafficResponse.QueuedAtLostNeighboursEntry
+	(v1.Degradation)(0),         // 49: postroad.linkstate.v1.Degradation
+	(*v11.Object)(nil),          // 50: postroad.directory.v1.Object
+	(*v1.Record)(nil),           // 51: postroad.linkstate.v1.Record
 }
 var file_postroad_topology_v1_topology_proto_depIdxs = []int32{
 	2,  // 0: postroad.topology.v1.ShowResponse.groups:type_name -> postroad.topology.v1.Group
@@ -4678,7 +4693,7 @@ var file_postroad_topology_v1_topology_proto_depIdxs = []int32{
 	45, // 2: postroad.topology.v1.ShowResponse.missing:type_name -> postroad.topology.v1.ShowResponse.MissingEntry
 	3,  // 3: postroad.topology.v1.Group.servers:type_name -> postroad.topology.v1.Server
 	5,  // 4: postroad.topology.v1.Connector.bridgeheads:type_name -> postroad.topology.v1.Bridgehead
-	48, // 5: postroad.topology.v1.Bridgehead.degraded:type_name -> postroad.linkstate.v1.Degradation
+	49, // 5: postroad.topology.v1.Bridgehead.degraded:type_name -> postroad.linkstate.v1.Degradation
 	9,  // 6: postroad.topology.v1.ExplainResponse.routes:type_name -> postroad.topology.v1.Route
 	10, // 7: postroad.topology.v1.ExplainResponse.journals:type_name -> postroad.topology.v1.RuleEffect
 	11, // 8: postroad.topology.v1.ExplainResponse.rewritings:type_name -> postroad.topology.v1.Rewriting
@@ -4691,7 +4706,7 @@ var file_postroad_topology_v1_topology_proto_depIdxs = []int32{
 	16, // 15: postroad.topology.v1.HistoryResponse.changes:type_name -> postroad.topology.v1.TableChange
 	18, // 16: postroad.topology.v1.WhatIfRequest.costs:type_name -> postroad.topology.v1.NewCost
 	19, // 17: postroad.topology.v1.WhatIfRequest.drains:type_name -> postroad.topology.v1.NewDrain
-	49, // 18: postroad.topology.v1.WhatIfRequest.objects:type_name -> postroad.directory.v1.Object
+	50, // 18: postroad.topology.v1.WhatIfRequest.objects:type_name -> postroad.directory.v1.Object
 	27, // 19: postroad.topology.v1.WhatIfResponse.ways:type_name -> postroad.topology.v1.WayChange
 	29, // 20: postroad.topology.v1.WhatIfResponse.spaces:type_name -> postroad.topology.v1.SpaceChange
 	30, // 21: postroad.topology.v1.WhatIfResponse.cut_off:type_name -> postroad.topology.v1.CutOff
@@ -4708,34 +4723,35 @@ var file_postroad_topology_v1_topology_proto_depIdxs = []int32{
 	28, // 32: postroad.topology.v1.SpaceChange.after:type_name -> postroad.topology.v1.Exit
 	33, // 33: postroad.topology.v1.TrafficResponse.flows:type_name -> postroad.topology.v1.Flow
 	47, // 34: postroad.topology.v1.TrafficResponse.queued:type_name -> postroad.topology.v1.TrafficResponse.QueuedEntry
-	20, // 35: postroad.topology.v1.DrainResponse.effects:type_name -> postroad.topology.v1.WhatIfResponse
-	37, // 36: postroad.topology.v1.LoadFile.series:type_name -> postroad.topology.v1.LoadSeries
-	38, // 37: postroad.topology.v1.LoadSeries.hours:type_name -> postroad.topology.v1.LoadHour
-	16, // 38: postroad.topology.v1.HistoryStep.change:type_name -> postroad.topology.v1.TableChange
-	49, // 39: postroad.topology.v1.HistoryStep.objects:type_name -> postroad.directory.v1.Object
-	50, // 40: postroad.topology.v1.HistoryStep.records:type_name -> postroad.linkstate.v1.Record
-	42, // 41: postroad.topology.v1.ResolveResponse.hosts:type_name -> postroad.topology.v1.ResolvedHost
-	44, // 42: postroad.topology.v1.ResolveResponse.questions:type_name -> postroad.topology.v1.DNSQuestion
-	43, // 43: postroad.topology.v1.ResolvedHost.proofs:type_name -> postroad.topology.v1.HostProof
-	0,  // 44: postroad.topology.v1.TopologyService.Show:input_type -> postroad.topology.v1.ShowRequest
-	6,  // 45: postroad.topology.v1.TopologyService.Explain:input_type -> postroad.topology.v1.ExplainRequest
-	40, // 46: postroad.topology.v1.TopologyService.Resolve:input_type -> postroad.topology.v1.ResolveRequest
-	14, // 47: postroad.topology.v1.TopologyService.History:input_type -> postroad.topology.v1.HistoryRequest
-	17, // 48: postroad.topology.v1.TopologyService.WhatIf:input_type -> postroad.topology.v1.WhatIfRequest
-	31, // 49: postroad.topology.v1.TopologyService.Traffic:input_type -> postroad.topology.v1.TrafficRequest
-	34, // 50: postroad.topology.v1.TopologyService.Drain:input_type -> postroad.topology.v1.DrainRequest
-	1,  // 51: postroad.topology.v1.TopologyService.Show:output_type -> postroad.topology.v1.ShowResponse
-	7,  // 52: postroad.topology.v1.TopologyService.Explain:output_type -> postroad.topology.v1.ExplainResponse
-	41, // 53: postroad.topology.v1.TopologyService.Resolve:output_type -> postroad.topology.v1.ResolveResponse
-	15, // 54: postroad.topology.v1.TopologyService.History:output_type -> postroad.topology.v1.HistoryResponse
-	20, // 55: postroad.topology.v1.TopologyService.WhatIf:output_type -> postroad.topology.v1.WhatIfResponse
-	32, // 56: postroad.topology.v1.TopologyService.Traffic:output_type -> postroad.topology.v1.TrafficResponse
-	35, // 57: postroad.topology.v1.TopologyService.Drain:output_type -> postroad.topology.v1.DrainResponse
-	51, // [51:58] is the sub-list for method output_type
-	44, // [44:51] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	48, // 35: postroad.topology.v1.TrafficResponse.queued_at_lost_neighbours:type_name -> postroad.topology.v1.TrafficResponse.QueuedAtLostNeighboursEntry
+	20, // 36: postroad.topology.v1.DrainResponse.effects:type_name -> postroad.topology.v1.WhatIfResponse
+	37, // 37: postroad.topology.v1.LoadFile.series:type_name -> postroad.topology.v1.LoadSeries
+	38, // 38: postroad.topology.v1.LoadSeries.hours:type_name -> postroad.topology.v1.LoadHour
+	16, // 39: postroad.topology.v1.HistoryStep.change:type_name -> postroad.topology.v1.TableChange
+	50, // 40: postroad.topology.v1.HistoryStep.objects:type_name -> postroad.directory.v1.Object
+	51, // 41: postroad.topology.v1.HistoryStep.records:type_name -> postroad.linkstate.v1.Record
+	42, // 42: postroad.topology.v1.ResolveResponse.hosts:type_name -> postroad.topology.v1.ResolvedHost
+	44, // 43: postroad.topology.v1.ResolveResponse.questions:type_name -> postroad.topology.v1.DNSQuestion
+	43, // 44: postroad.topology.v1.ResolvedHost.proofs:type_name -> postroad.topology.v1.HostProof
+	0,  // 45: postroad.topology.v1.TopologyService.Show:input_type -> postroad.topology.v1.ShowRequest
+	6,  // 46: postroad.topology.v1.TopologyService.Explain:input_type -> postroad.topology.v1.ExplainRequest
+	40, // 47: postroad.topology.v1.TopologyService.Resolve:input_type -> postroad.topology.v1.ResolveRequest
+	14, // 48: postroad.topology.v1.TopologyService.History:input_type -> postroad.topology.v1.HistoryRequest
+	17, // 49: postroad.topology.v1.TopologyService.WhatIf:input_type -> postroad.topology.v1.WhatIfRequest
+	31, // 50: postroad.topology.v1.TopologyService.Traffic:input_type -> postroad.topology.v1.TrafficRequest
+	34, // 51: postroad.topology.v1.TopologyService.Drain:input_type -> postroad.topology.v1.DrainRequest
+	1,  // 52: postroad.topology.v1.TopologyService.Show:output_type -> postroad.topology.v1.ShowResponse
+	7,  // 53: postroad.topology.v1.TopologyService.Explain:output_type -> postroad.topology.v1.ExplainResponse
+	41, // 54: postroad.topology.v1.TopologyService.Resolve:output_type -> postroad.topology.v1.ResolveResponse
+	15, // 55: postroad.topology.v1.TopologyService.History:output_type -> postroad.topology.v1.HistoryResponse
+	20, // 56: postroad.topology.v1.TopologyService.WhatIf:output_type -> postroad.topology.v1.WhatIfResponse
+	32, // 57: postroad.topology.v1.TopologyService.Traffic:output_type -> postroad.topology.v1.TrafficResponse
+	35, // 58: postroad.topology.v1.TopologyService.Drain:output_type -> postroad.topology.v1.DrainResponse
+	52, // [52:59] is the sub-list for method output_type
+	45, // [45:52] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_postroad_topology_v1_topology_proto_init() }
@@ -4754,7 +4770,7 @@ func file_postroad_topology_v1_topology_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_topology_v1_topology_proto_rawDesc), len(file_postroad_topology_v1_topology_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   48,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

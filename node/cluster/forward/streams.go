@@ -1,0 +1,110 @@
+package forward
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"time"
+
+	"github.com/postroad/postroad/internal/tcpline"
+	forwardv1 "github.com/postroad/postroad/proto/postroad/forward/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+const (
+	// StreamCost estimates the memory of a busy stream in octets: two buffers, two TLS connections and their goroutines.
+	StreamCost = 192 << 10
+	bufferSize = 16 << 10
+	// issuerStreamLife is more than a join or a renewal may take.
+	issuerStreamLife = 2 * time.Minute
+)
+
+var errBusy = errors.New("the node is forwarding too many connections; try again later")
+
+func (f *Forwarder) addStream(h *hop, r request) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.streams) >= f.cfg.MaxStreams || f.byOrigin[r.origin] >= r.share(f.cfg.MaxStreams) {
+		return errBusy
+	}
+	f.streams[h] = r
+	f.byOrigin[r.origin]++
+	return nil
+}
+
+func (f *Forwarder) removeStream(h *hop) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	origin := f.streams[h].origin
+	delete(f.streams, h)
+	f.byOrigin[origin]--
+	if f.byOrigin[origin] == 0 {
+		delete(f.byOrigin, origin)
+	}
+}
+
+// reviewStreams ends the streams that a new configuration would refuse. mu is held.
+func (f *Forwarder) reviewStreams(conf *directory.Configuration) {
+	for h, r := range f.streams {
+		if r.conf == conf {
+			continue
+		}
+		r.conf = conf
+		f.streams[h] = r
+		if _, err := decide(r); err != nil {
+			h.cut()
+		}
+	}
+}
+
+// serve carries an admitted stream until it ends.
+func (f *Forwarder) serve(h *hop, r request, to target, onward *forwardv1.Open) {
+	defer f.removeStream(h)
+	if to.service == callback {
+		_ = writeMessage(h, &forwardv1.Reply{}) // awaitCallback drops a broken connection.
+		f.keepCallback(r.sender.name, h)
+		return
+	}
+	defer h.cut()
+	if to.service == issuer {
+		defer time.AfterFunc(issuerStreamLife, h.cut).Stop()
+	}
+	if _, issuing := f.cfg.Identity.Issuer(); to.service == issuer && issuing == r.self && f.cfg.ServeIssuer != nil {
+		if writeMessage(h, &forwardv1.Reply{}) == nil {
+			f.cfg.ServeIssuer(h)
+		}
+		return
+	}
+	next, err := f.dialOnward(h.open, to, onward)
+	if err != nil {
+		refuse(h, err)
+		return
+	}
+	context.AfterFunc(h.open, func() { _ = next.Close() })
+	flow, _ := tcpline.FlowOf(next)
+	if writeMessage(h, &forwardv1.Reply{RoundTripUs: uint32(flow.Smoothed.Microseconds())}) == nil {
+		go func() { pump(next, h); h.cut() }()
+		pump(h, next)
+	}
+}
+
+func (f *Forwarder) dialOnward(ctx context.Context, to target, onward *forwardv1.Open) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	switch {
+	case to.service == issuer:
+		return f.throughNeighbour(ctx, onward)
+	case to.service == admin && to.name == f.cfg.Self:
+		f.mu.Lock()
+		address := f.ownAdmin
+		f.mu.Unlock()
+		return f.cfg.Dial(ctx, address)
+	}
+	return f.dial(ctx, to, onward)
+}
+
+// pump hides the connections' own methods for copying, which would bring larger buffers.
+func pump(to io.Writer, from io.Reader) {
+	_, _ = io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, make([]byte, bufferSize))
+}

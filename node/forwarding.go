@@ -1,0 +1,42 @@
+package node
+
+import (
+	"strings"
+	"syscall"
+
+	"github.com/postroad/postroad/node/cluster/forward"
+	"github.com/postroad/postroad/node/observe/pressure"
+	"github.com/postroad/postroad/store/catalog"
+)
+
+// startForwarder runs before the client of etcd, which may need a neighbour for its first connection.
+func (n *Node) startForwarder(p *parts, c *catalog.Catalog) {
+	n.forwarder = forward.New(forward.Config{
+		Self: n.cfg.Name, Identity: n.identity, Connections: n.connections, Configuration: c.Config, Members: n.forwardedMembers,
+		Dial: n.hosts.Dial, Lines: &n.hosts.Lines, MaxStreams: maxForwardedStreams(), Logger: n.log.Named("forwarding"),
+	})
+	p.run("forwarding", n.forwarder.Run)
+}
+
+// forwardedMembers leaves out an etcd that does not use the organisation's certificates, because a firewall may be its only protection.
+func (n *Node) forwardedMembers() (addresses []string) {
+	for _, url := range n.cfg.etcdEndpoints() {
+		if address, secure := strings.CutPrefix(url, "https://"); secure && n.etcdClient == nil {
+			addresses = append(addresses, strings.TrimSuffix(address, "/"))
+		}
+	}
+	return addresses
+}
+
+// maxForwardedStreams gives forwarding at most an eighth of the memory and a sixteenth of the file descriptors.
+func maxForwardedStreams() int {
+	most := uint64(4096)
+	if memory := pressure.MemoryLimit(); memory > 0 {
+		most = min(most, uint64(memory)/8/forward.StreamCost)
+	}
+	var files syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
+		most = min(most, files.Cur/16/2)
+	}
+	return int(most)
+}
