@@ -104,7 +104,7 @@ var rules = []rule{
 
 	{pkg: "node/notice", imports: []string{"node/admin/doctor", "node/post", "node/notice/", "proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/notice/troubles", imports: []string{"node/admin/doctor", "proto/"}, not: impure},
-	{pkg: "node/notice/channel", imports: []string{"node/post", "node/mail", "proto/", "store/directory", "internal/syntax"}},
+	{pkg: "node/notice/channel", imports: []string{"node/mail/oneshot", "node/post", "node/mail", "proto/", "store/directory", "internal/syntax"}},
 	{pkg: "node/post", imports: []string{"internal/envproxy", "store/textfile"}},
 
 	// border checks, filters and signs mail.
@@ -156,6 +156,7 @@ var rules = []rule{
 	{pkg: "node/mail/draft", imports: []string{"node/mail/header"}},
 	{pkg: "node/mail/header", imports: []string{"filter", "node/mail"}, not: impure},
 	{pkg: "node/mail/journey", imports: []string{"node/mail", "proto/"}, not: impure},
+	{pkg: "node/mail/oneshot", imports: []string{"node/mail"}},
 	{pkg: "node/mail/preview", imports: []string{"node/mail", "node/mail/header", "proto/"}},
 	{pkg: "node/mail/provider", imports: []string{"node/mail"}, not: impure},
 	{pkg: "node/mail/cure", imports: []string{"internal/container", "node/mail/provider"}, not: impure},
@@ -169,7 +170,7 @@ var rules = []rule{
 	{pkg: "node/admin", imports: []string{"node/admin/bounces", "internal/container", "internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/authority/grants", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/observe/livelog", "node/mail", "node/mail/journey", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "store/directory/vocabulary", "internal/syntax"}},
 	{pkg: "node/admin/bounces", imports: []string{"node/cluster/topo", "node/mail", "node/route", "proto/", "store/directory", "internal/syntax"}},
 	{pkg: "node/admin/client", imports: []string{"node/authority/trust", "node/admin/verify", "proto/", "store/directory", "store/directory/vocabulary", "store/directory/document", "store/directory/layout", "internal/syntax"}},
-	{pkg: "node/admin/console", imports: []string{"internal/container", "internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/authority/grants", "node/authority/judge", "node/authority/trust", "node/mail", "node/mail/journey", "node/mail/codes", "node/observe/track", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
+	{pkg: "node/admin/console", imports: []string{"node/mail/rewrite", "internal/container", "internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/authority/grants", "node/authority/judge", "node/authority/trust", "node/mail", "node/mail/journey", "node/mail/codes", "node/observe/track", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
 	{pkg: "node/admin/doctor", imports: []string{"internal/container", "linkstate", "node/mail/cure", "node/admin/verify", "node/mail", "proto/", "store/directory", "store/directory/vocabulary", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/examine", imports: []string{"internal/container", "filter", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 	{pkg: "node/admin/takeaway", imports: []string{"node/categorize", "node/cluster/topo", "node/mail", "node/route", "proto/", "store/directory", "internal/syntax"}, not: impure},
@@ -187,7 +188,7 @@ var rules = []rule{
 	// store keeps mail and the configuration.
 	{pkg: "store/catalog", imports: []string{"proto/", "store/directory", "store/safefile"}},
 	{pkg: "store/counts", imports: []string{"store/safefile"}},
-	{pkg: "store/directory", imports: []string{"filter", "node/mail", "node/mail/provider", "node/mail/access", "node/mail/rewrite", "node/mail/srs", "proto/", "store/people", "store/textfile", "internal/syntax"}, not: []string{"net/http", "context", "log/slog", "go.uber.org/zap"}},
+	{pkg: "store/directory", imports: []string{"node/mail/header", "filter", "node/mail", "node/mail/provider", "node/mail/access", "node/mail/rewrite", "node/mail/srs", "proto/", "store/people", "store/textfile", "internal/syntax"}, not: []string{"net/http", "context", "log/slog", "go.uber.org/zap"}},
 	{pkg: "store/directory/document", imports: []string{"proto/", "store/directory", "store/textfile", "internal/syntax"}},
 	{pkg: "store/directory/layout", imports: []string{"node/mail", "proto/", "store/directory"}, not: []string{"os", "context", "go.uber.org/zap"}},
 	{pkg: "store/directory/vocabulary", imports: []string{"filter", "proto/", "store/directory"}, not: impure},

@@ -15,7 +15,8 @@ import (
 // why the connection has not taken the transaction.
 func Send(t *mail.Transaction, serve func(mail.Feed) error) ([]mail.Outcome, error) {
 	f := &feed{next: t, done: make(chan []mail.Outcome, 1)}
-	if err := serve(f); len(f.done) == 0 {
+	err := serve(f)
+	if len(f.done) == 0 {
 		return nil, cmp.Or(err, errors.New("the connection ended before the message was sent"))
 	}
 	return <-f.done, nil
