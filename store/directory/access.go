@@ -27,7 +27,7 @@ func AccessWarnings(stored []*Object, changes []Change) []Problem {
 			relevant = append(relevant, ch)
 		}
 	}
-	return append(listenerWarnings(stored, relevant), Summarize(sortProblems(emptied))...)
+	return slices.Concat(listenerWarnings(stored, relevant), Summarize(sortProblems(emptied)), sendAsWarnings(stored, changes))
 }
 
 // accessChange is a warning without its servers, so that a virtual server of a routing group gets it once.

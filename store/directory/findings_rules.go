@@ -127,6 +127,9 @@ func (c *Configuration) overriddenRewrites(now time.Time) (found []Finding) {
 		return nil // The rules need not be compiled.
 	}
 	for _, r := range c.Rewrites() {
+		if r.Name == rewrite.SenderRule && !r.Over(now) {
+			found = append(found, c.cancelledExemptions(r)...)
+		}
 		if r.Match == nil || r.Over(now) || r.OnlySender().IsZero() {
 			continue
 		}
@@ -152,9 +155,9 @@ func overriddenBy(policy *rewrite.Policy, r *rewrite.Rule) []Finding {
 	mayBeForUsers := slices.ContainsFunc(r.Match.Comparisons(), func(is filter.Compare) bool {
 		return is.Field == filter.Account || is.Field == filter.Submitter
 	})
-	if policy.Permits(sender) || policy.KeepsUsers && mayBeForUsers {
+	if policy.Permits(sender) || policy.KeepsForUsers(sender) && mayBeForUsers {
 		return nil
 	}
 	return ruleFinding(r.Name, r.Servers, "addresses", text,
-		fmt.Sprintf("If the provider accepts that sender, run `%s`. Otherwise delete the rule.", PatchCommand(connector, "senderPolicy.allow+="+sender.String())))
+		fmt.Sprintf("If the provider accepts that sender, run `%s`. Otherwise delete the rule.", allowCommand(connector.Name, sender.String())))
 }

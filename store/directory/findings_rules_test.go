@@ -2,6 +2,7 @@ package directory_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/postroad/postroad/store/directory"
@@ -21,6 +22,8 @@ func TestRulesThatCannotTakeEffect(t *testing.T) {
 		"recipient that is not served":    {redirect("recipient = @other.example", "partner"), "serves none"},
 		"two connectors at once":          {senderRuleYAML("r", "connector = shop and connector = partner", billing), "(connector = shop or connector = partner)"},
 		"sender outside the policy":       {senderRuleYAML("r", "connector = internet and client = 10.2.0.9", billing), "senderPolicy.allow+=" + billing},
+		"cancelled exemption":             {senderRuleYAML("one-sender", "connector != shop and sender != @example.com", billing), "allow+=@example.com"},
+		"cancelled fields":                {strings.Replace(senderRuleYAML("one-sender", "connector = internet", billing), "action", "fields: [From], action", 1), "allow+="},
 		"two replacements":                {senderRuleYAML("one-sender", "connector = internet", "news@example.com"), "Remove senderPolicy.replaceWith"},
 
 		"listed sender":            {redirect("sender = news@shop.example and size > 1M", "shop"), ""},
@@ -35,6 +38,8 @@ func TestRulesThatCannotTakeEffect(t *testing.T) {
 		"scanned mail":             {redirect("client = 127.0.0.1 and client = 10.2.0.9", "internet"), ""},
 		"permitted sender":         {senderRuleYAML("r", "connector = internet", "news@example.com"), ""},
 		"authenticated client":     {senderRuleYAML("r", "connector = internet and account = billing", billing), ""},
+		"inherited exemption":      {senderRuleYAML("one-sender", "connector = internet and sender != @example.com", "devices@example.com"), ""},
+		"allowed exemption":        {senderRuleYAML("one-sender", "connector != shop and sender != news@example.com", billing), ""},
 		"same replacement":         {senderRuleYAML("one-sender", "connector = internet", "devices@example.com"), ""},
 	} {
 		t.Run(name, func(t *testing.T) { wantFinding(t, connectors+c.objects, directory.CodeRuleAddress, c.want) })

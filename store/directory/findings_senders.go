@@ -89,9 +89,10 @@ func (c *Configuration) domainThroughMailbox(s SMTPConnector, now time.Time) Fin
 	switch {
 	case !known:
 	case sender == sample:
-		return missingPolicy(fmt.Sprintf("The connector sends every sender in %s unchanged, but %s", entries[i], limit), mailbox)
+		listed := slices.DeleteFunc(slices.Clone(s.Spec.GetSenders()), func(entry string) bool { return !strings.Contains(entry, "@") })
+		return unknownSendAs(s, fmt.Sprintf("The connector sends every sender in %s unchanged, but %s", entries[i], limit), allowCommand(s.Name, listed...))
 	case !inTenant:
-		return missingPolicy(fmt.Sprintf("A rule sends the mail of %s as %s, but %s", entries[i], sender, limit), mailbox)
+		return unknownSendAs(s, fmt.Sprintf("A rule sends the mail of %s as %s, but %s", entries[i], sender, limit), replaceCommand(s.Name, sender))
 	}
 	return Finding{}
 }
@@ -113,6 +114,19 @@ func (c *Configuration) policyBeyondAccount(s SMTPConnector) Finding {
 		}
 	}
 	return Finding{}
+}
+
+// unknownSendAs has no patch, because the senders may work. keep is the command that records this.
+func unknownSendAs(s SMTPConnector, text, keep string) Finding {
+	if ProviderOf(s.Spec).InsideOnly {
+		return missingPolicy(text, loginMailbox(s))
+	}
+	return Finding{Text: text, Cure: fmt.Sprintf("If the provider accepts this mail, keep its senders with `%s`. "+
+		"Only if it refuses the mail, replace them with `%s`.", keep, replaceCommand(s.Name, loginMailbox(s)))}
+}
+
+func replaceCommand(connector string, with mail.Address) string {
+	return PatchCommand(Key{KindSMTPConnector, connector}, "senderPolicy.replaceWith="+with.String())
 }
 
 func missingPolicy(text string, replacement mail.Address) Finding {

@@ -47,17 +47,18 @@ func TestSendersThatAProviderCannotUse(t *testing.T) {
 	backup := func(fields string) string { return connectorYAML("backup", "*;10", fields) }
 	shop := connectorYAML("shop", "*", viaShop+forShop)
 	for name, c := range map[string]struct{ objects, want string }{
-		"backup":                      {relay + backup(viaSES), fixBackup},
-		"backup without a preset":     {relay + backup("smartHosts: ['smtp-relay.gmail.com:587']"), fixBackup},
-		"backup by IP address":        {relay + backup(viaTenant), fixBackup},
-		"backup with its own mailbox": {relay + backup(viaShop), "replaceWith=devices@shop.example"},
-		"backup of a policy":          {connectorYAML("internet", "*", viaMailbox+policy) + backup(viaSES), fixBackup},
-		"backup of another rule":      {plain + senderRuleYAML("r", "connector = internet", devices) + backup(viaSES), fixBackup},
-		"rule for bounces only":       {relay + backup(viaSES) + senderRuleYAML("r", "connector = backup and submitter = system", devices), fixBackup},
-		"arrival rule for a network":  {relay + backup(viaSES) + senderRuleYAML("r", "client = 10.2.0.0/16", devices), fixBackup},
-		"second tenant":               {relay + shop, fixShop},
-		"sender of the first tenant":  {plain + shop + senderRuleYAML("r", "connector ~ *", devices), fixShop},
-		"HVE with further senders":    {connectorYAML("hve", "example.com", viaHVE+", senderPolicy: {allow: ['@example.com']}"), "permits @example.com"},
+		"backup":                       {relay + backup(viaSES), fixBackup},
+		"backup without a preset":      {relay + backup("smartHosts: ['smtp-relay.gmail.com:587']"), fixBackup},
+		"backup by IP address":         {relay + backup(viaTenant), fixBackup},
+		"backup with its own mailbox":  {relay + backup(viaShop), "replaceWith=devices@shop.example"},
+		"backup of a policy":           {connectorYAML("internet", "*", viaMailbox+policy) + backup(viaSES), fixBackup},
+		"backup of another rule":       {plain + senderRuleYAML("r", "connector = internet", devices) + backup(viaSES), fixBackup},
+		"rule for bounces only":        {relay + backup(viaSES) + senderRuleYAML("r", "connector = backup and submitter = system", devices), fixBackup},
+		"arrival rule for a network":   {relay + backup(viaSES) + senderRuleYAML("r", "client = 10.2.0.0/16", devices), fixBackup},
+		"second tenant":                {relay + shop, fixShop},
+		"tenant that may have Send As": {relay + shop, "keep its senders with `postroadctl patch SMTPConnector shop senderPolicy.allow+=@shop.example`"},
+		"sender of the first tenant":   {plain + shop + senderRuleYAML("r", "connector ~ *", devices), fixShop},
+		"HVE with further senders":     {connectorYAML("hve", "example.com", viaHVE+", senderPolicy: {allow: ['@example.com']}"), "permits @example.com"},
 
 		"relay":                       {relay, ""},
 		"rule with exceptions":        {plain + senderRuleYAML("one-sender", "connector = internet and sender != @example.com", devices), ""},
@@ -77,8 +78,32 @@ func TestSendersThatAProviderCannotUse(t *testing.T) {
 		"Send As for one address":     {relay + connectorYAML("shop", "*", viaShop+", senders: [billing@shop.example]"), ""},
 		"second tenant with a rule":   {relay + shop + senderRuleYAML("r", "connector = shop", "info@shop.example"), ""},
 		"second tenant with a policy": {relay + connectorYAML("shop", "*", viaShop+forShop+", senderPolicy: {}"), ""},
+		"tenant with Send As":         {relay + connectorYAML("shop", "*", viaShop+forShop+", senderPolicy: {allow: ['@shop.example']}"), ""},
 		"HVE with its own account":    {relay + connectorYAML("hve", "example.com", viaHVE+", senderPolicy: {}"), ""},
 	} {
 		t.Run(name, func(t *testing.T) { wantFinding(t, c.objects, directory.CodeProviderSenders, c.want) })
+	}
+}
+
+func TestAChangeToAMailboxNamesTheSendersThatNeedSendAs(t *testing.T) {
+	const allow, exempt = ", senderPolicy: {allow: ['@shop.example']}", " and sender != @shop.example"
+	for name, c := range map[string]struct {
+		before, after, match string
+		warns                bool
+	}{
+		"allowed domain":    {viaSES + allow, viaShop + allow, "", true},
+		"exempt domain":     {viaSES, viaShop, exempt, true},
+		"no exemption":      {viaSES, viaShop, "", false},
+		"only the mailbox":  {viaSES, viaShop, " and sender != devices@shop.example", false},
+		"same provider":     {viaShop, viaShop + allow, exempt, false},
+		"to a whole domain": {viaShop + allow, viaSES + allow, exempt, false},
+	} {
+		site := strings.TrimSuffix(firstSite, "---\n") + senderRuleYAML("one-sender", "connector = internet"+c.match, "devices@shop.example")
+		before := decodeAll(t, site+connectorYAML("internet", "*", c.before))
+		after := decodeAll(t, site+connectorYAML("internet", "*", c.after))
+		review := fmt.Sprint(directory.NewWarnings(before, changesBetween(before, after)))
+		if lasting := fmt.Sprint(directory.Warnings(after)); strings.Contains(review, "Send As") != c.warns || strings.Contains(lasting, "Send As") {
+			t.Errorf("%s: the review says %s, and the findings are %s", name, review, lasting)
+		}
 	}
 }

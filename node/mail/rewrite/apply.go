@@ -42,6 +42,7 @@ func (s Set) Apply(stage Stage, m Message) Result {
 	w.fillsSender = m.fillsSender(stage)
 	w.policy = s.PolicyOf(m.Connector)
 	w.signed = w.policy != nil && isSigned(m.Header)
+	w.outsideBase = w.policy != nil && w.policy.base != nil && w.record.excludedFrom(w.policy.base)
 	for _, rule := range s {
 		unplaced := len(rule.Servers) > 0 && slices.Contains(m.Unknown, filter.Node)
 		if rule.Stage != stage || w.skips(rule) {
@@ -119,6 +120,7 @@ type work struct {
 	fillsSender bool    // see empty_sender.go
 	policy      *Policy // of the connector, or nil
 	signed      bool    // it is set only with a policy
+	outsideBase bool    // the policy's sender rule does not match the message
 
 	rule    *Rule // that is being applied
 	authors bool  // it may change who the message is from
@@ -230,7 +232,7 @@ func (w *work) author(f header.RawField, name string, m header.Mailbox, sender m
 		old = sender
 	}
 	if m.Address = w.address(name, old); m.Address == old {
-		if !w.repairsAuthor() {
+		if !w.repairsAuthor(name) {
 			return f, false
 		}
 		w.Steps = append(w.Steps, Step{Rule: w.rule.Name, Field: name, Edit: replace.String()})

@@ -3,6 +3,7 @@ package rewrite
 import (
 	"slices"
 
+	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -30,26 +31,57 @@ func (w *work) keeps(field string, old, to mail.Address) bool {
 	switch {
 	case p == nil:
 		return w.yields(w.rule) && to == w.rule.OnlySender() && among(DefaultFields(), field)
+	case w.baseExempts(field):
+		return true
 	case old.IsZero():
 		return false
-	case p.Permits(old), w.exemptsUser():
+	case p.Permits(old), w.isUser() && p.KeepsForUsers(old):
 		return true
 	case !p.KeepsSigned || !w.signed:
 		return false
 	}
-	inDomain := func(a mail.Address) bool { return mail.DomainKey(a.Domain) == mail.DomainKey(p.ReplaceWith.Domain) }
 	unchecked := field != Sender && !p.VerifiesFrom
-	return inDomain(old) || unchecked && inDomain(w.record.Sender)
+	return p.inDomain(old) || unchecked && p.inDomain(w.record.Sender)
 }
 
-func (w *work) exemptsUser() bool {
-	return w.policy.KeepsUsers && w.record.Envelope.Submitter() == "user"
+// KeepsForUsers reports whether an authenticated client keeps an address that the policy does not list.
+func (p *Policy) KeepsForUsers(a mail.Address) bool {
+	return p.KeepsUsers || p.keepsUsersInDomain && p.inDomain(a)
 }
+
+func (p *Policy) inDomain(a mail.Address) bool {
+	return mail.DomainKey(a.Domain) == mail.DomainKey(p.ReplaceWith.Domain)
+}
+
+// baseExempts reports whether the sender rule, from which the policy has taken over, would have left a field unchanged.
+func (w *work) baseExempts(field string) bool {
+	base := w.policy.base
+	switch {
+	case base == nil:
+		return false
+	case base.Over(w.record.Now):
+		return !w.policy.ownAddress
+	}
+	return w.outsideBase || !base.replaces(field)
+}
+
+// excludedFrom reports whether a rule is known not to apply to the message.
+func (r *record) excludedFrom(rule *Rule) bool {
+	verdict, _ := r.judge(rule)
+	return verdict == filter.No || !slices.Contains(r.Unknown, filter.Node) && !rule.On(r.Server)
+}
+
+func (w *work) isUser() bool { return w.record.Envelope.Submitter() == "user" }
+
+func (w *work) exemptsUser() bool { return w.policy.KeepsUsers && w.isUser() }
 
 // repairsAuthor reports whether a broken or missing From is written again although its address stays. A provider could read
 // another address in it than the policy has judged.
-func (w *work) repairsAuthor() bool {
-	return w.rule.Policy != nil && w.authors && !w.signed && !w.exemptsUser()
+func (w *work) repairsAuthor(field string) bool {
+	if w.rule.Policy == nil || w.baseExempts(field) {
+		return false
+	}
+	return w.authors && !w.signed && !w.exemptsUser()
 }
 
 // permittedAuthor returns the address in From if the policy permits it, and if the client is trusted to use it.

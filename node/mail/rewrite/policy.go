@@ -29,6 +29,13 @@ type Policy struct {
 	KeepsUsers, KeepsSigned bool
 	// VerifiesFrom says that the From address of such signed mail must be in that domain too.
 	VerifiesFrom bool
+
+	// keepsUsersInDomain exempts only those addresses of authenticated clients that are in the domain of ReplaceWith.
+	keepsUsersInDomain bool
+	// base is the sender rule, if it names the connector. The policy leaves unchanged whatever that rule exempts.
+	base *Rule
+	// ownAddress says that the policy spells out ReplaceWith, and so outlasts base.
+	ownAddress bool
 }
 
 // Connector has the facts from which a sender policy takes its defaults.
@@ -53,10 +60,9 @@ func (s Set) CompilePolicy(spec *directoryv1.ConnectorSenderPolicy, c Connector)
 	}
 	if i := slices.IndexFunc(s, (*Rule).isSenderRule); i >= 0 {
 		base := s[i]
-		p.ReportsTo = cmp.Or(p.ReportsTo, base.ReportsTo)
-		if base.names(c.Name) {
+		p.inherit(base, c)
+		if p.base != nil {
 			fallback = base.OnlySender()
-			p.KeepsUsers = base.Match.Judge(submittedBy("user")) == filter.No
 			r.keepInReplyTo = base.keepInReplyTo
 		} else if !c.Reserved {
 			fallback = cmp.Or(fallback, base.OnlySender())
@@ -68,6 +74,33 @@ func (s Set) CompilePolicy(spec *directoryv1.ConnectorSenderPolicy, c Connector)
 	r.ReportsTo = p.ReportsTo
 	r.table = table{entries: []entry{{to: p.ReplaceWith}}, first: map[string]int{"": 0}}
 	return r, nil
+}
+
+// inherit takes the exemptions and the bounce address from the sender rule.
+func (p *Policy) inherit(base *Rule, c Connector) {
+	sparesUsers := base.Match.Judge(submittedBy("user")) == filter.No
+	if base.names(c.Name) {
+		p.base = base
+		p.KeepsUsers = sparesUsers
+	} else if !sparesUsers {
+		// These clients have never needed a valid sender, so a backup cannot expect one.
+		p.keepsUsersInDomain = p.KeepsUsers
+		p.KeepsUsers = false
+	}
+	// A bounce quotes the message, so it must not go to another tenant.
+	if p.base != nil || !c.Reserved {
+		p.ReportsTo = cmp.Or(p.ReportsTo, base.ReportsTo)
+	}
+}
+
+// Overrides reports whether r is the sender rule and applies on the policy's connector, but its exemptions do not.
+func (p *Policy) Overrides(r *Rule) bool {
+	return r.Name == SenderRule && r != p.base && r.Covers(p.Connector)
+}
+
+// Covers reports whether the rule can apply when mail departs over a connector.
+func (r *Rule) Covers(connector string) bool {
+	return r.Stage == Departure && r.Match.Judge(leavingBy(connector)) != filter.No
 }
 
 func readPolicy(spec *directoryv1.ConnectorSenderPolicy, c Connector) (_ *Policy, bad faults) {
@@ -83,6 +116,7 @@ func readPolicy(spec *directoryv1.ConnectorSenderPolicy, c Connector) (_ *Policy
 	}
 	p := &Policy{Connector: c.Name, KeepsUsers: c.AcceptsDomain, KeepsSigned: c.AcceptsDomain, VerifiesFrom: c.VerifiesFrom}
 	p.ReplaceWith = optional("replaceWith", spec.GetReplaceWith())
+	p.ownAddress = !p.ReplaceWith.IsZero()
 	p.ReportsTo = optional("reportsTo", spec.GetReportsTo())
 	for _, text := range spec.GetAllow() {
 		key, err := addressKey(text)
@@ -140,10 +174,20 @@ func (p *Policy) String() string {
 	if p.KeepsUsers {
 		text += "; authenticated clients are exempt"
 	}
+	if p.keepsUsersInDomain {
+		text += "; authenticated clients keep senders in @" + p.ReplaceWith.Domain
+	}
 	if p.KeepsSigned {
 		text += "; signed mail from @" + p.ReplaceWith.Domain + " is exempt"
 	}
+	if p.base != nil && p.base.hasExemptions(p.Connector) {
+		text += "; the exemptions of the rule " + SenderRule + " apply"
+	}
 	return text
+}
+
+func (r *Rule) hasExemptions(connector string) bool {
+	return r.Match.Judge(leavingBy(connector)) != filter.Yes || !r.replaces("From") || len(r.Servers) > 0 || !r.Until.IsZero()
 }
 
 // Title is how a sentence refers to the rule with a name.
@@ -160,7 +204,7 @@ func (r *Rule) isSenderRule() bool {
 
 // names reports whether the rule's condition singles out a connector.
 func (r *Rule) names(connector string) bool {
-	return r.Match.Judge(leavingBy(connector)) != filter.No && r.Match.Judge(leavingBy("")) == filter.No
+	return r.Covers(connector) && !r.Covers("")
 }
 
 // leavingBy is a message of which only the connector is known.

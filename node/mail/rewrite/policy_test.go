@@ -2,6 +2,7 @@ package rewrite_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/postroad/postroad/node/mail/rewrite"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -46,6 +47,7 @@ func TestASenderPolicy(t *testing.T) {
 		"another entry of the rule":      {edited, "", "root@db.local", own, "dba@example.test", own, billing},
 		"a backup":                       {ses, "", billing, own, devices, replaced + toOwn, devices},
 		"a user at a backup":             {ses, "user", billing, own, billing, own, ""},
+		"a device account at a backup":   {ses, "user", php, other, devices, replaced + toOther, devices},
 		"a bounce":                       {ses, "system", "", replaced, devices, replaced, devices},
 		"signed mail":                    {ses, "", billing, signature + own, billing, signature + own, ""},
 		"signed, and From is verified":   {ses, "", billing, signature + other, billing, signature + replaced + toOther, devices},
@@ -64,7 +66,7 @@ func TestASenderPolicy(t *testing.T) {
 		if res.Sender.String() != c.sender || text(res.Header) != c.want || res.Mailbox.String() != c.mailbox {
 			t.Errorf("%s: got <%s>, %q and the mailbox <%s>", name, res.Sender, text(res.Header), res.Mailbox)
 		}
-		if res.HeaderChanged() != (c.head != c.want) || res.ReportsTo.IsZero() != (c.from == c.sender) {
+		if res.HeaderChanged() != (c.head != c.want) || res.ReportsTo.IsZero() != (c.from == c.sender || m.Connector == "shop") {
 			t.Errorf("%s: bounces go to <%s> after the steps %v", name, res.ReportsTo, res.Steps)
 		}
 		m.Connector = "partner"
@@ -88,6 +90,51 @@ func TestFaultsOfASenderPolicy(t *testing.T) {
 	} {
 		if rule, bad := rewrite.Set(nil).CompilePolicy(spec, rewrite.Connector{Mailbox: "a@example.test"}); rule != nil || len(bad) != 1 {
 			t.Errorf("%v has the faults %v", spec, bad)
+		}
+	}
+}
+
+func TestAPolicyKeepsTheEditsOfTheSenderRule(t *testing.T) {
+	const own, devices = "app@apps.test", "devices@example.test"
+	const all = `match: "connector = internet" `
+	for name, c := range map[string]struct {
+		rule, connector, replaceWith, sender, author string
+	}{
+		"exempt sender":        {`match: "connector = internet and sender != @apps.test" `, "internet", devices, own, own},
+		"other sender":         {`match: "connector = internet and sender != @other.test" `, "internet", "", devices, devices},
+		"exempt client":        {`match: "connector = internet and client = 203.0.113.9" `, "internet", "", own, own},
+		"only the envelope":    {all + `fields: "sender" `, "internet", "", devices, own},
+		"another server":       {all + `servers: "elsewhere" `, "internet", "", own, own},
+		"expired":              {all, "internet", "", own, own},
+		"expired, own address": {all, "internet", devices, devices, devices},
+		"backup":               {`match: "connector = internet and sender != @apps.test" `, "ses", "", devices, devices},
+		"backup, users spared": {`match: "connector = internet and submitter != user" `, "ses", "", own, own},
+	} {
+		m := message(t, own, "From: <"+own+">\n", "pat@partner.test")
+		m.Connector = c.connector
+		m.Envelope.Account = "app"
+		m.Now = time.Unix(1e9, 0)
+		base, bad := compile(t, rewrite.SenderRule, c.rule+oneAddress)
+		if c.rule == all {
+			base.Until = m.Now
+		}
+		spec := &directoryv1.ConnectorSenderPolicy{ReplaceWith: c.replaceWith}
+		policy, worse := rewrite.Set{base}.CompilePolicy(spec, rewrite.Connector{Name: c.connector, AcceptsDomain: true})
+		if bad != nil || policy == nil {
+			t.Fatal(name, bad, worse)
+		}
+		res := rewrite.Set{base, policy}.Apply(rewrite.Departure, m)
+		if res.Sender.String() != c.sender || text(res.Header[:1]) != "From: <"+c.author+">\n" {
+			t.Errorf("%s: got <%s> and %q", name, res.Sender, text(res.Header))
+		}
+	}
+}
+
+func TestAReservedConnectorInheritsReportsToOnlyIfTheRuleNamesIt(t *testing.T) {
+	for name, want := range map[string]string{"internet": "desk@example.test", "shop": ""} {
+		set := withPolicy(t, "", rewrite.Connector{Name: name, Mailbox: "a@shop.test", Reserved: true})
+		if got := set.PolicyOf(name).ReportsTo.String(); got != want {
+			t.Errorf("%s: bounces go to <%s>, want <%s>", name, got, want)
 		}
 	}
 }

@@ -8759,9 +8759,9 @@ func (x *SMTPConnector) GetSenderPolicy() *ConnectorSenderPolicy {
 
 // The sender addresses that the connector may use, and the address that replaces all others. Write {}
 // for the defaults. The envelope sender, From and Sender are judged separately, after the rewrite
-// rules, and a replaced From is kept in Reply-To. On this connector, the policy takes over from the rule
-// one-sender. If the provider accepts a whole domain, authenticated clients keep their sender, and so
-// does signed mail from the domain of replaceWith. Mail from untrusted clients is not changed.
+// rules, and a replaced From is kept in Reply-To. The policy takes over from the rule one-sender, and keeps its
+// exemptions if the rule names this connector. If the provider accepts a whole domain, signed mail keeps a sender in the domain of
+// replaceWith. Authenticated clients then keep theirs, but only in that domain if one-sender rewrites their mail. Mail from untrusted clients is not changed.
 type ConnectorSenderPolicy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The senders that are not replaced. An entry is an address, "@example.com" for a domain, or
@@ -8775,7 +8775,7 @@ type ConnectorSenderPolicy struct {
 	ReplaceWith string `protobuf:"bytes,2,opt,name=replace_with,json=replaceWith,proto3" json:"replace_with,omitempty"`
 	// The address that gets Postroad's bounces and delay notices for mail whose envelope sender is
 	// replaced.
-	// Default: reportsTo of the rule one-sender, or else replaceWith. Example: helpdesk@example.test.
+	// Default: reportsTo of the rule one-sender, or replaceWith for a connector with senders that the rule does not name. Example: helpdesk@example.test.
 	ReportsTo     string `protobuf:"bytes,3,opt,name=reports_to,json=reportsTo,proto3" json:"reports_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
