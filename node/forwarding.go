@@ -1,6 +1,9 @@
 package node
 
 import (
+	"context"
+	"crypto/tls"
+	"net"
 	"strings"
 	"syscall"
 
@@ -12,16 +15,21 @@ import (
 // startForwarder runs before the client of etcd, which may need a neighbour for its first connection.
 func (n *Node) startForwarder(p *parts, c *catalog.Catalog) {
 	n.forwarder = forward.New(forward.Config{
-		Self: n.cfg.Name, Identity: n.identity, Connections: n.connections, Configuration: c.Config, Members: n.forwardedMembers,
+		Self: n.cfg.Name, Identity: n.identity, Connections: n.connections, Configuration: c.Config, Members: n.cfg.forwardedMembers,
 		Dial: n.hosts.Dial, Lines: &n.hosts.Lines, MaxStreams: maxForwardedStreams(), Logger: n.log.Named("forwarding"),
+		// The boot sets n.issuer later, but before any port opens.
+		Admit:       func(s tls.ConnectionState, proof []byte) (string, error) { return n.issuer.AdmitApplicant(s, proof) },
+		ServeIssuer: func(conn net.Conn) { n.issuer.ServeForwarded(conn) },
+		Seeds:       func() []forward.Neighbour { return savedNeighbours(n.cfg.Data) },
 	})
 	p.run("forwarding", n.forwarder.Run)
+	p.run("list of neighbours", func(ctx context.Context) error { return n.followNeighbours(ctx, c) })
 }
 
 // forwardedMembers leaves out an etcd that does not use the organisation's certificates, because a firewall may be its only protection.
-func (n *Node) forwardedMembers() (addresses []string) {
-	for _, url := range n.cfg.etcdEndpoints() {
-		if address, secure := strings.CutPrefix(url, "https://"); secure && n.etcdClient == nil {
+func (c Config) forwardedMembers() (addresses []string) {
+	for _, url := range c.etcdEndpoints() {
+		if address, secure := strings.CutPrefix(url, "https://"); secure && c.Etcd.TLS == nil {
 			addresses = append(addresses, strings.TrimSuffix(address, "/"))
 		}
 	}

@@ -2,9 +2,17 @@ package node
 
 import (
 	"context"
+	"crypto/tls"
+	"net"
+	"time"
 
 	"github.com/postroad/postroad/node/authority/issuer"
+	"github.com/postroad/postroad/node/cluster/forward"
+	"github.com/postroad/postroad/node/cluster/transport"
+	forwardv1 "github.com/postroad/postroad/proto/postroad/forward/v1"
+	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
 	"github.com/postroad/postroad/store/catalog"
+	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/etcd"
 )
 
@@ -14,6 +22,9 @@ func (n *Node) startRenewal(p *parts, d *etcd.Directory, c *catalog.Catalog) {
 	log := n.log.Named("issuer")
 	n.issuer = issuer.New(issuer.Config{
 		Data: n.cfg.Data, Identity: n.identity, Configuration: c.Config, Endpoints: d.Endpoints, ForeignEtcd: n.etcdClient != nil, Logger: log,
+		Neighbours: func(server string) []*issuerv1.Neighbour {
+			return encodeNeighbours(activeForwarders(c.Config(), server))
+		},
 		Members: func(ctx context.Context) (members []issuer.Member, err error) {
 			seats, err := d.Seats(ctx)
 			for _, s := range seats {
@@ -22,7 +33,33 @@ func (n *Node) startRenewal(p *parts, d *etcd.Directory, c *catalog.Catalog) {
 			return members, err
 		},
 	})
-	n.renewer = &issuer.Renewer{Identity: n.identity, Configuration: c.Config, Etcd: n.cfg.etcdEndpoints(), Local: n.issuer, Dial: n.hosts.Dial, Logger: log}
+	n.renewer = &issuer.Renewer{
+		Identity: n.identity, Configuration: c.Config, Etcd: n.cfg.etcdEndpoints(), Local: n.issuer, Logger: log,
+		Dial: n.forwarder.DialIssuer, Forward: ForwardToIssuer(n.hosts.Dial),
+		Neighbours: func() []*issuerv1.Neighbour { return encodeNeighbours(n.renewalNeighbours(c.Config())) },
+	}
 	p.run("issuer", n.issuer.Run)
 	p.run("renewal", n.renewer.Run)
+}
+
+// renewalNeighbours ignores the setting once the certificate has expired, because the node can no longer learn that
+// forwarding was switched on. Each neighbour enforces the setting itself.
+func (n *Node) renewalNeighbours(conf *directory.Configuration) []forward.Neighbour {
+	if _, configured := conf.Server(n.cfg.Name); !configured {
+		return savedNeighbours(n.cfg.Data)
+	}
+	if time.Now().After(n.identity.NotAfter()) {
+		return forward.Forwarders(conf, n.cfg.Name)
+	}
+	return activeForwarders(conf, n.cfg.Name)
+}
+
+// ForwardToIssuer lets a join or a renewal go through a neighbour. It needs no running node.
+func ForwardToIssuer(dial transport.DialFunc) issuer.Forward {
+	return func(ctx context.Context, via *issuerv1.Neighbour, config *tls.Config, prove issuer.Prove) (net.Conn, error) {
+		return forward.Enter(ctx, dial, decodeNeighbour(via), config, func(s tls.ConnectionState) (*forwardv1.Open, error) {
+			proof, err := prove(s)
+			return &forwardv1.Open{Service: forwardv1.Service_SERVICE_ISSUER, TokenProof: proof}, err
+		})
+	}
 }

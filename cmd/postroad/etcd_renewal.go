@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,9 +10,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/postroad/postroad/node"
 	"github.com/postroad/postroad/node/authority/issuer"
 	"github.com/postroad/postroad/node/authority/member"
 	"github.com/postroad/postroad/node/authority/trust"
+	"github.com/postroad/postroad/node/cluster/transport"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -22,6 +27,20 @@ type memberRenewal struct {
 }
 
 func (m *memberRenewal) Know(c *directory.Configuration) { m.known.Store(c) }
+
+// ownNode returns the node on the member's host, which forwards its renewals. A member that has lost its data
+// assumes the default ports.
+func (m *memberRenewal) ownNode(host string) []*issuerv1.Neighbour {
+	conf, name := m.known.Load(), m.Identity.Name.Name
+	s, exists := conf.Server(name)
+	switch {
+	case len(conf.Servers()) == 0:
+		s.Spec = &directoryv1.Server{Fqdn: host}
+	case !exists || !conf.Forwards():
+		return nil
+	}
+	return []*issuerv1.Neighbour{{Name: name, GossipAddress: directory.GossipAddress(s.Spec), SmtpAddress: directory.SMTPAddress(s.Spec)}}
+}
 
 // renewMember keeps the member's certificate fresh until stop is called.
 func renewMember(ctx context.Context, c *member.Config, id *trust.Identity) (stop func()) {
@@ -35,6 +54,9 @@ func renewMember(ctx context.Context, c *member.Config, id *trust.Identity) (sto
 	m := &memberRenewal{}
 	m.Know(new(directory.Configuration))
 	m.Renewer = issuer.Renewer{Identity: id, Configuration: m.known.Load, Etcd: hosts, Logger: c.Logger.Named("issuer")}
+	host, _, _ := net.SplitHostPort(c.ClientAddress)
+	m.Forward = node.ForwardToIssuer(transport.Dial)
+	m.Neighbours = func() []*issuerv1.Neighbour { return m.ownNode(host) }
 	c.Renewal = m
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup

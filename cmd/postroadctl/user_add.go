@@ -22,6 +22,7 @@ import (
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/authority/trust"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	trustv1 "github.com/postroad/postroad/proto/postroad/trust/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/safefile"
@@ -220,9 +221,7 @@ func trustedRoots(ca *trust.Authority, dir string, listed *trustv1.ListResponse)
 	return trust.EncodeCertificates(slices.DeleteFunc(trust.ParseCertificates(text), untrusted)...), err
 }
 
-// findEndpoints chooses the nodes for the context, unless --endpoints has named them. Nodes that
-// answer come first. A node in the perimeter is left out: it knows less, and should never hold an
-// administrator's signature.
+// findEndpoints chooses the nodes for the context, unless --endpoints has named them.
 func (h *handover) findEndpoints(ctx context.Context, silent map[string]string) error {
 	if len(h.endpoints) > 0 {
 		return withCode(contexts.CheckEndpoints(h.endpoints), exitUsage)
@@ -231,22 +230,36 @@ func (h *handover) findEndpoints(ctx context.Context, silent map[string]string) 
 	if err != nil {
 		return err
 	}
-	var later []string
-	for _, o := range servers.GetObjects() {
-		switch s := o.GetServer(); {
-		case s.GetPerimeter() || s.GetHashedRecipients():
-		case silent[o.GetMetadata().GetName()] != "":
-			later = append(later, directory.AdminAddress(s))
-		default:
-			h.endpoints = append(h.endpoints, directory.AdminAddress(s))
-		}
+	ctx, cancel := h.c.within(ctx, h.c.timeout)
+	defer cancel()
+	asked, err := nodev1.NewNodeServiceClient(h.c.conn).Status(ctx, &nodev1.StatusRequest{})
+	if err != nil {
+		return err
 	}
-	h.endpoints = append(h.endpoints, later...)
+	h.endpoints = defaultEndpoints(servers.GetObjects(), asked.GetName(), silent)
 	if len(h.endpoints) == 0 {
 		return errors.New("all servers are in the perimeter; name the nodes that the user connects to with --endpoints")
 	}
-	h.endpoints = h.endpoints[:min(len(h.endpoints), maxEndpoints)]
 	return nil
+}
+
+// defaultEndpoints begins with the asked node, because firewalls may block the others, and ends with the nodes that
+// do not answer. A node in the perimeter is left out: it knows less, and should never hold an administrator's signature.
+func defaultEndpoints(servers []*directory.Object, asked string, silent map[string]string) []string {
+	var first, next, last []string
+	for _, o := range servers {
+		switch name, s := o.GetMetadata().GetName(), o.GetServer(); {
+		case directory.Exposed(s):
+		case name == asked:
+			first = append(first, directory.AdminAddress(s))
+		case silent[name] != "":
+			last = append(last, directory.AdminAddress(s))
+		default:
+			next = append(next, directory.AdminAddress(s))
+		}
+	}
+	all := slices.Concat(first, next, last)
+	return all[:min(len(all), maxEndpoints)]
 }
 
 // renewOwn replaces the key and the certificate in the caller's context.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/postroad/postroad/node"
 	"github.com/postroad/postroad/node/authority/issuer"
 	"github.com/postroad/postroad/node/authority/member"
 	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
@@ -131,11 +132,11 @@ func (j *joiner) redeem(ctx context.Context, t *issuerv1.Token) error {
 	if err := errors.Join(j.makeFolders(t.GetMember()), j.writeProgress(j.progress)); err != nil {
 		return err
 	}
-	joined, err := issuer.Join(ctx, t, j.place(t.GetMember()))
+	joined, err := issuer.Join(ctx, t, j.place(t.GetMember()), node.ForwardToIssuer(j.dial))
 	if err != nil {
 		return explainLoopback(err, t.GetAddress())
 	}
-	if err := errors.Join(j.handOverCertificates(t.GetMember()), j.checkWithdrawn()); err != nil {
+	if err := errors.Join(node.SeedNeighbours(j.data(), joined.GetNeighbours()), j.handOverCertificates(t.GetMember()), j.checkWithdrawn()); err != nil {
 		return err
 	}
 	if m := joined.GetMember(); m != nil {
@@ -206,8 +207,8 @@ func (j *joiner) awaitMember(ctx context.Context, l launcher) error {
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("%w; the members must resolve each other's names and reach each other on ports %s and %s, and the member's log is %s",
-			err, portEtcd, portEtcdPeers, l.log(etcdService))
+		return fmt.Errorf("%w; the members must resolve each other's names and reach each other on ports %s and %s, and the member's log is %s%s",
+			err, portEtcd, portEtcdPeers, l.log(etcdService), j.withoutMemberAdvice())
 	}
 	j.say("This host's member has joined etcd.")
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node"
+	"github.com/postroad/postroad/node/authority/member"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/etcd"
 )
@@ -29,7 +30,11 @@ func (j *joiner) openEtcd(ctx context.Context) (*etcd.Directory, error) {
 	if err != nil {
 		return nil, err
 	}
-	return etcd.Open(ctx, etcd.Config{Endpoints: etcd.KnownEndpoints(j.data(), c.Etcd.Endpoints), TLS: id.EtcdTLS(), Organization: j.progress.Organization, Dial: j.dial})
+	dial := j.dial
+	if !exists(j.etc("etcd.env")) { // Members must reach each other directly, and forwarding would hide that they do not.
+		dial = c.EtcdDialer(ctx, id, dial)
+	}
+	return etcd.Open(ctx, etcd.Config{Endpoints: etcd.KnownEndpoints(j.data(), c.Etcd.Endpoints), TLS: id.EtcdTLS(), Organization: j.progress.Organization, Dial: dial})
 }
 
 // checkEtcd ends a join early if the other members of etcd keep it from succeeding.
@@ -42,9 +47,26 @@ func (j *joiner) checkEtcd(ctx context.Context) error {
 	// A question that is under way is not cut short, because a slow line may need longer for it.
 	began := time.Now()
 	mayPass := func(error) bool { return time.Since(began) < obstacleLasts }
-	return pace.Retry(ctx, 250*time.Millisecond, mayPass, func(ctx context.Context) error {
+	err = pace.Retry(ctx, 250*time.Millisecond, mayPass, func(ctx context.Context) error {
 		return obstacle(d.Members(ctx), j.progress.Server, exists(j.etc("etcd.env")))
 	})
+	if err != nil {
+		return fmt.Errorf("%w%s", err, j.withoutMemberAdvice())
+	}
+	return nil
+}
+
+// withoutMemberAdvice is empty once the member has data, because etcd may then need its vote.
+func (j *joiner) withoutMemberAdvice() string {
+	if !exists(j.etc("etcd.env")) || member.HasData(j.etcdData()) {
+		return ""
+	}
+	stop := "run 'systemctl disable --now " + etcdService + "' and "
+	if j.Foreground {
+		stop = ""
+	}
+	return fmt.Sprintf("\nMembers of etcd must reach each other directly. If a firewall forbids that, join without a member: %sdelete %s.",
+		stop, j.etc("etcd.env"))
 }
 
 // obstacle says why a server cannot join. A node needs one member that answers. A new member needs
@@ -71,6 +93,10 @@ func obstacle(members []*directoryv1.Member, server string, withMember bool) err
 	for _, m := range away {
 		lines = append(lines, fmt.Sprintf("  The member %s does not answer: %s.", strings.TrimSpace(m.GetName()+" at "+m.GetAddress()), m.GetError()),
 			"  "+cureFor(m))
+	}
+	if !withMember {
+		lines = append(lines, "If a firewall blocks etcd, a neighbour can forward the connection: "+
+			"run 'postroadctl patch Organization forwarding=true', and join with a new token.")
 	}
 	return errors.New(strings.Join(lines, "\n"))
 }

@@ -19,6 +19,7 @@ func TestObstaclesOfAJoin(t *testing.T) {
 		want       string
 	}{
 		"a node needs one member":         {members{leader, dead}, false, "<nil>"},
+		"a node may use a neighbour":      {members{dead}, false, "forwarding=true"},
 		"a member needs all":              {members{leader, dead}, true, "remove-member b"},
 		"another member is joining":       {members{leader, unstarted}, true, "<nil>"},
 		"the own member was lost":         {members{leader, {Id: "4", Name: "new", Error: "connection refused"}}, true, "<nil>"},

@@ -75,6 +75,12 @@ func (i *Issuer) CreateToken(ctx context.Context, req *issuerv1.CreateTokenReque
 		return nil, fmt.Errorf("the CA that signed the host authority is no longer trusted; run `postroadctl ca issuer %s`", self.Name)
 	}
 	t.RootHash = rootHash(root)
+	if neighbours := i.neighboursOf(server.Name); len(neighbours) > 0 {
+		t.Neighbours = neighbours[:min(len(neighbours), maxNeighbours)]
+		if t.Ticket, err = i.signTicket(server, t.Secret, g.Expires); err != nil {
+			return nil, err
+		}
+	}
 	if err := i.change(func(b *book) { b.Tokens[server.Name] = g }); err != nil {
 		return nil, err
 	}
@@ -138,6 +144,10 @@ func (i *Issuer) rootOf(authority *x509.Certificate) *x509.Certificate {
 
 const newToken = "make a new one with `postroadctl node add %s`"
 
+func tokenExpired(server string, at time.Time) error {
+	return fmt.Errorf("the token expired at %s; "+newToken, at.UTC().Format(time.RFC3339), server)
+}
+
 // redeemable returns the grant of a token. Only the holder of the secret learns why it is void.
 // The caller holds mu.
 func (i *Issuer) redeemable(req *issuerv1.JoinRequest) (grant, directory.Server, error) {
@@ -149,7 +159,7 @@ func (i *Issuer) redeemable(req *issuerv1.JoinRequest) (grant, directory.Server,
 	case subtle.ConstantTimeCompare(g.SecretHash, sum[:]) != 1:
 		return g, server, errUnknownToken
 	case g.UsedBy == nil && i.now().After(g.Expires): // a host that was off for long may still finish its join
-		return g, server, fmt.Errorf("the token expired at %s; "+newToken, g.Expires.UTC().Format(time.RFC3339), name)
+		return g, server, tokenExpired(name, g.Expires)
 	case !exists || server.GUID.String() != g.Server:
 		return g, server, fmt.Errorf("the Server %s was deleted after the token was made; "+newToken, name, name)
 	}
@@ -178,6 +188,7 @@ func (i *Issuer) admit(ctx context.Context, req *issuerv1.JoinRequest) (*issuerv
 	j := &issuerv1.JoinResponse{
 		Organization: id.Name.Organization, Server: server.Name, Fqdn: server.Spec.GetFqdn(), Roots: trust.EncodeCertificates(id.Roots()...),
 		SmtpAddress: directory.SMTPAddress(server.Spec), GossipAddress: directory.GossipAddress(server.Spec), AdminAddress: directory.AdminAddress(server.Spec),
+		Neighbours: i.neighboursOf(server.Name),
 	}
 	if j.EtcdEndpoints, err = i.endpointsFor(server, members); err != nil {
 		return nil, err

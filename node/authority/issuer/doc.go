@@ -9,6 +9,9 @@
 // that has it, so a host that was switched off finds an issuer that has moved. Neither side of a
 // renewal needs etcd.
 //
+// A host that cannot reach the issuer asks a neighbour to forward its connection ([Issuer.AdmitApplicant]).
+// TLS still ends at the issuer.
+//
 // A renewal keeps the key, so it writes one file, and no crash leaves a key without its certificate. A stolen key
 // therefore works until it is revoked. Joins and renewals select an ALPN name of their own and never reach the gRPC
 // server, whose calls can thus rely on a verified certificate.

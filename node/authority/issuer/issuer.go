@@ -35,6 +35,8 @@ type Config struct {
 	Members func(context.Context) ([]Member, error)
 	// Endpoints returns the URLs by which this node reaches etcd.
 	Endpoints func() []string
+	// Neighbours returns the nodes that may forward for a Server. It may be nil.
+	Neighbours func(server string) []*issuerv1.Neighbour
 	// ForeignEtcd says that etcd has an authority of its own, for which the issuer cannot sign.
 	ForeignEtcd bool
 	Logger      *zap.Logger

@@ -17,8 +17,8 @@ import (
 
 // Join redeems a token. It makes the keys that are missing, and writes the CA files, the
 // certificates and the record. After a failure it can be repeated with the same token, as long as
-// the keys stay. It does not add the member to etcd.
-func Join(ctx context.Context, t *issuerv1.Token, at Place) (*issuerv1.JoinResponse, error) {
+// the keys stay. It does not add the member to etcd. forward is needed only if the token names neighbours.
+func Join(ctx context.Context, t *issuerv1.Token, at Place, forward Forward) (*issuerv1.JoinResponse, error) {
 	req := &issuerv1.JoinRequest{Server: t.GetServer(), Secret: t.GetSecret()}
 	var err error
 	if req.NodeRequest, err = requestFor(at.Node.Key); err != nil {
@@ -29,21 +29,9 @@ func Join(ctx context.Context, t *issuerv1.Token, at Place) (*issuerv1.JoinRespo
 			return nil, err
 		}
 	}
-	config := &tls.Config{
-		MinVersion:         tls.VersionTLS13,
-		InsecureSkipVerify: true, // the token says whom to trust
-		VerifyConnection:   func(s tls.ConnectionState) error { return isIssuerOf(t, s.PeerCertificates) },
-	}
-	reply, err := petition(ctx, dialDirectly, t.GetAddress(), config, &issuerv1.Petition{Kind: &issuerv1.Petition_Join{Join: req}})
-	if _, refused := errors.AsType[refusal](err); refused {
-		return nil, fmt.Errorf("the issuer %s refuses: %w", t.GetIssuer(), err)
-	} else if _, wrong := errors.AsType[strangerError](err); wrong {
-		return nil, err
-	} else if err != nil {
-		return nil, fmt.Errorf(
-			"cannot reach the issuer %s at %s: %w; check that its node runs and that this host may connect to that port, then run the same command again. "+
-				"If the issuer was renamed or moved after the token was made, make a new token with `postroadctl node add`",
-			t.GetIssuer(), t.GetAddress(), err)
+	reply, err := sendJoin(ctx, t, req, forward)
+	if err != nil {
+		return nil, explainJoin(t, err)
 	}
 	j := reply.GetJoined()
 	var record trust.Record
@@ -67,6 +55,43 @@ func Join(ctx context.Context, t *issuerv1.Token, at Place) (*issuerv1.JoinRespo
 	return j, nil
 }
 
+// sendJoin tries the issuer's own address first. It may send the request twice, which the issuer allows for the same keys.
+func sendJoin(ctx context.Context, t *issuerv1.Token, req *issuerv1.JoinRequest, forward Forward) (*issuerv1.Reply, error) {
+	send := func(dial Dial) (*issuerv1.Reply, error) {
+		// Any other node could use the secret itself.
+		config := pinnedTLS(t, expectedNode{"issuer", t.GetIssuer(), "adminAddress", t.GetAddress()})
+		return petition(ctx, dial, t.GetAddress(), config, &issuerv1.Petition{Kind: &issuerv1.Petition_Join{Join: req}})
+	}
+	reply, err := send(dialDirectly)
+	if answered(err) {
+		return reply, err
+	}
+	return detour{
+		forward: forward, neighbours: t.GetNeighbours(), send: send,
+		tlsFor: func(n *issuerv1.Neighbour) *tls.Config {
+			return pinnedTLS(t, expectedNode{"neighbour", n.GetName(), "gossipAddress", n.GetGossipAddress()})
+		},
+		prove: func(s tls.ConnectionState) ([]byte, error) { return proveToken(t, s) },
+	}.try(ctx, err)
+}
+
+func explainJoin(t *issuerv1.Token, err error) error {
+	if answered(err) {
+		return fmt.Errorf("the issuer %s refuses: %w", t.GetIssuer(), err)
+	}
+	if _, wrong := errors.AsType[strangerError](err); wrong {
+		return err
+	}
+	firewall := "Behind a firewall, this host needs the link state port or the SMTP port of one of these neighbours"
+	if len(t.GetNeighbours()) == 0 {
+		firewall = "To join through a neighbour outside the perimeter, run `postroadctl patch Organization forwarding=true` and make a new token"
+	}
+	return fmt.Errorf(
+		"cannot reach the issuer %s at %s: %w; check that its node runs and that this host may connect to that port, then run the same command again. "+
+			"%s. If the issuer was renamed or moved after the token was made, make a new token with `postroadctl node add`",
+		t.GetIssuer(), t.GetAddress(), err, firewall)
+}
+
 // requestFor returns a certificate request, which proves that the host has the key.
 func requestFor(keyFile string) ([]byte, error) {
 	key, err := keyIn(keyFile)
@@ -76,27 +101,40 @@ func requestFor(keyFile string) ([]byte, error) {
 	return x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
 }
 
-// strangerError says that the server is not the one for which the secret is meant.
-type strangerError struct{ address, why string }
+// expectedNode is a node that a token names. field is the setting from which its address comes.
+type expectedNode struct{ role, name, field, address string }
 
-func (e strangerError) Error() string {
-	return fmt.Sprintf("the host at %s is not the issuer that the token names, so the token was not sent: %s", e.address, e.why)
+// strangerError says that the server is not the one that the token names.
+type strangerError struct {
+	want expectedNode
+	why  string
 }
 
-// isIssuerOf accepts only the node that made the token. Any other node could use the secret itself.
-func isIssuerOf(t *issuerv1.Token, chain []*x509.Certificate) error {
+func (e strangerError) Error() string {
+	return fmt.Sprintf("the host at %s is not the %s that the token names, so the token was not sent: %s", e.want.address, e.want.role, e.why)
+}
+
+// pinnedTLS accepts only one node, and only with a certificate from the token's CA.
+func pinnedTLS(t *issuerv1.Token, want expectedNode) *tls.Config {
+	return &tls.Config{
+		MinVersion:         tls.VersionTLS13,
+		InsecureSkipVerify: true, // the token says whom to trust
+		VerifyConnection:   func(s tls.ConnectionState) error { return verifyNode(t, want, s.PeerCertificates) },
+	}
+}
+
+func verifyNode(t *issuerv1.Token, want expectedNode, chain []*x509.Certificate) error {
 	i := slices.IndexFunc(chain, func(c *x509.Certificate) bool { return bytes.Equal(rootHash(c), t.GetRootHash()) })
 	if i < 0 {
-		return strangerError{t.GetAddress(), "its certificate authority has another hash; " +
+		return strangerError{want, "its certificate authority has another hash; " +
 			"check that this address leads to the right organisation, or make a new token with `postroadctl node add`"}
 	}
 	name, err := trust.VerifyBy(chain[i], chain)
 	if err != nil {
-		return strangerError{t.GetAddress(), err.Error() + "; compare the clocks of both hosts"}
+		return strangerError{want, err.Error() + "; compare the clocks of both hosts"}
 	}
-	if name.Role != trust.RoleServer || name.Name != t.GetIssuer() {
-		return strangerError{t.GetAddress(),
-			fmt.Sprintf("it is %s, not %s; correct adminAddress of that Server or its address in DNS", name.Name, t.GetIssuer())}
+	if name.Role != trust.RoleServer || name.Name != want.name {
+		return strangerError{want, fmt.Sprintf("it is %s, not %s; correct %s of that Server or its address in DNS", name.Name, want.name, want.field)}
 	}
 	return nil
 }

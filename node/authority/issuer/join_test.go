@@ -16,7 +16,7 @@ func TestJoinGivesAHostAllThatItNeeds(t *testing.T) {
 	w := newWorld(t)
 	w.apply("oslo", "127.0.0.2:6910")
 	at := w.place()
-	j := must(Join(t.Context(), w.token("oslo", &issuerv1.MemberAddresses{PeerAddress: "10.0.2.1:2380"}), at))
+	j := must(Join(t.Context(), w.token("oslo", &issuerv1.MemberAddresses{PeerAddress: "10.0.2.1:2380"}), at, nil))
 	if j.GetOrganization() != "example" || j.GetFqdn() != "oslo.example.com" || j.GetMember().GetClientAddress() != "127.0.0.2:2379" ||
 		!slices.Equal(j.GetEtcdEndpoints(), []string{"https://paris.example.com:2379"}) {
 		t.Errorf("the answer is %v", j)
@@ -45,11 +45,11 @@ func TestInterruptedJoinOutlivesItsToken(t *testing.T) {
 	at := w.place()
 	w.paris.now = func() time.Time { return time.Now().Add(-2 * day) }
 	token := w.token("oslo", nil)
-	must(Join(t.Context(), token, at))
+	must(Join(t.Context(), token, at, nil))
 
 	w.paris.now = time.Now
-	w.refused(errorOf(Join(t.Context(), token, w.place())), "the token was used")
-	must(Join(t.Context(), token, at))
+	w.refused(errorOf(Join(t.Context(), token, w.place(), nil)), "the token was used")
+	must(Join(t.Context(), token, at, nil))
 }
 
 func TestTokenWorksOnce(t *testing.T) {
@@ -57,8 +57,8 @@ func TestTokenWorksOnce(t *testing.T) {
 	w.apply("oslo", "127.0.0.2:6910")
 	token := w.token("oslo", nil)
 	at := w.place()
-	must(Join(t.Context(), token, at))
-	w.refused(errorOf(Join(t.Context(), token, w.place())), "the token was used", "postroadctl node add oslo")
+	must(Join(t.Context(), token, at, nil))
+	w.refused(errorOf(Join(t.Context(), token, w.place(), nil)), "the token was used", "postroadctl node add oslo")
 
 	// The same host may ask again, also after the issuer has restarted.
 	if err := os.Remove(at.Node.Cert); err != nil {
@@ -67,12 +67,12 @@ func TestTokenWorksOnce(t *testing.T) {
 	w.paris.listener.Close()
 	w.paris = w.start("paris", w.paris.at)
 	token.Address = w.paris.listener.Addr().String()
-	w.refused(errorOf(Join(t.Context(), token, w.place())), "the token was used")
-	must(Join(t.Context(), token, at))
+	w.refused(errorOf(Join(t.Context(), token, w.place(), nil)), "the token was used")
+	must(Join(t.Context(), token, at, nil))
 
 	must(w.paris.id.Learn(trust.Record{Withdrawn: []trust.Withdrawal{{Role: trust.RoleServer, Name: "oslo", At: time.Now()}}}))
 	w.paris.now = func() time.Time { return time.Now().Add(time.Minute) }
-	w.refused(errorOf(Join(t.Context(), token, at)), "was withdrawn")
+	w.refused(errorOf(Join(t.Context(), token, at, nil)), "was withdrawn")
 }
 
 func TestVoidTokens(t *testing.T) {
@@ -100,7 +100,7 @@ func TestVoidTokens(t *testing.T) {
 			token := w.token("oslo", nil)
 			at := w.place()
 			c.spoil(w, token)
-			w.refused(errorOf(Join(t.Context(), token, at)), c.want)
+			w.refused(errorOf(Join(t.Context(), token, at, nil)), c.want)
 			if _, err := os.Stat(at.Node.Cert); err == nil {
 				t.Error("the host has a certificate")
 			}

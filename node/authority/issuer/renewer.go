@@ -37,8 +37,11 @@ type Renewer struct {
 	// Local is the holder's own Issuer; nil for a member.
 	Local *Issuer
 	// Dial connects to nodes; nil: the system's way.
-	Dial   Dial
-	Logger *zap.Logger
+	Dial Dial
+	// Forward reaches the issuer through one of the Neighbours when Dial fails. Both may be nil.
+	Forward    Forward
+	Neighbours func() []*issuerv1.Neighbour
+	Logger     *zap.Logger
 
 	fault atomic.Pointer[error]
 }
@@ -126,8 +129,13 @@ func (r *Renewer) renew(ctx context.Context) error {
 	}
 	var first error
 	addresses := r.addresses()
+	mayForward := r.Forward != nil
 	for n := 0; n < min(len(addresses), 2*(1+othersAsked)); n++ {
 		reply, err := r.ask(ctx, addresses[n])
+		if mayForward && !answered(err) {
+			mayForward = false
+			reply, err = r.askNeighbours(ctx, err)
+		}
 		switch to := reply.GetReferral(); {
 		case to != "" && !slices.Contains(addresses[:n+1], to):
 			addresses = slices.Insert(addresses, n+1, to)
@@ -143,19 +151,27 @@ func (r *Renewer) renew(ctx context.Context) error {
 }
 
 func (r *Renewer) ask(ctx context.Context, address string) (*issuerv1.Reply, error) {
-	config := r.Identity.ClientTLS("")
-	// ClientTLS would not show a certificate that has expired.
-	shown := r.Identity.Certificate()
+	if r.Dial == nil {
+		return r.askOver(ctx, dialDirectly, address)
+	}
+	return r.askOver(ctx, r.Dial, address)
+}
+
+// clientTLS also shows a certificate that has expired.
+func (r *Renewer) clientTLS(server string, shown *tls.Certificate) *tls.Config {
+	config := r.Identity.ClientTLS(server)
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return shown, nil }
+	return config
+}
+
+func (r *Renewer) askOver(ctx context.Context, dial Dial, address string) (*issuerv1.Reply, error) {
+	shown := r.Identity.Certificate()
+	config := r.clientTLS("", shown)
 	var asked string
 	verify := config.VerifyConnection
 	config.VerifyConnection = func(s tls.ConnectionState) error {
 		asked, _ = r.Identity.PeerServer(s)
 		return verify(s)
-	}
-	dial := r.Dial
-	if dial == nil {
-		dial = dialDirectly
 	}
 	reply, err := petition(ctx, dial, address, config, &issuerv1.Petition{Kind: &issuerv1.Petition_Renew{Renew: &issuerv1.RenewRequest{}}})
 	if why, refused := errors.AsType[refusal](err); refused {

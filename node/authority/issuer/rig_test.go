@@ -134,7 +134,7 @@ func (w *world) token(server string, member *issuerv1.MemberAddresses) *issuerv1
 func (w *world) join(name string) *host {
 	w.apply(name, "127.0.0.1:1")
 	at := w.place()
-	must(Join(w.Context(), w.token(name, nil), at))
+	must(Join(w.Context(), w.token(name, nil), at, nil))
 	return w.start(name, at)
 }
 

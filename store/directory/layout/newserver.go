@@ -67,6 +67,7 @@ func (l Layout) AddServer(n NewServer) (Edit, *directory.Object, error) {
 	e.Put = append(e.Put, server)
 	l.giveVirtualServers(&e, model, server, n.Like != "")
 	l.keepKeysInside(&e, server, group)
+	l.notePerimeterAccess(&e, server)
 	for _, o := range l.After(e).sentByAll(group) {
 		e.notef("%s will send mail over %s%s.", n.Name, directory.KeyOf(o), addressAdvice(o.GetSmtpConnector()))
 		if files := signInFiles(o.GetSmtpConnector()); len(files) > 0 {

@@ -30,6 +30,19 @@ func (l Layout) keepKeysInside(e *Edit, server *directory.Object, group string) 
 	}
 }
 
+// notePerimeterAccess says which inside services an exposed server reaches, because the firewall's rules do not show that.
+func (l Layout) notePerimeterAccess(e *Edit, server *directory.Object) {
+	switch {
+	case !directory.Exposed(server.GetServer()):
+	case slices.ContainsFunc(l, func(o *directory.Object) bool { return o.GetOrganization().GetForwarding() }):
+		e.notef("%s can reach etcd's client port and the issuer through its neighbours, even if the firewall allows only SMTP. "+
+			"Nothing else is forwarded for it, and it forwards for no other host.", nameOf(server))
+	default:
+		e.notef("%s must reach etcd's client port and the issuer's admin port. To let its neighbours forward those connections, "+
+			"run 'postroadctl patch Organization forwarding=true', and make a new token.", nameOf(server))
+	}
+}
+
 // sentByAll returns the SMTP connectors over which every server of a routing group sends.
 func (l Layout) sentByAll(group string) []*directory.Object {
 	return slices.DeleteFunc(l.Of(directory.KindSMTPConnector), func(o *directory.Object) bool {

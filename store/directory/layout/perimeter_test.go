@@ -71,3 +71,15 @@ func TestThePerimeterInheritsNoRelayClients(t *testing.T) {
 		}
 	}
 }
+
+func TestAddingAPerimeterHostSaysWhatItReaches(t *testing.T) {
+	for setting, want := range map[string]string{"true": "new can reach etcd's client port and the issuer", "false": "forwarding=true"} {
+		l := read(t, strings.Replace(organization, "name: example}", "name: example, spec: {forwarding: "+setting+"}}", 1))
+		for _, perimeter := range []bool{false, true} {
+			e, _, err := l.AddServer(NewServer{Name: "new", Group: "paris", Perimeter: perimeter})
+			if said := outcome(t, l, e, err); strings.Contains(said, want) != perimeter {
+				t.Errorf("forwarding %s, perimeter %t: %s", setting, perimeter, said)
+			}
+		}
+	}
+}

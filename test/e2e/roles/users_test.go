@@ -441,7 +441,7 @@ func (u *users) usersComeAndGo() {
 	u.run("context set admin --ca-dir " + u.authority).OK(u.T)
 	expect(u.as(admin, "user add vera --role admin --file "+file), 4, "already a user with the role viewer")
 	expect(u.as(admin, "user renew nobody --file "+file), 3, "is no user")
-	expect(u.as(admin, "user renew vera --valid-for 1d --file "+file), 0, "vera has the role viewer")
+	expect(u.as(admin, "user renew vera --valid-for 1d --file "+file, "--endpoint", u.Node("berlin-1").Admin), 0, "vera has the role viewer")
 	expect(u.as(admin, "user renew vera --file "+file), 4, "exists")
 	expect(u.run("context import --name viewer "+file), 0, "replaced")
 	expect(u.as(viewer, "user whoami"), 0, `vera +viewer +example .* berlin-1`)
