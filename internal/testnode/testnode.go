@@ -23,6 +23,7 @@ import (
 	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/cluster/cutoff"
+	"github.com/postroad/postroad/node/cluster/gossip"
 	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/observe/pressure"
@@ -56,6 +57,7 @@ type Parts struct {
 	Gossip         net.Listener
 	Dial           func(ctx context.Context, address string) (net.Conn, error)
 	Lines          *transport.Lines
+	Forwarder      gossip.Forwarder
 	MaySend        func(context.Context) error
 	HearsDirectory func() bool
 	Logger         *zap.Logger
