@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -186,8 +187,8 @@ func (c *change) plan(ctx context.Context, now, next Answers) (p plan, err error
 		m := merge{was: counterpart(before, o), next: counterpart(after, o)}
 		if o.GetSmtpConnector() != nil {
 			m.tied = tiedFields(now, next)
-			if next.Sender != "" && next.Sender != now.Sender { // An address in this field would override the new sender.
-				m.tied = append(m.tied, "senderPolicy.replaceWith")
+			if err := c.followSender(ctx, &m, now.Sender, next.Sender); err != nil {
+				return p, err
 			}
 		}
 		m.tied = append(m.tied, typed[directory.KeyOf(o)]...)
@@ -218,6 +219,30 @@ func (c *change) plan(ctx context.Context, now, next Answers) (p plan, err error
 		return p, refusal
 	}
 	return p, nil
+}
+
+// followSender merges a stored senderPolicy.replaceWith as if the flags had written it, because it would override a new sender.
+func (c *change) followSender(ctx context.Context, m *merge, old, next string) error {
+	if next == "" || next == old || m.was == nil || m.next == nil {
+		return nil
+	}
+	stored, err := find(ctx, c.store, m.next)
+	address := stored.GetSmtpConnector().GetSenderPolicy().GetReplaceWith()
+	if err != nil || address == "" {
+		return err
+	}
+	if strings.EqualFold(address, old) || strings.EqualFold(address, next) {
+		old = address
+	}
+	m.was = withReplacement(m.was, old)
+	m.next = withReplacement(m.next, next)
+	return nil
+}
+
+func withReplacement(connector *directoryv1.Object, address string) *directoryv1.Object {
+	connector = proto.CloneOf(connector)
+	connector.GetSmtpConnector().SenderPolicy = &directoryv1.ConnectorSenderPolicy{ReplaceWith: address}
+	return connector
 }
 
 // tiedFields returns the fields of the connector that change together with the identity. If a person's value stayed in one

@@ -28,3 +28,18 @@ func TestANewSenderIsNotSilentlyOverridden(t *testing.T) {
 	f.restart(t, given)
 	reports(t, f.host, "SMTPConnector/internet: senderPolicy.replaceWith has been set to own@example.com")
 }
+
+func TestThePolicyFollowsANewSender(t *testing.T) {
+	const scans = "scans@example.com"
+	for stored, overwrite := range map[string]bool{devices: false, "Devices@example.com": false, scans: false, "own@example.com": true} {
+		f, m := gmailRelay(t)
+		noError(t, m.patch("SMTPConnector", connectorName, "senderPolicy.replaceWith="+stored))
+		given := f.given
+		given.Sender = scans
+		c := change{host: f.host, store: m, progress: &f.progress, overwrite: overwrite}
+		_, err := c.follow(t.Context(), given)
+		if got := m.field("SMTPConnector", connectorName, "senderPolicy.replaceWith"); err != nil || got != scans {
+			t.Errorf("%s has become %q (%v)", stored, got, err)
+		}
+	}
+}
