@@ -19,6 +19,8 @@ type RefusedSender struct {
 	// Client is the address of an untrusted client of VirtualServer, whose mail the rule leaves alone.
 	// It is empty if the rule has applied.
 	Client, VirtualServer string
+	// ExemptedBy names the sender rule of the connector, if the mail has kept its sender and no policy permits it.
+	ExemptedBy string
 }
 
 // suggestSenderPolicy adds to a fix how a connector can replace a refused sender.
@@ -37,6 +39,9 @@ func (s RefusedSender) explain(f *Finding, connector string) {
 	switch {
 	case s.Client != "":
 		s.explainUntrusted(f, connector)
+	case s.ExemptedBy != "":
+		f.Cure += fmt.Sprintf(" The refused mail is from %s, and MailRule/%s may exempt it. Allow that sender at the provider, "+
+			"or remove the exemption from the rule.", s.Original, s.ExemptedBy)
 	case s.Policy != "":
 		f.Text += fmt.Sprintf(" The refused mail is from %s. The sender policy of %s %s.", cmp.Or(s.Original, "<>"), connector, s.Policy)
 		f.Cure = "Allow these senders at the provider, for example with Send As or a verified domain, or correct senderPolicy of SMTPConnector/" +

@@ -18,6 +18,8 @@ var rewritingCheck = Check{Code: Rewriting, Area: World, Limit: localLimit, Pass
 // RewriteRule is what a node has found out about one rewrite rule.
 type RewriteRule struct {
 	Name string
+	// IsPolicy says that the rule is the sender policy of the connector with that name.
+	IsPolicy bool
 	// Unreadable is why the node does not apply the rule, or nil.
 	Unreadable error
 	// Nobody is the address of the organisation that gets the bounces and that no recipient has, or "".
@@ -33,6 +35,11 @@ type RewriteRule struct {
 func JudgeRewriting(rules []RewriteRule) (found []Finding) {
 	for _, r := range rules {
 		object := directory.KindMailRule + "/" + r.Name
+		reportsTo := "reportsTo"
+		if r.IsPolicy {
+			object = directory.KindSMTPConnector + "/" + r.Name
+			reportsTo = "senderPolicy.reportsTo"
+		}
 		warn := func(text, cure, rule string) {
 			f := Finding{Code: Rewriting, Result: Warn, Object: object, Text: text, Cure: cure}
 			if rule != "" {
@@ -47,7 +54,7 @@ func JudgeRewriting(rules []RewriteRule) (found []Finding) {
 		}
 		if r.Nobody != "" {
 			warn("Bounces for the rewritten mail go to "+r.Nobody+", but no recipient has that address.",
-				"Give the address to a Recipient, or set reportsTo of "+object+" to an address that somebody reads.", "")
+				"Give the address to a Recipient, or set "+reportsTo+" of "+object+" to an address that somebody reads.", "")
 		}
 		if r.Untrusted != "" {
 			warn("The rule is meant for the clients in "+r.Untrusted+", but they may not relay, so their sender addresses are not rewritten.",

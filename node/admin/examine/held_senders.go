@@ -1,6 +1,8 @@
 package examine
 
 import (
+	"time"
+
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/mail"
@@ -20,6 +22,9 @@ func (n *Node) refusedSender(a schedule.Alarm) (found *doctor.RefusedSender) {
 		if policy := n.Stages.Catalog.Config().Rewrites().PolicyOf(a.Connector); policy != nil {
 			s.Policy = policy.String()
 		}
+		if !h.Untrusted && h.Rule == "" {
+			s.ExemptedBy = exemptingRule(n.Stages.Catalog.Config().Rewrites(), a.Connector, h.Envelope.From)
+		}
 		source := h.Envelope.Source()
 		withheld := aboutSender && h.Untrusted && h.Rule != ""
 		if v, known := n.Stages.Catalog.Config().VirtualServerByGUID(source.VirtualServer); withheld && known {
@@ -33,6 +38,20 @@ func (n *Node) refusedSender(a schedule.Alarm) (found *doctor.RefusedSender) {
 		}
 	}
 	return found
+}
+
+// exemptingRule names the sender rule if it may be why a sender has stayed. A policy would inherit the exemption, and so is no fix.
+func exemptingRule(rules rewrite.Set, connector string, from mail.Address) string {
+	if policy := rules.PolicyOf(connector); from.IsZero() || policy != nil && policy.Permits(from) {
+		return ""
+	}
+	for _, r := range rules {
+		names := r.Name == rewrite.SenderRule && r.Covers(connector) && !r.Covers("")
+		if names && !r.Over(time.Now()) && r.OnlySender().Key() != from.Key() {
+			return r.Name
+		}
+	}
+	return ""
 }
 
 // keepsOutsideSender reports whether a connector without a sender policy passes on a sender outside our domains. That is a

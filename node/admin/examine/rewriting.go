@@ -31,10 +31,29 @@ func (w *world) rewriting(context.Context) []doctor.Finding {
 			})
 		}
 	}
+	rules = append(rules, w.senderPolicies(rules)...)
 	if len(rules) == 0 {
 		return []doctor.Finding{doctor.Skipped(doctor.Rewriting, "No rule rewrites the mail of clients on this server.")}
 	}
 	return doctor.JudgeRewriting(rules)
+}
+
+// senderPolicies examines the policies that this server applies. An inherited bounce address is reported only for its rule.
+func (w *world) senderPolicies(rules []doctor.RewriteRule) (policies []doctor.RewriteRule) {
+	for _, c := range w.conf.SMTPConnectors() {
+		policy := w.conf.Rewrites().PolicyOf(c.Name)
+		bridgeheads := c.Spec.GetLocalBridgeheads()
+		elsewhere := len(bridgeheads) > 0 && !slices.Contains(bridgeheads, w.self.Name)
+		if policy == nil || c.Spec.GetDisabled() || elsewhere {
+			continue
+		}
+		nobody := w.nobody(cmp.Or(policy.ReportsTo, policy.ReplaceWith))
+		reported := slices.ContainsFunc(rules, func(r doctor.RewriteRule) bool { return r.Name == rewrite.SenderRule && r.Nobody == nobody })
+		if !reported || c.Spec.GetSenderPolicy().GetReportsTo() != "" {
+			policies = append(policies, doctor.RewriteRule{Name: c.Name, IsPolicy: true, Nobody: nobody})
+		}
+	}
+	return policies
 }
 
 // nobody returns an address if it is in a domain that is ours alone, and no recipient has it.
