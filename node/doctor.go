@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -18,6 +19,7 @@ import (
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/examine"
 	"github.com/postroad/postroad/node/cluster/transport"
+	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/observe/pressure"
 	"github.com/postroad/postroad/node/observe/runs"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -117,7 +119,7 @@ func (c Config) readDirectory(ctx context.Context) (*directory.Configuration, []
 func (n *Node) readConfiguration(ctx context.Context) (*directory.Configuration, error) {
 	ctx, cancel := context.WithTimeout(ctx, doctor.LongestLimit)
 	defer cancel()
-	to := etcd.Config{Endpoints: n.cfg.etcdEndpoints(), Organization: n.cfg.Organization}
+	to := etcd.Config{Endpoints: n.cfg.etcdEndpoints(), Organization: n.cfg.Organization, Dial: n.cfg.EtcdDialer(ctx, n.identity, transport.Dial)}
 	n.etcdTLS(&to)
 	d, err := etcd.Open(ctx, to)
 	if err != nil {
@@ -180,7 +182,9 @@ func (c Config) ports(conf *directory.Configuration) (all []examine.Port) {
 			all = append(all, examine.Port{Object: "VirtualServer/" + v.Name, Setting: "api.bindings of the virtual server", Address: binding})
 		}
 	}
-	return all
+	return slices.DeleteFunc(all, func(p examine.Port) bool {
+		return strings.HasPrefix(p.Object, "VirtualServer/") && vserver.OnStandby(conf, c.Name, p.Address)
+	})
 }
 
 // judgeDisk returns what judges the free space by the limits that the running node would have.

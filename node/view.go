@@ -51,6 +51,7 @@ func (v view) Status() *nodev1.StatusResponse {
 	v.losses(s)
 	s.UncleanEndsUnixMs = v.node.uncleanEnds()
 	s.PublicCertificates = v.publicCertificates()
+	s.FloatingAddresses = vserver.FloatingAddresses(v.catalog.Config(), v.node.cfg.Name)
 	s.Webhooks = v.stages.Webhooks.Status()
 	s.SmtpAddress = nodeListener(v.stages.Servers.Addresses(), v.self.Spec)
 	for _, b := range v.node.Boot() {

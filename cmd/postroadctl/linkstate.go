@@ -41,7 +41,11 @@ func nodeList(c *cli) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List all nodes and the members of etcd, with their health",
-		Args:  needs(),
+		Long: `List all nodes and the members of etcd, with their health.
+
+If the connected node reaches some nodes only by forwarding, the column VIA names the neighbour that
+forwards. A node's own name there means that it is reached on its link state port or its SMTP port.`,
+		Args: needs(),
 		RunE: c.run(func(ctx context.Context, _ []string) error {
 			m, err := nodev1.NewNodeServiceClient(c.conn).Nodes(ctx, &nodev1.NodesRequest{})
 			if err != nil {

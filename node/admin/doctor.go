@@ -152,7 +152,10 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 		return d.s.askStatuses(ctx, &nodev1.StatusRequest{Vocabulary: selects(checks, doctor.FilterIgnored)}, nil)
 	})
 	etcd := d.s.askEtcd(ctx)
-	paths := sync.OnceValue(func() map[string]phrase.Fault { return d.s.peers.pathsToHosts(ctx, d.s.cfg.Node.Topology()) })
+	paths := sync.OnceValue(func() map[string]phrase.Fault {
+		_, silent := statuses()
+		return d.s.pathFaults(ctx, silent)
+	})
 	var beside sync.WaitGroup
 	beside.Go(func() { c.Members, c.Majority = etcd() })
 	beside.Go(func() {
@@ -167,6 +170,9 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 		_, c.Validated = (&linkStateService{s: d.s, node: d.s.cfg.Node}).validate(ctx, statuses, etcd, selects(checks, doctor.LoadUneven))
 	})
 	c.Nodes, c.Silent = statuses()
+	if len(c.Silent) > 0 {
+		beside.Go(func() { c.Traffic = d.trafficFor(ctx, c.Servers, c.Silent) })
+	}
 	answers, unchecked := allBut(patient(ctx, examinedWithin), d.s.peers, c.Silent, examining(d.checksOfPeers(ctx, checks)))
 	beside.Wait()
 	c.Unchecked = unchecked
@@ -190,6 +196,16 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 		c.VirtualServers[n.GetName()] = d.s.cfg.Examiner.VirtualServers(n.GetName())
 	}
 	return c, answers
+}
+
+// trafficFor asks the nodes that answer about their neighbours, if that can change the verdict on a silent node.
+func (d *doctorService) trafficFor(ctx context.Context, servers []*directoryv1.Object, silent map[string]string) []*topologyv1.TrafficResponse {
+	facts := doctor.ClusterFacts{Servers: servers, Silent: silent, Map: d.s.cfg.Node.Topology()}
+	if !facts.NeedsTraffic() {
+		return nil
+	}
+	answers, _ := d.s.trafficBut(ctx, silent)
+	return answers
 }
 
 // MayStop supposes that a node is gone, and judges what would be left.

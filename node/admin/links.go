@@ -91,7 +91,13 @@ func (n *nodeService) Status(ctx context.Context, req *nodev1.StatusRequest) (*n
 func (n *nodeService) Nodes(ctx context.Context, _ *nodev1.NodesRequest) (*nodev1.NodesResponse, error) {
 	members := n.s.members(ctx)
 	nodes, missing := n.s.statuses(ctx)
-	return &nodev1.NodesResponse{Nodes: nodes, Missing: missing, Etcd: members()}, nil
+	via := make(map[string]string)
+	for _, s := range nodes {
+		if neighbour := n.s.via(s.GetName()); neighbour != "" {
+			via[s.GetName()] = neighbour
+		}
+	}
+	return &nodev1.NodesResponse{Nodes: nodes, Missing: missing, Etcd: members(), Via: via}, nil
 }
 
 // AcceptLoss passes the order on to the node that it is for.

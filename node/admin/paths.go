@@ -23,10 +23,34 @@ func (p *peers) paths(ctx context.Context, to []Peer, within time.Duration) map[
 	})
 }
 
-// pathsToHosts is paths for all nodes. If an admin port is silent, the host's SMTP port shows whether
+// pathFaults probes the direct paths. It leaves out the nodes whose hosts have answered by forwarding: their
+// direct paths are known to be closed, and a probe would only wait for its timeout.
+func (s *Server) pathFaults(ctx context.Context, silent map[string]string) map[string]phrase.Fault {
+	direct := slices.DeleteFunc(slices.Clone(s.peers.list()), func(n Peer) bool { return silent[n.Name] == "" && s.via(n.Name) != "" })
+	faults := s.peers.pathsToHosts(ctx, direct, s.cfg.Node.Topology())
+	for name, why := range silent {
+		// A forwarder has got further than the probe.
+		fault := phrase.FaultOf(why)
+		arrived := fault == phrase.FaultRefused || fault.OfCertificate()
+		if arrived && faults[name] == phrase.FaultSilent && s.via(name) != "" {
+			faults[name] = fault
+		}
+	}
+	return faults
+}
+
+// via returns the neighbour that forwards the calls to a node, or "".
+func (s *Server) via(node string) string {
+	if s.cfg.Via == nil {
+		return ""
+	}
+	return s.cfg.Via(node)
+}
+
+// pathsToHosts is paths with a second probe. If an admin port is silent, the host's SMTP port shows whether
 // the whole host is out of reach.
-func (p *peers) pathsToHosts(ctx context.Context, m *topologyv1.ShowResponse) map[string]phrase.Fault {
-	faults := p.paths(ctx, p.list(), 2*p.timeout)
+func (p *peers) pathsToHosts(ctx context.Context, to []Peer, m *topologyv1.ShowResponse) map[string]phrase.Fault {
+	faults := p.paths(ctx, to, 2*p.timeout)
 	var mailPorts []Peer
 	for _, g := range m.GetGroups() {
 		for _, s := range g.GetServers() {

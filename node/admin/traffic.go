@@ -23,7 +23,13 @@ func (s *Server) ownTraffic() *topologyv1.TrafficResponse {
 
 // traffic asks every node, this one included, sorted by name.
 func (s *Server) traffic(ctx context.Context) ([]*topologyv1.TrafficResponse, map[string]string) {
-	answers, missing := all(ctx, s.peers, asking(topologyv1.NewTopologyServiceClient, topologyv1.TopologyServiceClient.Traffic, &topologyv1.TrafficRequest{}))
+	return s.trafficBut(ctx, nil)
+}
+
+// trafficBut is traffic without the nodes that are known not to answer.
+func (s *Server) trafficBut(ctx context.Context, silent map[string]string) ([]*topologyv1.TrafficResponse, map[string]string) {
+	answers, missing := allBut(ctx, s.peers, silent,
+		asking(topologyv1.NewTopologyServiceClient, topologyv1.TopologyServiceClient.Traffic, &topologyv1.TrafficRequest{}))
 	own := s.ownTraffic()
 	answers[own.GetNode()] = own
 	return sortedByName(answers), missing

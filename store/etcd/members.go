@@ -146,6 +146,7 @@ func timedOut(err error) bool {
 type answer struct {
 	*pb.StatusResponse
 	warnings        []string
+	reaches         map[string]bool
 	chain           []*x509.Certificate
 	certificateEnds int64  // Unix milliseconds; 0 without TLS
 	holder          string // the common name in that certificate
@@ -213,6 +214,7 @@ func statusOver(ctx context.Context, conn *grpc.ClientConn) (a answer) {
 	a.StatusResponse, a.err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Header(&header), grpc.Peer(&from))
 	a.warnings = header.Get(protocol.WarningsKey)
 	a.renewal = renewalIn(header)
+	a.reaches = reachesIn(header)
 	a.backups = backupsIn(header)
 	a.started = startedIn(header)
 	a.settings, _ = strconv.Atoi(cmp.Or(header.Get(protocol.SettingsKey)...)) // an older member names none
@@ -247,6 +249,7 @@ func (d *Directory) describeMember(to *directoryv1.Member, m *pb.Member, answers
 		to.Warnings = a.warnings
 		to.CertificateExpiresUnixMs = a.certificateEnds
 		to.Renewal = a.renewal
+		to.Reaches = a.reaches
 		to.Backups = a.backups
 		to.StartedUnixMs = a.started
 		to.Outdated = a.started != 0 && a.settings < vocabulary.Own().Size()
@@ -327,4 +330,16 @@ func renewalIn(header metadata.MD) *directoryv1.Renewal {
 		return nil
 	}
 	return r
+}
+
+// reachesIn is empty for a member that does not report its connections.
+func reachesIn(header metadata.MD) map[string]bool {
+	reaches := make(map[string]bool)
+	for _, id := range header.Get(protocol.ReachedKey) {
+		reaches[id] = true
+	}
+	for _, id := range header.Get(protocol.UnreachedKey) {
+		reaches[id] = false
+	}
+	return reaches
 }

@@ -113,7 +113,7 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 	if now.Sub(last.At) >= 2*time.Minute {
 		d.Age = view.RoughSpan(now.Sub(last.At)) + " ago"
 	}
-	ofLinks := []string{doctor.HostHidden, doctor.NetworkPartition, doctor.NodeSilent,
+	ofLinks := []string{doctor.HostHidden, doctor.NetworkPartition, doctor.NodeSilent, doctor.NodeNotReached,
 		doctor.NodeRefusesMail, doctor.Drained, doctor.LinkDown, doctor.ServerDown, doctor.GroupCutOff, doctor.NoWayOut}
 	d.NoChannel = slices.ContainsFunc(m.GetFindings(), func(f *doctorv1.Finding) bool {
 		return f.GetCode() == doctor.NoChannel && f.GetText() == doctor.NoChannelInDemo

@@ -78,6 +78,7 @@ var clusterChecks = []Check{
 		Impact: Endangers, OfWarning: Advice, Title: "etcd cannot afford to lose a member",
 		Explanation: "If one more member of etcd stops, the configuration cannot be changed. Three members can lose one, and five can " +
 			"lose two. The check is skipped if the whole installation is on one host."},
+	etcdMembersApartCheck,
 	{Code: EtcdStorage, Area: Cluster, Limit: LongestLimit, Passed: "etcd has space, and the same data everywhere.",
 		Impact: Endangers, Title: "a member of etcd is short of space or has other data",
 		Explanation: "A member of etcd has used over 80 % of its quota, or has other data than the rest."},
@@ -143,6 +144,7 @@ var clusterChecks = []Check{
 		Impact: Hurts, Title: "the node does not answer",
 		Explanation: "A node does not answer on its admin port, so its own checks did not run. The cure is to start the node only if its host " +
 			"refuses the connection. If the node does not start, run `postroad doctor` on its host."},
+	nodeNotReachedCheck,
 	{Code: NodeUnchecked, Area: Cluster, OfCluster: true, Limit: LongestLimit, Causes: []string{DiskSlow},
 		Passed: "Every node that answers has run its checks.",
 		Impact: Endangers, Title: "the node did not run its checks",
@@ -173,6 +175,7 @@ var clusterChecks = []Check{
 		Impact: Hurts, OfWarning: Endangers, Title: "mail lacks its second copy",
 		Explanation: "Mail that should have a [second copy](../second-copy.md) has none, or a node keeps copies for a node that is away. " +
 			"The check fails if a node refuses mail for that reason."},
+	addressUnassignedCheck,
 	{Code: ObjectDegraded, Area: Cluster, Limit: localLimit, Cheap: true,
 		Causes: []string{PortTaken, CertUnreadable, CertExpired, DiskFull, Milter, ResolverDNSSEC}, Passed: "All virtual servers run as configured.",
 		Impact: Hurts, OfWarning: Endangers, Title: "a virtual server does not run as configured",
@@ -268,7 +271,8 @@ var clusterChecks = []Check{
 
 	{Code: StopEtcd, Area: Cluster, Limit: LongestLimit, Passed: "etcd keeps its majority without this host.",
 		Impact: Endangers, Title: "a stop would cost etcd its majority",
-		Explanation: "With `--may-stop`: etcd loses its majority if the member on the node's host stops too. A member is on that host if it " +
+		Explanation: "With `--may-stop`: etcd loses its majority if the member on the node's host stops too, " +
+			"because the others are too few or do not reach each other. A member is on that host if it " +
 			"has the node's name or address. Stopping only the service `postroad` does not affect etcd."},
 	{Code: StopRoutes, Area: Cluster, Limit: LongestLimit, Passed: "All other mail keeps a route.",
 		Impact: Endangers, Title: "a stop would leave mail without a route",

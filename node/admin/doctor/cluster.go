@@ -27,6 +27,8 @@ type ClusterFacts struct {
 	Silent, Unchecked map[string]string
 	// Hidden names the nodes that are known to run, although their ports cannot be reached.
 	Hidden []string
+	// Traffic has what the nodes know of their neighbours. It is gathered only if [ClusterFacts.NeedsTraffic].
+	Traffic []*topologyv1.TrafficResponse
 	// Paths has, for each other node, what a new connection to its admin port met. It may be empty if all nodes and members have answered.
 	Paths   map[string]phrase.Fault
 	Clocks  map[string]Offset
@@ -58,7 +60,7 @@ func (c ClusterFacts) LacksAnswers() bool {
 func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 	var names []string
 	found := slices.Concat(Clocks(c.Asked, c.Clocks), c.network(), c.silent(), c.etcd(now), c.issuer(now), c.strict(), c.backups(now), c.validated(),
-		c.singlePoints(), c.renamed(), c.unknownSettings(), c.outdatedMembers(), c.slowDisks())
+		c.singlePoints(), c.renamed(), c.unknownSettings(), c.outdatedMembers(), c.slowDisks(), c.closedPaths(), c.membersApart(), c.floatingAddresses())
 	for _, s := range c.Nodes {
 		names = append(names, s.GetName())
 		found = append(found, Status(s, c.VirtualServers[s.GetName()])...)

@@ -29,6 +29,7 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 	var hosts []string                      // the Servers whose hosts may have silenced a member
 	silences := make(map[phrase.Fault]bool) // the ways in which those hosts are silent
 	stopped, ownFault := false, false
+	unasked := c.behindClosedPaths()
 	for _, m := range c.Members {
 		object := memberObject(m)
 		fault := phrase.FaultOf(m.GetError())
@@ -38,7 +39,7 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 			found = append(found, Finding{Code: CertExpired, Result: Fail, Object: object,
 				Text: "The member's certificate is refused: " + sentence(m.GetError()), Cure: instruction(verify.CertificateAdvice(fault))})
 		}
-		if works(m) {
+		if works(m) || slices.Contains(unasked, m) {
 			continue
 		}
 		if m.GetForeign() {
@@ -136,6 +137,7 @@ func foreignMember(m *directoryv1.Member) Finding {
 
 func (c ClusterFacts) spareVote(down []string) []Finding {
 	voters, working := votes(c.Members)
+	working += len(c.behindClosedPaths())
 	switch {
 	case working > voters/2+1:
 		return nil

@@ -42,6 +42,8 @@ type Finding struct {
 	Ends time.Time
 	// Undecided marks a check that could not be made, and a finding that stands for others which are not listed.
 	Undecided bool
+	// Maintenance marks a finding about drained nodes that are off with empty queues.
+	Maintenance bool
 }
 
 // Skipped returns the finding of a check that does not apply.
@@ -68,7 +70,7 @@ func Complete(codes []string, found []Finding, nodes ...string) (all []*doctorv1
 			}
 			all = append(all, &doctorv1.Finding{Code: code, Area: check.Area, Result: f.Result, Nodes: f.Nodes,
 				Object: f.Object, Text: f.Text, Cure: f.Cure, Paste: f.Paste, Remedy: f.Remedy,
-				DependsOn: f.DependsOn, EndsUnixMs: mail.Millis(f.Ends), Undecided: f.Undecided})
+				DependsOn: f.DependsOn, EndsUnixMs: mail.Millis(f.Ends), Undecided: f.Undecided, Maintenance: f.Maintenance})
 		}
 		if len(all) == before {
 			all = append(all, &doctorv1.Finding{Code: code, Area: check.Area, Result: Pass, Nodes: nodes, Text: check.Passed})

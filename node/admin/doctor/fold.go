@@ -76,6 +76,7 @@ func merge(findings []*doctorv1.Finding) (all []*doctorv1.Finding) {
 		if m == nil {
 			m = &doctorv1.Finding{Code: k.code, Area: f.GetArea(), Result: k.result, Object: k.object, Text: k.text, Cure: k.cure, Paste: k.paste}
 			m.EndsUnixMs, m.Undecided = f.GetEndsUnixMs(), f.GetUndecided()
+			m.Maintenance = f.GetMaintenance()
 			same[k] = m
 			all = append(all, m)
 		}

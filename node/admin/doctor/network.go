@@ -13,11 +13,12 @@ import (
 // network names the nodes that the network keeps from the asked one.
 func (c ClusterFacts) network() (found []Finding) {
 	var lost, stalled []string
+	running := slices.Concat(c.Hidden, c.notReached())
 	for _, name := range slices.Sorted(maps.Keys(c.Paths)) {
 		switch _, silent := c.Silent[name]; {
 		case c.Paths[name] == phrase.FaultStalls: // short answers may still arrive over an old connection
 			stalled = append(stalled, name)
-		case c.Paths[name] == phrase.FaultSilent && silent && !slices.Contains(c.Hidden, name):
+		case c.Paths[name] == phrase.FaultSilent && silent && !slices.Contains(running, name):
 			lost = append(lost, name)
 		}
 	}
@@ -41,7 +42,7 @@ func (c ClusterFacts) network() (found []Finding) {
 
 // lostHosts is the finding about hosts that send no packet back. Nothing here tells a dead host from a cut line.
 func (c ClusterFacts) lostHosts(lost []string) Finding {
-	f := Finding{Code: NetworkPartition, Result: Fail, Nodes: lost}
+	f := Finding{Code: NetworkPartition, Result: Fail, Nodes: lost, Maintenance: c.inMaintenance(lost...)}
 	if len(lost) == 1 {
 		f.Text = fmt.Sprintf("The host %s does not answer. It is unknown whether it is down or only cut off: %s gets no packet back from it. "+
 			"If it is cut off, its node may still be accepting mail.", lost[0], c.Asked)
@@ -75,6 +76,10 @@ func (c ClusterFacts) sides(far []string) string {
 func (c ClusterFacts) silent() (found []Finding) {
 	silent := make(map[string]string)
 	maps.Copy(silent, c.Silent)
+	for _, name := range c.notReached() {
+		delete(silent, name)
+	}
+	heard := c.heard()
 	for _, name := range slices.Sorted(maps.Keys(c.Unchecked)) {
 		if c.Paths[name] == phrase.FaultStalls { // its status was small enough, and its findings were not
 			silent[name] = c.Unchecked[name]
@@ -88,6 +93,10 @@ func (c ClusterFacts) silent() (found []Finding) {
 		why := silent[name]
 		f := Finding{Code: NodeSilent, Result: Fail, Nodes: []string{name}, Object: server(name), Text: "The node does not answer at " + sentence(why),
 			InPod: advise("Check that the pod of this name runs, and that no NetworkPolicy keeps the pods apart.", inPodLogs)}
+		f.Maintenance = c.inMaintenance(name)
+		if c.Paths[name] == phrase.FaultRefused && slices.Contains(heard, name) {
+			f.Text += c.rejectedHint()
+		}
 		switch fault := phrase.FaultOf(why); {
 		case fault == phrase.FaultPeerExpired:
 			found = append(found, Finding{Code: CertExpired, Result: Fail, Nodes: f.Nodes, Object: f.Object,

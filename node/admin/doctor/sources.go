@@ -43,10 +43,10 @@ func (s Source) readers() []string {
 			SingleExit, SingleHub, GroupUnjoined, LinkOneWay, ConnectorUnused}
 	case AllMembers:
 		return []string{EtcdForeignMember, EtcdStorage, EtcdSettings, EtcdOutdated, CertExpired, CertExpiring, IssuerBroken, RenewalOverdue, RenameLeft,
-			StrictIgnored, BackupOverdue, BackupsOnOneDisk, BackupCopyFails}
+			StrictIgnored, BackupOverdue, BackupsOnOneDisk, BackupCopyFails, EtcdMembersApart}
 	case AllNodes:
 		return append(StatusCodes(), ClockWrong, PathMTU, CertExpired, CertExpiring, RenameLeft, NodesDisagree, NodeTakesNoMail, LinkDown, LoadUneven,
-			StrictIgnored, FilterIgnored, ValidateOther, DiskSlow)
+			StrictIgnored, FilterIgnored, ValidateOther, DiskSlow, AddressUnassigned)
 	case OwnAddress:
 		return append(DomainChecks(), TLSA, HostPTR)
 	case Recipients:

@@ -55,13 +55,21 @@ func (s StopFacts) etcd() []Finding {
 			Text: "The asked node reaches no member of etcd, so it is not known whether etcd needs this host for its majority.",
 			Cure: "Ask another node, or repair etcd first. Stopping only the service postroad does not affect etcd."}}
 	}
-	voters, working := votes(s.Members)
-	_, lost := votes(s.Beside)
-	if lost == 0 || working-lost > voters/2 {
+	mayVote := func(m *directoryv1.Member) bool {
+		return m.GetRole() != "learner" && (works(m) || seenByPeers(s.Members, m))
+	}
+	if !slices.ContainsFunc(s.Beside, mayVote) {
 		return nil
 	}
+	voters, _ := votes(s.Members)
+	remaining := slices.DeleteFunc(workingVoters(s.Members), func(m *directoryv1.Member) bool {
+		return slices.ContainsFunc(s.Beside, func(b *directoryv1.Member) bool { return b.GetId() == m.GetId() && b.GetName() == m.GetName() })
+	})
+	if len(remaining) > voters/2 {
+		return s.quorumOf(remaining, voters)
+	}
 	return []Finding{{Code: StopEtcd, Result: Fail, Object: memberObject(s.Beside[0]),
-		Text: fmt.Sprintf("Without this host, etcd has %d of %s and cannot take changes.", working-lost, syntax.Count(voters, "vote")),
+		Text: fmt.Sprintf("Without this host, etcd has %d of %s and cannot take changes.", len(remaining), syntax.Count(voters, "vote")),
 		Cure: "Bring back or add other members first, or stop only the service postroad and leave postroad-etcd running."}}
 }
 

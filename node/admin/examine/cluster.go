@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -81,7 +82,21 @@ func (n *Node) etcd() []doctor.Finding {
 	if n.Stages.HearsDirectory() {
 		return nil
 	}
-	return []doctor.Finding{doctor.EtcdAway(n.Host.Name, doctor.Fail, n.Host.Endpoints, "")}
+	f := doctor.EtcdAway(n.Host.Name, doctor.Fail, n.Host.Endpoints, "")
+	if conf := n.Stages.Catalog.Config(); !conf.Forwards() && n.mayForwardEtcd(conf) {
+		f = f.OfferingForwarding(conf.Organization().Name)
+	}
+	return []doctor.Finding{f}
+}
+
+// mayForwardEtcd reports whether a neighbour could forward to etcd. An etcd with certificates of its own or without TLS is never forwarded.
+func (n *Node) mayForwardEtcd(conf *directory.Configuration) bool {
+	if n.Host.EtcdTLS != nil || !strings.HasPrefix(cmp.Or(n.Host.Endpoints...), "https://") {
+		return false
+	}
+	return slices.ContainsFunc(conf.Servers(), func(s directory.Server) bool {
+		return !directory.Exposed(s.Spec) && !n.Stages.Links.Heard(s.GUID).IsZero()
+	})
 }
 
 func (n *Node) queues(m *topologyv1.ShowResponse) []doctor.Finding {

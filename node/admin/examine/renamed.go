@@ -19,13 +19,16 @@ const lookupsAtOnce = 16
 // names looks the servers up as a new host would, without the addresses that this node remembers.
 // A name server that stays silent says nothing about a name, and has a check of its own.
 func (n *Node) names(ctx context.Context) []doctor.Finding {
-	servers := n.Stages.Catalog.Config().Servers()
+	conf := n.Stages.Catalog.Config()
+	servers := conf.Servers()
+	m := n.Operator.Topology()
 	found := make([]doctor.Finding, len(servers))
 	var lookups sync.WaitGroup
 	slots := make(chan struct{}, lookupsAtOnce)
 	for i, s := range servers {
 		host, _, _ := net.SplitHostPort(directory.AdminAddress(s.Spec))
-		if net.ParseIP(host) != nil {
+		forwarded := conf.Forwards() && s.Name != n.Host.Name && !doctor.HandsMailTo(m, n.Host.Name, s.Name) // Its neighbours look it up.
+		if forwarded || net.ParseIP(host) != nil {
 			continue
 		}
 		slots <- struct{}{}

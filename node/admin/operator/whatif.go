@@ -359,7 +359,7 @@ func (tp *topology) Traffic() *topologyv1.TrafficResponse {
 	now := time.Now()
 	out := &topologyv1.TrafficResponse{
 		Node: tp.node, Group: tp.Group(), SinceUnixMs: tp.stages.Traffic.Since(now).UnixMilli(),
-		Queued: queuedOver(tp.stages.Queues.List(), tp.stages.Spool.Stats()),
+		Queued: queuedOver(tp.stages.Queues.List(), tp.stages.Spool.Stats()), QueuedAtLostNeighbours: tp.stages.Links.QueuedAtLostNeighbours(),
 	}
 	for _, f := range tp.stages.Traffic.Flows(now) {
 		out.Flows = append(out.Flows, &topologyv1.Flow{

@@ -12,6 +12,16 @@ import (
 // Link state cannot mark them. It calls a server down whose neighbours have lost it, and keeps a
 // server up for ever whose neighbours are all beyond the partition too.
 func MarkPartition(m *topologyv1.ShowResponse, outOfReach []string, answers []*topologyv1.TrafficResponse) {
+	mark(m, unheard(m, outOfReach, answers))
+}
+
+// Heard returns those of the silent servers that are up in link state, and whose news still reach a node that has answered.
+func Heard(m *topologyv1.ShowResponse, silent []string, answers []*topologyv1.TrafficResponse) []string {
+	beyond := unheard(m, silent, answers)
+	return slices.DeleteFunc(slices.Clone(silent), func(name string) bool { return beyond[name] })
+}
+
+func unheard(m *topologyv1.ShowResponse, outOfReach []string, answers []*topologyv1.TrafficResponse) map[string]bool {
 	beyond, up := make(map[string]bool), make(map[string]bool)
 	for _, name := range outOfReach {
 		beyond[name] = true
@@ -34,7 +44,7 @@ func MarkPartition(m *topologyv1.ShowResponse, outOfReach []string, answers []*t
 			heard = append(heard, neighboursOf(m, name)...)
 		}
 	}
-	mark(m, beyond)
+	return beyond
 }
 
 // CopyPartition gives a map the partition that an earlier one shows. That one may be nil.

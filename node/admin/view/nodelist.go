@@ -40,6 +40,12 @@ func Nodes(m *nodev1.NodesResponse, now time.Time) Table {
 			Pressure(n), Balance(n.GetLedgerImbalance(), n.GetMailLost()), queued, n.GetVersion())
 	}
 	AddCopyColumns(&t, m.GetNodes())
+	if len(m.GetVia()) > 0 {
+		t.Columns = append(t.Columns, Column{Name: "VIA"})
+		for i, n := range m.GetNodes() {
+			t.Rows[i] = append(t.Rows[i], Dash(m.GetVia()[n.GetName()]))
+		}
+	}
 	return t
 }
 

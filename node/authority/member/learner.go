@@ -62,6 +62,7 @@ func (c Config) joinAsLearner(ctx context.Context, cfg *embed.Config, ask http.R
 	}
 	defer stop()
 	var added uint64
+	isNew := true // A member that replaces itself must not wait for another one that is lost too.
 	return c.persist(ctx, func(ctx context.Context) error {
 		endpoints, err := c.whereToJoin(ctx)
 		if len(endpoints) == 0 {
@@ -88,6 +89,11 @@ func (c Config) joinAsLearner(ctx context.Context, cfg *embed.Config, ask http.R
 		if err != nil {
 			return cmp.Or(turnedAway(ctx, ask, others), fmt.Errorf("no member answers at its peer address (%s); "+
 				"open that port, or give the first member a --peer that other hosts can reach", strings.Join(others, ", ")))
+		}
+		if isNew = isNew && len(earlier) == 0; isNew {
+			if err := reachVoters(ctx, list.Members); err != nil {
+				return err
+			}
 		}
 		if !slices.Contains(earlier, added) {
 			if added, err = replaceByLearner(ctx, client, earlier, own); err != nil {

@@ -34,6 +34,7 @@ func (c Config) addWarnings(a *admission) grpc.UnaryServerInterceptor {
 			header.Set(protocol.StartedKey, strconv.FormatInt(a.started.UnixMilli(), 10))
 		}
 		a.addChain(ctx, header)
+		addReach(s, header)
 		c.addRenewal(header)
 		c.addBackups(header)
 		if err := grpc.SetHeader(ctx, header); err != nil {

@@ -161,3 +161,25 @@ func (r *Runner) LostMail() (messages int64) {
 	}
 	return messages
 }
+
+// QueuedAtLostNeighbours returns, by name, how many messages each neighbour without a connection last had in its queues.
+func (r *Runner) QueuedAtLostNeighbours() map[string]int64 {
+	queued := make(map[string]int64)
+	for _, n := range r.Neighbours() {
+		if !n.Connected {
+			queued[r.conf.Names.Server(n.Server)] = r.spools.queuedAt(n.Server)
+		}
+	}
+	return queued
+}
+
+func (s *spools) queuedAt(server mail.GUID) (messages int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, w := range s.seen {
+		if bytes.Equal(w.GetServer(), server[:]) {
+			messages += w.GetMessages()
+		}
+	}
+	return messages
+}

@@ -46,7 +46,7 @@ func (s *Set) bindAPI() {
 // openAPI listens on a binding and starts a goroutine that accepts its connections. If the listener ends by itself, the
 // goroutine records a fault, so that [Set.Run] opens it again.
 func (s *Set) openAPI(v *virtual, binding string) error {
-	socket, err := s.deps.Listen(binding)
+	socket, err := s.listenAt(binding)
 	if err != nil {
 		return err
 	}

@@ -174,7 +174,7 @@ func (s *Set) openSocket(at socketKey, binding string) error {
 			s.closeSocket(other)
 		}
 	}
-	l, err := s.deps.Listen(binding)
+	l, err := s.listenAt(binding)
 	if err == nil {
 		s.sockets[at] = &socket{Listener: l, socketKey: at, closed: make(chan struct{})}
 	}

@@ -67,6 +67,8 @@ type sighting struct {
 	// formerCauses are the told or silenced troubles that explained this fault until explained.
 	formerCauses []string
 	explained    time.Time
+	// diedLater marks the death of a node that counts as a cause, although an older fault seems to explain it.
+	diedLater bool
 }
 
 // NewWatch returns a watch that writes into the log.
@@ -107,12 +109,20 @@ func (w *Watch) follow(cause *doctorv1.Finding, effects []*doctorv1.Finding, bef
 	if slices.Contains(cause.GetDependsOn(), doctor.OutsideQueues) {
 		affects = []string{cause.GetObject()} // its messages are counted by this name
 	}
+	rebooting := w.rebooting(cause, effects, before, now)
 	for key, s := range causes {
-		if isOpen(w.log.troubles[key]) || w.log.SilenceOf(s.finding, now) != nil {
+		if rebooting || isOpen(w.log.troubles[key]) || w.log.SilenceOf(s.finding, now) != nil {
 			known = append(known, key)
 		}
 	}
 	for _, f := range effects {
+		if w.diedLater(f, causes, before, now) {
+			death := proto.CloneOf(f)
+			death.CausedBy = ""
+			w.follow(death, nil, before, now)
+			w.seen[keyOf(f, f.GetResult())].diedLater = true
+			continue
+		}
 		affects = append(affects, f.GetObject())
 		for key, s := range w.sight(f, before, now) {
 			untold := !isOpen(w.log.troubles[key]) && !s.causeSince.IsZero() && !w.lingers(s, now) && w.log.SilenceOf(s.finding, now) == nil
@@ -128,7 +138,9 @@ func (w *Watch) follow(cause *doctorv1.Finding, effects []*doctorv1.Finding, bef
 	for key, s := range causes {
 		s.affects = union(affects, nil)
 		s.effects = kindsOf(effects)
-		if s.causeSince.IsZero() {
+		if rebooting { // The usual delay begins afterwards, so one doubtful survey during the boot raises no alert.
+			s.causeSince = now
+		} else if s.causeSince.IsZero() {
 			s.causeSince = began
 			w.appeared[key] = append(w.appeared[key][max(len(w.appeared[key])-flaps+1, 0):], now)
 		}
@@ -200,6 +212,9 @@ func urgent(f *doctorv1.Finding) bool {
 func (w *Watch) ripe(s *sighting, now time.Time) bool {
 	f := s.finding
 	if s.causeSince.IsZero() || w.lingers(s, now) || w.log.SilenceOf(f, now) != nil {
+		return false
+	}
+	if f.GetCode() == doctor.NodeNotReached && now.Sub(s.since) < declaredDownWithin { // The node may have just died.
 		return false
 	}
 	if !urgent(f) {

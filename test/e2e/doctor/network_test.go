@@ -37,12 +37,18 @@ const chainLink = `---
 {kind: RoutingGroupConnector, name: %[2]s-%[1]s, spec: {sourceGroup: %[2]s, targetGroup: %[1]s}}
 `
 
-func TestNetworkIsNamedFirst(t *testing.T) {
-	t.Parallel()
+func newChain(t *testing.T) *site {
+	t.Helper()
 	s := newSite(t, "paris-1", "mail", "oslo-1")
 	s.startBind(insideNames)
 	s.install(chain + fmt.Sprintf(chainSite, "paris", "paris-1") + fmt.Sprintf(chainSite, "hub", "mail") + fmt.Sprintf(chainSite, "oslo", "oslo-1") +
 		fmt.Sprintf(chainLink, "paris", "hub") + fmt.Sprintf(chainLink, "hub", "oslo"))
+	return s
+}
+
+func TestNetworkIsNamedFirst(t *testing.T) {
+	t.Parallel()
+	s := newChain(t)
 	s.subtest("silent DNS on the workstation", s.workstationWithoutDNS)
 	s.subtest("a detour is no partition on the map", s.detour)
 	s.subtest("a node hangs", s.nodeHangs)

@@ -49,7 +49,7 @@ func (m *model) services() []string {
 // strangeStatus is a refusal that Postroad cannot know.
 const strangeStatus = "5.7.987"
 
-var lineCauses = []string{"network-partition", "port-closed", "link-down"}
+var lineCauses = []string{"network-partition", "port-closed", "link-down", "node-not-reached", "etcd-members-apart"}
 
 // accidents are what happens to administrators.
 var accidents = []action{
