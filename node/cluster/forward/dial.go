@@ -136,6 +136,12 @@ func awaitFallback(ctx context.Context, forwarded <-chan outcome, directErr erro
 func (f *Forwarder) fallBack(to target, open *forwardv1.Open, directErr error, returned <-chan struct{}) <-chan outcome {
 	own := len(open.GetPath()) == 0
 	return inBackground(returned, func() (net.Conn, error) {
+		if !own {
+			defer f.attempts.Add(-1)
+			if f.attempts.Add(1) > int64(f.cfg.MaxStreams) {
+				return nil, errBusy
+			}
+		}
 		if spare, err := f.beginAttempt(to, own); spare != nil || err != nil {
 			return spare, err
 		}

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -61,6 +62,8 @@ type Forwarder struct {
 	cfg  Config
 	ctx  context.Context // It ends with Run.
 	stop context.CancelFunc
+	// attempts counts the connections that are being opened for others. They need their own bound, because they can outlive their streams.
+	attempts atomic.Int64
 
 	mu         sync.Mutex
 	links      LinkState // It is nil early in the boot.
