@@ -4,6 +4,7 @@ package tcpline
 
 import (
 	"net"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -27,12 +28,18 @@ type Flow struct {
 	Established bool
 }
 
+// Socket is a [net.TCPConn], or a type that embeds one, as the connections of an SMTP port do.
+type Socket interface {
+	syscall.Conn
+	SetNoDelay(bool) error // A Unix socket lacks it.
+}
+
 // FlowOf asks the kernel. ok is false if conn is no open TCP connection. A forwarded connection answers for its whole path.
 func FlowOf(conn net.Conn) (f Flow, ok bool) {
 	if path, forwarded := conn.(interface{ Flow() (Flow, bool) }); forwarded {
 		return path.Flow()
 	}
-	tcp, ok := conn.(*net.TCPConn)
+	tcp, ok := conn.(Socket)
 	if !ok {
 		return f, false
 	}

@@ -164,7 +164,7 @@ func (n *network) start(name string) {
 			_, _ = bufio.NewReader(socket).ReadString('\n')
 		}
 		fmt.Fprint(socket, "220 go ahead\r\n")
-		secure(socket)
+		secure(struct{ *net.TCPConn }{socket.(*net.TCPConn)}) // The real listener wraps its sockets too.
 	})
 }
 

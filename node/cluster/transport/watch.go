@@ -61,7 +61,7 @@ func Dial(ctx context.Context, address string) (net.Conn, error) {
 //
 // The limit follows the connection's round trip until the caller sets a TCP_USER_TIMEOUT of its own.
 func Watch(conn net.Conn) error {
-	tcp, ok := conn.(*net.TCPConn)
+	tcp, ok := conn.(tcpline.Socket)
 	if !ok {
 		return nil
 	}
