@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -78,19 +79,27 @@ func activeForwarders(conf *directory.Configuration, server string) []forward.Ne
 func (n *Node) followNeighbours(ctx context.Context, c *catalog.Catalog) error {
 	changed := make(chan struct{}, 1)
 	defer c.Subscribe(func(*directory.Configuration) { pace.Wake(changed) })()
+	var retry <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
+		case <-retry:
 		}
 		conf := c.Config()
 		if _, configured := conf.Server(n.cfg.Name); !configured {
 			continue
 		}
-		if err := saveNeighbours(n.cfg.Data, activeForwarders(conf, n.cfg.Name)); err != nil {
+		err := saveNeighbours(n.cfg.Data, activeForwarders(conf, n.cfg.Name))
+		if err == nil {
+			retry = nil
+			continue
+		}
+		if retry == nil {
 			n.log.Named("hosts").Warn("host_addresses_not_saved", zap.Error(err))
 		}
+		retry = time.After(time.Minute)
 	}
 }
 
