@@ -20,6 +20,9 @@ import (
 // obstacleLasts is how long a member must be away before a join gives up. A restart takes less.
 const obstacleLasts = 15 * time.Second
 
+// forwardedTimeout lets a command's first request try blocked ports and dead neighbours, and wait for each hop's handshake.
+const forwardedTimeout = 15 * time.Second
+
 // openEtcd connects to etcd as the node of this host does.
 func (j *joiner) openEtcd(ctx context.Context) (*etcd.Directory, error) {
 	c, err := node.LoadConfig(j.etc("node.yaml"))
@@ -30,11 +33,11 @@ func (j *joiner) openEtcd(ctx context.Context) (*etcd.Directory, error) {
 	if err != nil {
 		return nil, err
 	}
-	dial := j.dial
+	to := etcd.Config{Endpoints: etcd.KnownEndpoints(j.data(), c.Etcd.Endpoints), TLS: id.EtcdTLS(), Organization: j.progress.Organization, Dial: j.dial}
 	if !exists(j.etc("etcd.env")) { // Members must reach each other directly, and forwarding would hide that they do not.
-		dial = c.EtcdDialer(ctx, id, dial)
+		to.Dial, to.RequestTimeout = c.EtcdDialer(ctx, id, j.dial), forwardedTimeout
 	}
-	return etcd.Open(ctx, etcd.Config{Endpoints: etcd.KnownEndpoints(j.data(), c.Etcd.Endpoints), TLS: id.EtcdTLS(), Organization: j.progress.Organization, Dial: dial})
+	return etcd.Open(ctx, to)
 }
 
 // checkEtcd ends a join early if the other members of etcd keep it from succeeding.
