@@ -79,8 +79,8 @@ peers: ## the Debian packages that the end-to-end folders talk to
 programs: ## all programs that the end-to-end folders start
 	$(MAKE) -j3 GO='nice $(GO)' peers $(TOOLS)/pebble build $(PACKERS) $(TOOLS)/grpcurl $(TOOLS)/helm previous compiled-tests
 
-# This commit is the previous release, 0.6.0. `make previous PREVIOUS=COMMIT` builds another.
-PREVIOUS := 9e776d8d
+# This commit is the previous release, 0.7.0. `make previous PREVIOUS=COMMIT` builds another.
+PREVIOUS := 96cdd041
 NEED_PREVIOUS = @git cat-file -e '$(PREVIOUS)^{commit}' 2>/dev/null || { \
 	echo "The previous release is built from commit $(PREVIOUS), which git does not find here." >&2; \
 	echo "In a shallow clone, run 'git fetch --unshallow'. In place of a source archive, use a clone of the repository." >&2; exit 1; }
@@ -290,7 +290,7 @@ REPEATS ?= 3
 YEAR_NEEDS := man $(PACKERS) $(BIN)/$(PREVIOUS).deb
 
 # Each part is a target, so that a failed one can be repeated alone. Long ones come early, for `make -j`.
-NIGHTLY := $(addprefix nightly-,year slow-hosts upgrade repeats kills notices accidents properties worlds healthy-hosts explain movein renewal secondcopy transfers refusals moves certificates faults setup-cuts full-lines compose)
+NIGHTLY := $(addprefix nightly-,year slow-hosts upgrade repeats kills notices accidents properties worlds healthy-hosts explain movein renewal firewalls secondcopy transfers refusals moves certificates faults setup-cuts full-lines compose)
 LONG = $(TEST) $(TAGS) -count 1 -timeout 0
 .PHONY: $(NIGHTLY)
 
@@ -335,6 +335,8 @@ nightly-movein:
 	$(LONG) ./test/e2e/movein -sites $(SITES)
 nightly-renewal:
 	$(LONG) ./test/e2e/renewal -long
+nightly-firewalls:
+	$(LONG) ./test/e2e/firewalls -run TestExpired -long
 nightly-secondcopy:
 	$(LONG) ./test/e2e/secondcopy -long -kills $$(($(KILLS) / 50 + 1))
 nightly-transfers: previous
