@@ -53,7 +53,7 @@ func (s *steward) planValues(ctx context.Context, d *etcd.Directory, stored []*d
 		if key := directory.KeyOf(o); detached[key] == nil {
 			p.attached = append(p.attached, o)
 		} else {
-			err = errors.Join(err, p.addDetached(o, detached[key], m.result(known[key], detached[key])))
+			err = errors.Join(err, p.addDetached(o, detached[key], m.result(known[key], o, detached[key])))
 		}
 	}
 	return p, errors.Join(err, checkSignIns(p.attached, stored), checkSignIns(p.patched, stored))
@@ -94,10 +94,11 @@ type valuesMerge struct {
 	onlySecrets bool
 }
 
-func (m valuesMerge) result(next, stored *directoryv1.Object) *directoryv1.Object {
+// result detects changes in plain, but takes the values from next, because plain has the defaults of a new installation.
+func (m valuesMerge) result(plain, next, stored *directoryv1.Object) *directoryv1.Object {
 	merged := proto.CloneOf(stored)
 	spec := specMessage(merged)
-	m.block(directory.KeyOf(next).String(), specMessage(next), spec)
+	m.block(directory.KeyOf(next).String(), specMessage(plain), specMessage(next), spec)
 	if directory.HasPassword(merged) {
 		spec.Clear(spec.Descriptor().Fields().ByName("keys"))
 	}
@@ -105,16 +106,16 @@ func (m valuesMerge) result(next, stored *directoryv1.Object) *directoryv1.Objec
 }
 
 // block changes stored in place.
-func (m valuesMerge) block(path string, next, stored protoreflect.Message) {
+func (m valuesMerge) block(path string, plain, next, stored protoreflect.Message) {
 	fields := stored.Descriptor().Fields()
 	for i := range fields.Len() {
 		fd := fields.Get(i)
 		field := directory.FieldPath(path, fd.JSONName())
-		switch changed := (!m.onlySecrets || isSecretField(fd)) && m.last.changed(field, next, fd); {
+		switch changed := (!m.onlySecrets || isSecretField(fd)) && m.last.changed(field, plain, fd); {
 		case isSingleBlock(fd) && (changed || next.Has(fd)):
 			present := changed && next.Has(fd) || !changed && stored.Has(fd) // An empty block may switch something on.
 			inner := stored.Mutable(fd).Message()
-			m.block(field, next.Get(fd).Message(), inner)
+			m.block(field, plain.Get(fd).Message(), next.Get(fd).Message(), inner)
 			if !present && proto.Size(inner.Interface()) == 0 {
 				stored.Clear(fd)
 			}

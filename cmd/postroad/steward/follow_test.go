@@ -119,12 +119,29 @@ func TestADetachedConnectorBlocksOnlyAnotherSecret(t *testing.T) {
 	const connector = "{kind: SMTPConnector, name: internet, spec: {routingGroup: office, addressSpaces: ['SMTP:*'], " +
 		"smartHosts: [a.example.net], tls: verified, credentials: {user: a, passwordFile: /first}}}"
 	start("", connector)
-	setuptest.Detach(t, d, "SMTPConnector internet smartHosts=[b.example.org]")
+	setuptest.Detach(t, d, "SMTPConnector internet smartHosts=b.example.org")
 	if log := start("10.2.0.0/16", connector); !strings.Contains(log, "mx changed") || strings.Contains(log, "internet changed") {
 		t.Errorf("the log is:\n%s", log)
 	}
 	s.values = valuesWith("smartHost: 192.0.2.1", strings.Replace(connector, "/first", "/second", 1))
 	if err := s.checkAgainst(t.Context(), d); err == nil || !strings.Contains(err.Error(), "wrong host") {
 		t.Errorf("another secret for the patched host: got %v", err)
+	}
+}
+
+func TestAnUpgradeLeavesForwardingOffInADetachedOrganization(t *testing.T) {
+	d := setuptest.NewEtcd(t)
+	s, start := pods(t, d)
+	start("10.1.0.0/16", "")
+	name := s.charter.organization
+	setuptest.Detach(t, d, "Organization "+name+" forwarding=false")
+	older, err := s.values.objects(t.Context(), s.release, name, storedObject(t, d, "Organization", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.charter.Objects = digestsOf(older) // as a version without the setting has left the roster
+	start("10.2.0.0/16", "")
+	if storedObject(t, d, "Organization", name).GetOrganization().GetForwarding() {
+		t.Error("forwarding is on")
 	}
 }
