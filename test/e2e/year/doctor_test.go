@@ -78,7 +78,7 @@ func (w *world) checkDiagnosis() {
 	if !slices.ContainsFunc(visible, func(f *fault) bool { return !f.planned }) {
 		return
 	}
-	w.eventually(func() error {
+	w.within(alertPatience, func() error {
 		standing := w.notices.Standing()
 		for _, n := range standing {
 			if len(explained(w.faults, finding{Code: n.Code, Object: n.Object, Text: n.Text, Nodes: n.Nodes})) > 0 {

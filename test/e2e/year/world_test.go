@@ -28,6 +28,9 @@ import (
 // patience is how long a promise may take to come true.
 const patience = 90 * time.Second
 
+// alertPatience adds the two minutes for which the alert node-not-reached is delayed.
+const alertPatience = patience + 2*time.Minute
+
 // world has the hosts of the organisation and the services around them.
 type world struct {
 	*model
@@ -182,8 +185,13 @@ func (w *world) note(format string, args ...any) {
 
 func (w *world) eventually(check func() error) {
 	w.t.Helper()
+	w.within(patience, check)
+}
+
+func (w *world) within(timeout time.Duration, check func() error) {
+	w.t.Helper()
 	tries := 0
-	harness.Eventually(w.t, patience, func() error {
+	harness.Eventually(w.t, timeout, func() error {
 		time.Sleep(time.Duration(min(tries, 10)) * 100 * time.Millisecond) // most checks put all nodes to work
 		tries++
 		return check()
