@@ -32,15 +32,21 @@ const mostIdle, mostIdleWithMember = 50, 800
 func BenchmarkIdleSites(b *testing.B) {
 	b.Run("Current", func(b *testing.B) { idleSites(b, false) })
 	b.Run("Notices", func(b *testing.B) { idleSites(b, true) })
+	b.Run("Forwarded", func(b *testing.B) { idleSites(b, true, 25, 691) })
 	b.Run("Previous", func(b *testing.B) { harness.WithPrevious(b, func() { idleSites(b, false) }) })
 }
 
-// idleSites prints the megabytes that each site would use in a day.
-func idleSites(b *testing.B, notices bool) {
-	org := sickhost.NewBranches(b, wan.Path{Delay: 40 * time.Millisecond, Rate: 2 * wan.Mbit},
+// idleSites prints the megabytes that each site would use in a day. If ports are given, firewalls allow lyon only those.
+func idleSites(b *testing.B, notices bool, ports ...uint16) {
+	line := wan.Path{Delay: 40 * time.Millisecond, Rate: 2 * wan.Mbit}
+	org := sickhost.NewBranches(b, line,
 		sickhost.BranchPlan{Site: "berlin", Member: true}, sickhost.BranchPlan{Site: "oslo", Member: true}, sickhost.BranchPlan{Site: "lyon"})
 	if notices {
 		org.Machines["paris"].Run(b, "{kind: Channel, name: oncall, spec: {type: mail, to: [oncall@elsewhere.test]}}", "postroadctl apply -f -").OK(b)
+	}
+	line.Only = ports
+	for _, site := range []string{"paris", "berlin", "oslo"} {
+		org.Network.Between("lyon", site, line)
 	}
 	// Set-up has opened connections between all nodes, which would end by themselves only after half an hour.
 	for _, from := range org.Machines {

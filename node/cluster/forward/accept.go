@@ -13,7 +13,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/postroad/postroad/node/cluster/transport"
 	forwardv1 "github.com/postroad/postroad/proto/postroad/forward/v1"
 )
 
@@ -42,7 +41,7 @@ func (f *Forwarder) Take(conn, socket net.Conn, state tls.ConnectionState) bool 
 		return false
 	}
 	h := newHop(conn, socket, state)
-	if errors.Join(socket.SetDeadline(time.Time{}), transport.Watch(socket)) != nil {
+	if socket.SetDeadline(time.Time{}) != nil {
 		h.cut()
 		return true
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/node/cluster/transport"
 	forwardv1 "github.com/postroad/postroad/proto/postroad/forward/v1"
 )
 
@@ -91,7 +92,8 @@ func (p *peer) awaitCallback(ctx context.Context) (*hop, error) {
 		case <-ctx.Done():
 			return nil, errNoCallback
 		case h := <-p.callbacks:
-			if flow, _ := h.Flow(); flow.Established {
+			// The side that asks must notice a dead peer quickly. Frequent probes from both sides would only add idle traffic.
+			if flow, _ := h.Flow(); flow.Established && transport.Watch(h.socket) == nil {
 				return h, nil
 			}
 			h.cut()

@@ -192,6 +192,7 @@ func (f *Forwarder) throughNeighbour(ctx context.Context, open *forwardv1.Open) 
 			return nil, fmt.Errorf("cannot reach the neighbour %s (%s)", list[i].Name, causeOf(err))
 		}
 		if err := h.ask(ctx, open); err != nil {
+			f.checkRevocation(revocationIn(err))
 			return nil, fmt.Errorf("via %s: %w", list[i].Name, err)
 		}
 		h.via = list[i].Name

@@ -216,3 +216,32 @@ func TestStreamsAreBounded(t *testing.T) {
 	_ = closeOne()
 	n.eventually("there is room again", func() bool { _, err := n.entering(third, open)(t.Context(), "hub"); return err == nil })
 }
+
+func TestAdminStreamsLeaveRoomForEtcdAndRenewals(t *testing.T) {
+	n := newNetwork(t, allowAll)
+	open, rome := &forwardv1.Open{Service: admin, Name: "hub"}, n.identityOf("rome")
+	var closeOne func() error
+	for _, origin := range slices.Repeat([]string{"inner", "oslo-1", "oslo-2"}, 3) {
+		closeOne = n.reaches(n.entering(n.identityOf(origin), open), "hub", "hub").Close
+	}
+	n.refuses("hub", rome, open, errBusy)
+	n.reaches(n.entering(rome, &forwardv1.Open{Service: etcd, Name: member}), "hub", "etcd")
+	n.reaches(n.entering(rome, &forwardv1.Open{Service: issuer}), "hub", "issuer")
+	_ = closeOne()
+	n.eventually("there is room again", func() bool { _, err := n.entering(rome, open)(t.Context(), "hub"); return err == nil })
+}
+
+func TestATokenDoesNotBlockRenewalsAtAnyHop(t *testing.T) {
+	n := newNetwork(t, allowAll)
+	join := &forwardv1.Open{Service: issuer, TokenProof: []byte("good")}
+	for range 4 {
+		n.reaches(n.entering(identity{n.ca.Identity(trust.RoleAdmin, "other")}, join), "rome", "issuer")
+	}
+	n.refuses("rome", nil, join, errBusy)
+	n.reaches(n.entering(identity{n.ca.Identity(trust.RoleMember, "new")}, &forwardv1.Open{Service: issuer}), "rome", "issuer")
+}
+
+func TestACommandReachesOthersThroughItsOwnNode(t *testing.T) {
+	n := newNetwork(t, connectorsOnly(t, "691"))
+	n.reaches(n.entering(n.identityOf("hub"), &forwardv1.Open{Service: admin, Name: "inner"}), "hub", "inner")
+}

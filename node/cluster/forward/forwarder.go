@@ -34,7 +34,7 @@ type LinkState interface {
 	Heard(server mail.GUID) time.Time
 }
 
-// Config configures a Forwarder. Only Admit, ServeIssuer and Seeds may be nil.
+// Config configures a Forwarder. Only Admit, ServeIssuer, RevokedAt, NoteRevoked and Seeds may be nil.
 type Config struct {
 	Self        string
 	Identity    Identity
@@ -52,6 +52,10 @@ type Config struct {
 	Admit func(state tls.ConnectionState, tokenProof []byte) (server string, err error)
 	// ServeIssuer answers a join or a renewal. The admin port cannot do that, because it would expose the admin API as well.
 	ServeIssuer func(net.Conn)
+	// RevokedAt returns when another host's certificate was revoked.
+	RevokedAt func(chain []*x509.Certificate) (at time.Time, revoked bool)
+	// NoteRevoked is called when the issuer has stated that this node's certificate is revoked.
+	NoteRevoked func(own *x509.Certificate, at time.Time)
 	// Seeds returns the neighbours of a node that has no configuration yet.
 	Seeds  func() []Neighbour
 	Logger *zap.Logger
@@ -65,14 +69,15 @@ type Forwarder struct {
 	// attempts counts the connections that are being opened for others. They need their own bound, because they can outlive their streams.
 	attempts atomic.Int64
 
-	mu         sync.Mutex
-	links      LinkState // It is nil early in the boot.
-	ownAdmin   string
-	routes     map[target]*route
-	peers      map[string]*peer
-	streams    map[*hop]request
-	byOrigin   map[party]int
-	lastLogged time.Time // of a refusal
+	mu           sync.Mutex
+	links        LinkState // It is nil early in the boot.
+	ownAdmin     string
+	routes       map[target]*route
+	peers        map[string]*peer
+	streams      map[*hop]request
+	byOrigin     map[party]int
+	adminStreams int
+	lastLogged   time.Time // of a refusal
 }
 
 // New returns a Forwarder that can dial at once.

@@ -136,8 +136,10 @@ func (n *network) start(name string) {
 		Self: name, Identity: identity{id}, Connections: cutoff.New(id, zap.NewNop()), Configuration: n.conf.Load,
 		Members: func() []string { return []string{member} }, Dial: n.dialer(name), Lines: new(transport.Lines), MaxStreams: 12,
 		ServeIssuer: echo("issuer"), Logger: zap.NewNop(),
-		Admit: func(_ tls.ConnectionState, proof []byte) (string, error) {
-			if string(proof) != "good" {
+		RevokedAt:   func(chain []*x509.Certificate) (time.Time, bool) { return time.Now(), id.Withdrawn(chain) != nil },
+		NoteRevoked: func(own *x509.Certificate, at time.Time) { _ = id.NoteWithdrawn(own, at) },
+		Admit: func(s tls.ConnectionState, proof []byte) (string, error) {
+			if holder, _ := id.Verify(s.PeerCertificates); string(proof) != "good" && holder.Name != "new" {
 				return "", errors.New("wrong token")
 			}
 			return "new", nil

@@ -24,9 +24,10 @@ const maxHops = 8
 type proof int
 
 const (
-	unproven  proof = iota
-	revoked         // The host has shown a revoked certificate.
-	applicant       // The host may join or renew.
+	unproven    proof = iota
+	revoked           // The host has shown a revoked certificate.
+	applicant         // The host may renew.
+	tokenHolder       // The host may join. Its token may be used up, so it shares no limit with the renewals of that name.
 	validNode
 )
 
@@ -35,6 +36,8 @@ type party struct {
 	name  string
 	proof proof
 }
+
+func (p party) applies() bool { return p.proof == applicant || p.proof == tokenHolder }
 
 // request has all facts on which the rights of a stream depend.
 type request struct {
@@ -118,7 +121,7 @@ func (r request) checkPath() error {
 func (r request) checkService() error {
 	endsHere := r.service == callback || r.service == admin && r.name == r.self
 	switch {
-	case r.origin.proof == applicant && r.service != issuer:
+	case r.origin.applies() && r.service != issuer:
 		return errApplicant
 	case r.service == admin && !internal(r.conf, r.origin.name):
 		return errPerimeter
@@ -147,7 +150,7 @@ func (r request) resolve() (target, error) {
 	default:
 		return target{}, errUnknownMember
 	}
-	if isBarred(r.conf, t.address) {
+	if isBarred(r.conf, t.address) || r.service == admin && acceptsMailAt(r.conf, r.name, t.address) {
 		return target{}, errPort
 	}
 	return t, nil
@@ -161,6 +164,13 @@ func isBarred(conf *directory.Configuration, address string) bool {
 		slices.ContainsFunc(conf.Servers(), func(s directory.Server) bool { return directory.SMTPAddress(s.Spec) == address })
 }
 
+// acceptsMailAt looks only at the server's own bindings, because another node may use the same port number for its admin API.
+func acceptsMailAt(conf *directory.Configuration, server, address string) bool {
+	return slices.ContainsFunc(conf.VirtualServersOf(server), func(v directory.VirtualServer) bool {
+		return directory.SharedBinding([]string{address}, slices.Concat(directory.Bindings(v.Spec), v.Spec.GetApi().GetBindings())) != ""
+	})
+}
+
 // internal reports whether a server exists and is outside the perimeter.
 func internal(conf *directory.Configuration, server string) bool {
 	s, exists := conf.Server(server)
@@ -170,10 +180,17 @@ func internal(conf *directory.Configuration, server string) bool {
 // share is the number of streams that the origin may hold on a node that has room for all.
 func (r request) share(all int) int {
 	switch {
-	case r.origin.proof == applicant:
+	case r.origin.applies(), r.origin.proof == revoked:
 		return min(4, all/2)
 	case !internal(r.conf, r.origin.name):
 		return min(32, all/2)
 	}
 	return all / 2
+}
+
+func (r request) onwardPath() []string {
+	if len(r.path) == 0 {
+		return []string{r.origin.name, r.self}
+	}
+	return append(slices.Clone(r.path), r.self)
 }

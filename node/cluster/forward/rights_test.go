@@ -110,3 +110,20 @@ func FuzzMessages(f *testing.F) {
 		}
 	})
 }
+
+func TestTheBindingsOfTheTargetAreBarred(t *testing.T) {
+	for spec, want := range map[string]error{
+		"server: inner, bindings: [':7000']":          errPort,
+		"server: inner, bindings: ['192.0.2.1:7000']": errPort,
+		"server: inner, api: {bindings: [':7000']}":   errPort,
+		"routingGroup: g-oslo, bindings: [':7000']":   errPort,
+		"server: inner, bindings: ['192.0.2.2:7000']": nil,
+		"server: rome, bindings: [':7000']":           nil,
+	} {
+		conf := configuration(t, "inner.test}}", "inner.test, adminAddress: '192.0.2.1:7000'}}\n---\n{kind: VirtualServer, name: v, spec: {"+spec+"}}")
+		rome := party{"rome", validNode}
+		if _, err := decide(request{conf: conf, self: "hub", sender: rome, origin: rome, service: admin, name: "inner"}); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", spec, err, want)
+		}
+	}
+}

@@ -28,6 +28,12 @@ func (f *Forwarder) addStream(h *hop, r request) error {
 	if len(f.streams) >= f.cfg.MaxStreams || f.byOrigin[r.origin] >= r.share(f.cfg.MaxStreams) {
 		return errBusy
 	}
+	if r.service == admin {
+		if f.adminStreams >= f.cfg.MaxStreams*3/4 { // The rest is reserved for etcd and renewals.
+			return errBusy
+		}
+		f.adminStreams++
+	}
 	f.streams[h] = r
 	f.byOrigin[r.origin]++
 	return nil
@@ -37,6 +43,9 @@ func (f *Forwarder) removeStream(h *hop) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	origin := f.streams[h].origin
+	if f.streams[h].service == admin {
+		f.adminStreams--
+	}
 	delete(f.streams, h)
 	f.byOrigin[origin]--
 	if f.byOrigin[origin] == 0 {

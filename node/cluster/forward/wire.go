@@ -60,6 +60,7 @@ func tooLarge(size int) error {
 type RefusedError struct {
 	Reason     string
 	portClosed bool
+	revocation *forwardv1.Revocation
 }
 
 func (e RefusedError) Error() string { return e.Reason }
@@ -71,7 +72,7 @@ func refusalIn(reply *forwardv1.Reply) error {
 	if reply.GetRefusal() == "" {
 		return nil
 	}
-	return RefusedError{printable(reply.GetRefusal()), reply.GetPortClosed()}
+	return RefusedError{printable(reply.GetRefusal()), reply.GetPortClosed(), reply.GetRevocation()}
 }
 
 // printable makes another host's text safe for a terminal and a log.
