@@ -17,6 +17,7 @@ func (n *Node) startForwarder(p *parts, c *catalog.Catalog) {
 	n.forwarder = forward.New(forward.Config{
 		Self: n.cfg.Name, Identity: n.identity, Connections: n.connections, Configuration: c.Config, Members: n.cfg.forwardedMembers,
 		Dial: n.hosts.Dial, Lines: &n.hosts.Lines, MaxStreams: maxForwardedStreams(), Logger: n.log.Named("forwarding"),
+		RevokedAt: n.revokedAt, NoteRevoked: n.noteRevoked,
 		// The boot sets n.issuer later, but before any port opens.
 		Admit:       func(s tls.ConnectionState, proof []byte) (string, error) { return n.issuer.AdmitApplicant(s, proof) },
 		ServeIssuer: func(conn net.Conn) { n.issuer.ServeForwarded(conn) },

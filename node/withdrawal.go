@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -58,6 +59,19 @@ func (n *Node) recheck(ctx context.Context) error {
 		return refusal
 	}
 	return nil
+}
+
+func (n *Node) revokedAt(chain []*x509.Certificate) (at time.Time, revoked bool) {
+	if why, ok := errors.AsType[*trust.WithdrawnError](n.identity.Withdrawn(chain)); ok {
+		return why.Withdrawal.At, true
+	}
+	return at, false
+}
+
+func (n *Node) noteRevoked(own *x509.Certificate, at time.Time) {
+	if err := n.identity.NoteWithdrawn(own, at); err != nil {
+		n.log.Error("trust_record_unsaved", zap.Error(err))
+	}
 }
 
 // watchWithdrawal fails, and so stops the node, as soon as its certificate is withdrawn.

@@ -67,17 +67,19 @@ func (f *Forwarder) accept(ctx context.Context, h *hop) error {
 	if errors.Is(err, errUnproven) && doubt != nil {
 		err = fmt.Errorf("%w: %w", err, doubt)
 	}
+	if errors.Is(err, errRevoked) {
+		err = RefusedError{Reason: err.Error(), revocation: f.proveRevocation(ctx, h, r, chain, open.GetDetoured())}
+	}
 	if err != nil {
 		f.logRefusal(r, err)
 		refuse(h, err)
 		return err
 	}
 	onward := &forwardv1.Open{
-		Service: to.service, Name: to.name, Path: []string{r.origin.name, r.self},
-		OriginChain: encodeChain(chain), Applicant: r.origin.proof == applicant, Detoured: open.GetDetoured(),
+		Service: to.service, Name: to.name, Path: r.onwardPath(),
+		OriginChain: encodeChain(chain), Applicant: r.origin.applies(), Detoured: open.GetDetoured(),
 	}
 	if len(r.path) > 0 {
-		onward.Path = append(slices.Clone(r.path), r.self)
 		f.watch(h, chain)
 	}
 	go f.serve(h, r, to, onward)
@@ -94,6 +96,11 @@ func (f *Forwarder) examine(state tls.ConnectionState, open *forwardv1.Open) (r 
 			r.sender = party{name, applicant}
 		}
 	}
+	if r.sender.proof == applicant && len(open.GetTokenProof()) > 0 {
+		r.sender.proof = tokenHolder
+		r.origin = r.sender
+		return r, nil, nil // Later hops recognise a token holder by the missing chain.
+	}
 	if r.sender.proof == validNode && r.service == etcd {
 		r.members = f.cfg.Members()
 	}
@@ -105,6 +112,9 @@ func (f *Forwarder) examine(state tls.ConnectionState, open *forwardv1.Open) (r 
 	r.origin = f.holderOf(chain)
 	if open.GetApplicant() && r.origin.proof != revoked {
 		r.origin = party{r.path[0], applicant}
+		if len(chain) == 0 {
+			r.origin.proof = tokenHolder
+		}
 	}
 	return r, chain, doubt
 }
@@ -128,7 +138,7 @@ func encodeChain(chain []*x509.Certificate) (der [][]byte) {
 
 func refuse(h *hop, why error) {
 	_ = h.SetWriteDeadline(time.Now().Add(requestTimeout))
-	_ = writeMessage(h, &forwardv1.Reply{Refusal: printable(why.Error()), PortClosed: errors.Is(why, syscall.ECONNREFUSED)})
+	_ = writeMessage(h, &forwardv1.Reply{Refusal: printable(why.Error()), PortClosed: errors.Is(why, syscall.ECONNREFUSED), Revocation: revocationIn(why)})
 	_ = h.Close()
 }
 

@@ -192,7 +192,9 @@ type Reply struct {
 	// True if the destination's host has refused the TCP connection.
 	PortClosed bool `protobuf:"varint,2,opt,name=port_closed,json=portClosed,proto3" json:"port_closed,omitempty"`
 	// The round trip from the sender to the destination, in microseconds.
-	RoundTripUs   uint32 `protobuf:"varint,3,opt,name=round_trip_us,json=roundTripUs,proto3" json:"round_trip_us,omitempty"`
+	RoundTripUs uint32 `protobuf:"varint,3,opt,name=round_trip_us,json=roundTripUs,proto3" json:"round_trip_us,omitempty"`
+	// The evidence, if the origin is refused because its certificate is revoked.
+	Revocation    *Revocation `protobuf:"bytes,4,opt,name=revocation,proto3" json:"revocation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -248,6 +250,77 @@ func (x *Reply) GetRoundTripUs() uint32 {
 	return 0
 }
 
+func (x *Reply) GetRevocation() *Revocation {
+	if x != nil {
+		return x.Revocation
+	}
+	return nil
+}
+
+// Revocation is the issuer's signed statement that the origin's certificate is revoked.
+type Revocation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When the certificate was revoked, in seconds since 1970.
+	AtUnix int64 `protobuf:"varint,1,opt,name=at_unix,json=atUnix,proto3" json:"at_unix,omitempty"`
+	// The certificates of the issuer's node, in DER form.
+	SignerChain [][]byte `protobuf:"bytes,2,rep,name=signer_chain,json=signerChain,proto3" json:"signer_chain,omitempty"`
+	// That node's signature over the time and the origin's certificates.
+	Signature     []byte `protobuf:"bytes,3,opt,name=signature,proto3" json:"signature,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Revocation) Reset() {
+	*x = Revocation{}
+	mi := &file_postroad_forward_v1_forward_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Revocation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Revocation) ProtoMessage() {}
+
+func (x *Revocation) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_forward_v1_forward_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
+func (*Revocation) Descriptor() ([]byte, []int) {
+	return file_postroad_forward_v1_forward_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Revocation) GetAtUnix() int64 {
+	if x != nil {
+		return x.AtUnix
+	}
+	return 0
+}
+
+func (x *Revocation) GetSignerChain() [][]byte {
+	if x != nil {
+		return x.SignerChain
+	}
+	return nil
+}
+
+func (x *Revocation) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
+}
+
 var File_postroad_forward_v1_forward_proto protoreflect.FileDescriptor
 
 const file_postroad_forward_v1_forward_proto_rawDesc = "" +
@@ -261,12 +334,20 @@ const file_postroad_forward_v1_forward_proto_rawDesc = "" +
 	"\x04path\x18\x04 \x03(\tR\x04path\x12!\n" +
 	"\forigin_chain\x18\x05 \x03(\fR\voriginChain\x12\x1c\n" +
 	"\tapplicant\x18\x06 \x01(\bR\tapplicant\x12\x1a\n" +
-	"\bdetoured\x18\a \x01(\bR\bdetoured\"f\n" +
+	"\bdetoured\x18\a \x01(\bR\bdetoured\"\xa7\x01\n" +
 	"\x05Reply\x12\x18\n" +
 	"\arefusal\x18\x01 \x01(\tR\arefusal\x12\x1f\n" +
 	"\vport_closed\x18\x02 \x01(\bR\n" +
 	"portClosed\x12\"\n" +
-	"\rround_trip_us\x18\x03 \x01(\rR\vroundTripUs*q\n" +
+	"\rround_trip_us\x18\x03 \x01(\rR\vroundTripUs\x12?\n" +
+	"\n" +
+	"revocation\x18\x04 \x01(\v2\x1f.postroad.forward.v1.RevocationR\n" +
+	"revocation\"f\n" +
+	"\n" +
+	"Revocation\x12\x17\n" +
+	"\aat_unix\x18\x01 \x01(\x03R\x06atUnix\x12!\n" +
+	"\fsigner_chain\x18\x02 \x03(\fR\vsignerChain\x12\x1c\n" +
+	"\tsignature\x18\x03 \x01(\fR\tsignature*q\n" +
 	"\aService\x12\x17\n" +
 	"\x13SERVICE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSERVICE_ADMIN\x10\x01\x12\x10\n" +
@@ -287,19 +368,21 @@ func file_postroad_forward_v1_forward_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_forward_v1_forward_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postroad_forward_v1_forward_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_postroad_forward_v1_forward_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_postroad_forward_v1_forward_proto_goTypes = []any{
-	(Service)(0),  // 0: postroad.forward.v1.Service
-	(*Open)(nil),  // 1: postroad.forward.v1.Open
-	(*Reply)(nil), // 2: postroad.forward.v1.Reply
+	(Service)(0),       // 0: postroad.forward.v1.Service
+	(*Open)(nil),       // 1: postroad.forward.v1.Open
+	(*Reply)(nil),      // 2: postroad.forward.v1.Reply
+	(*Revocation)(nil), // 3: postroad.forward.v1.Revocation
 }
 var file_postroad_forward_v1_forward_proto_depIdxs = []int32{
 	0, // 0: postroad.forward.v1.Open.service:type_name -> postroad.forward.v1.Service
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	3, // 1: postroad.forward.v1.Reply.revocation:type_name -> postroad.forward.v1.Revocation
+	2, // [2:2] is the sub-list for method output_type
+	2, // [2:2] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_postroad_forward_v1_forward_proto_init() }
@@ -313,7 +396,7 @@ func file_postroad_forward_v1_forward_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_forward_v1_forward_proto_rawDesc), len(file_postroad_forward_v1_forward_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   2,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
