@@ -135,8 +135,11 @@ func TestAsASubchart(t *testing.T) {
 // With --reuse-values, Helm renders the new templates with the defaults of the installed chart.
 func TestDefaultsOfThePreviousReleaseRenderTheSame(t *testing.T) {
 	chart := copyChart(t, filepath.Join(t.TempDir(), "postroad"))
-	harness.WriteFile(t, filepath.Join(chart, "values.yaml"), harness.ReadFile(t, "testdata/0.6.0.values"))
-	if got, want := template(t, chart, guide(t), extras).OK(t).Stdout, template(t, source, guide(t), extras).OK(t).Stdout; got != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
+	want := template(t, source, guide(t), extras).OK(t).Stdout
+	for _, version := range []string{"0.6.0", "0.7.0"} { // Repeated use of the flag keeps the defaults of the first chart.
+		harness.WriteFile(t, filepath.Join(chart, "values.yaml"), harness.ReadFile(t, "testdata/"+version+".values"))
+		if got := template(t, chart, guide(t), extras).OK(t).Stdout; got != want {
+			t.Errorf("with the defaults of %s, got\n%s\nwant\n%s", version, got, want)
+		}
 	}
 }

@@ -195,16 +195,20 @@ func TestDoctorNamesAProxyThatRefuses(t *testing.T) {
 	shows(t, c, "doctor --check smart-host", "FAIL", "through the proxy 127.0.0.1", "password in HTTPS_PROXY", "!mistyped")
 }
 
-// A node of the previous release would speak SMTP to Graph, so it must be named before it gets such mail.
-func TestApplyNamesANodeThatDoesNotKnowGraph(t *testing.T) {
+// A node of the previous release sends through Graph, but would ignore a sender policy, so it must be named.
+func TestThePreviousReleaseKnowsGraphButNoSenderPolicy(t *testing.T) {
 	w := newWorld(t)
 	c := harness.Up(t, oneRelay+secondServer)
 	c.Terminate(c.Node("second").PID)
 	c.StartNodeWith(harness.Previous(t, "postroad"), "second")
-	applied := c.AtNode("relay", strings.Replace(w.connector(), "preset:", "localBridgeheads: [relay], preset:", 1), "apply", "-f", "-").OK(t)
-	harness.Has(t, harness.OneLine(applied.Stdout+applied.Stderr), "microsoft365-graph", "does not know it: second")
+	applied := c.AtNode("relay", strings.Replace(w.connector(), "preset:", "localBridgeheads: [second], preset:", 1), "apply", "-f", "-").OK(t)
+	harness.Has(t, harness.OneLine(applied.Stdout+applied.Stderr), "!does not know it")
 
 	c.Settle()
-	harness.Must(t, c.Send("second", mailbox, "relayed@example.test", "A page.", pat))
+	harness.Must(t, c.Send("relay", mailbox, "relayed@example.test", "A page.", pat))
 	w.takes(t, "relayed@example.test", pat)
+
+	withPolicy := strings.Replace(w.connector(), "preset:", "senderPolicy: {replaceWith: "+mailbox+"}, preset:", 1)
+	applied = c.AtNode("relay", withPolicy, "apply", "-f", "-").OK(t)
+	harness.Has(t, harness.OneLine(applied.Stdout+applied.Stderr), "senderPolicy", "does not know it: second")
 }

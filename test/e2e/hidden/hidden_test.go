@@ -161,14 +161,14 @@ func otherFaults(t *testing.T) {
 	s.Machine("berlin").Unplugged.Store(false)
 }
 
+// A neighbour of the previous release tests the ports of a host, and reports when they are closed.
 func oldNeighbour(t *testing.T) {
 	s := sickhost.NewSites(t, sickhost.Plan{Name: "old", Previous: "berlin"})
+	passes(t, s, "paris")
 	s.Hide("paris", 2379)
 	harness.Eventually(t, patience, func() error {
 		found := doctor(t, s, "paris", "--one --check "+code)
-		noWarning(t, found)
-		const want = "It is unknown whether paris-1 can be reached. The version of berlin-1 does not have this check."
-		if len(found) != 1 || !found[0].Undecided || found[0].Text != want {
+		if len(found) != 1 || found[0].Undecided || !strings.Contains(found[0].Text, "The node paris-1 runs and can dial out") {
 			return fmt.Errorf("doctor finds %+v", found)
 		}
 		return nil

@@ -12,7 +12,7 @@ import (
 	"github.com/postroad/postroad/test/e2e/sickhost"
 )
 
-// The previous release does not know degraded links. Its node lies between the sick exit in paris and the spare one in berlin,
+// A node of the previous release lies between the sick exit in paris and the spare one in berlin,
 // or has the spare itself. All mail must arrive once, no message may circle, and all nodes must agree on link state.
 func TestDetourPastPrevious(t *testing.T) {
 	t.Parallel()

@@ -45,11 +45,12 @@ var cases = []struct {
 
 func TestMixed(t *testing.T) {
 	t.Parallel()
+	t.Run("founded-by-current", foundedByCurrent)
 	for i, member := range releases {
 		t.Run("member-"+string(member), func(t *testing.T) {
 			t.Parallel()
 			other := releases[1-i]
-			o := found(t, "paris-1", "paris-2", "berlin-1")
+			o := found(t, previous, "paris-1", "paris-2", "berlin-1")
 			founder, second, far := o.hosts[0], o.hosts[1], o.hosts[2]
 			o.join(second, previous, "--group paris")
 			upgraded := map[release]*host{previous: second, current: founder}[member]

@@ -1,7 +1,7 @@
 //go:build integration
 
 // Package previous runs the previous release beside this one: its nodes, its members of etcd and its postroadctl.
-// `make previous` builds those programs. Each organisation is made by the previous release's `postroad init`.
+// `make previous` builds those programs.
 package previous
 
 import (
@@ -73,8 +73,8 @@ type organization struct {
 	open     *atomic.Bool
 }
 
-// found sets the first of the hosts up with the previous release. The others wait for join.
-func found(t *testing.T, names ...string) *organization {
+// found sets the first of the hosts up with a release. The others wait for join.
+func found(t *testing.T, first release, names ...string) *organization {
 	t.Helper()
 	if version := previous.version(t); version == current.version(t) {
 		t.Fatalf("both releases call themselves %s; set the next number in cmd/buildinfo, and run `make build previous`", version)
@@ -100,7 +100,7 @@ func found(t *testing.T, names ...string) *organization {
 	}
 	founder.line = fmt.Sprintf("sudo postroad init --foreground --domain example.test --hostname %s.example.test --group paris "+
 		"--smart-host %s --relay-networks %[2]s", founder.Name, o.desk.Addr)
-	o.start(founder, previous)
+	o.start(founder, first)
 	o.addMailbox(founder)
 	return o
 }

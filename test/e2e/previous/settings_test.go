@@ -11,17 +11,9 @@ import (
 
 // An upgraded node names the node that would ignore a setting of this release.
 func settingsOfThisRelease(t *testing.T, p pair) {
-	mx := "mx" // This is the virtual server for port 25 of the other node.
-	if p.there != p.hosts[0] {
-		mx = p.there.Name + "-mx"
-	}
 	for field, object := range map[string]string{
-		"distrustOwnAddress=true":                      "Organization example",
-		"forwarding=true":                              "Organization example",
-		"reserveQuota=true":                            "SMTPConnector internet",
+		"forwarding=true": "Organization example",
 		"senderPolicy.replaceWith=devices@example.com": "SMTPConnector internet",
-		"completeAddresses=true":                       "VirtualServer " + mx,
-		"tls.hiddenFrom=192.0.2.7":                     "VirtualServer " + mx,
 	} {
 		r := p.ask(p.here, "patch %s %s --dry-run", object, field)
 		if p.here.release == current {
@@ -32,14 +24,9 @@ func settingsOfThisRelease(t *testing.T, p pair) {
 	}
 }
 
-// A routing group is renamed only if the member of etcd is upgraded. The older node then follows.
+// A member of etcd of either release renames a routing group, and all nodes follow.
 func renamedGroup(t *testing.T, p pair) {
-	r := p.ctl(current, p.here, "", "group rename berlin potsdam")
-	if p.member() == previous {
-		harness.Must(t, r.Says(4, "nothing was changed", "too old to rename"))
-		return
-	}
-	r.OK(t)
+	p.ctl(p.there.release, p.here, "", "group rename berlin potsdam").OK(t)
 	p.settle()
 	p.shows(p.far, "group list", "potsdam")
 	id := p.name("renamed") + "@desk.test"

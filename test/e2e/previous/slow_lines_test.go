@@ -101,7 +101,7 @@ func TestUpgradeUnderLoadOverSlowLines(t *testing.T) {
 
 // threeSites runs the previous release on all hosts. Each site has a member of etcd and a line to each other site.
 func threeSites(t *testing.T) *organization {
-	o := found(t, "paris-1", "paris-2", "berlin-1", "berlin-2", "oslo-1")
+	o := found(t, previous, "paris-1", "paris-2", "berlin-1", "berlin-2", "oslo-1")
 	names := harness.StartDNS(t, "example.test. MX 10 paris-1.example.test.\n. NS paris-1.example.test.\n")
 	for _, h := range o.hosts {
 		names.Add(fmt.Sprintf("%s.example.test. A %s\n", h.Name, h.Addr))

@@ -25,7 +25,7 @@ func (p pair) member() release { return p.hosts[0].release }
 // An upgraded node names the member of etcd that still runs the previous release.
 func outdatedMember(t *testing.T, p pair) {
 	if p.here.release == previous {
-		harness.Must(t, p.ctl(current, p.here, "", "node list").Err()) // It has no such check, and must still accept the member's answer.
+		p.shows(p.here, "doctor --all --check etcd-outdated", "0 warnings, 1 passed") // No member is older than this node.
 		return
 	}
 	want := map[release]string{previous: "WARN etcd-outdated", current: "0 warnings, 1 passed"}[p.member()]
@@ -44,7 +44,7 @@ func backupAndRestore(t *testing.T, p pair) {
 	p.checkKey(p.here, key, http.StatusNotFound)
 }
 
-// No program drops a field of a later release unnoticed, unless all programs on the way are of the previous release.
+// No program drops a field of a later release unnoticed.
 func newerSetting(t *testing.T, p pair) {
 	name := p.name("newer")
 	conn := p.dial(p.here)
@@ -65,12 +65,8 @@ func newerSetting(t *testing.T, p pair) {
 	}
 	zones := []string{"Europe/Paris", "Europe/Oslo"}
 	for i, r := range releases {
-		if r == current || p.here.release == current {
-			refuses(p.ctl(r, p.here, "", "directory backup /home/ada/"+name+".yaml"))
-		}
-		if p.here.release == current || p.member() == current {
-			refuses(p.ctl(r, p.here, p.ctl(r, p.here, "", "get Schedule "+name+" -o yaml").OK(t).Stdout, "apply -f -"))
-		}
+		refuses(p.ctl(r, p.here, "", "directory backup /home/ada/"+name+".yaml"))
+		refuses(p.ctl(r, p.here, p.ctl(r, p.here, "", "get Schedule "+name+" -o yaml").OK(t).Stdout, "apply -f -"))
 		p.ctl(r, p.here, "", fmt.Sprintf("patch Schedule %s timeZone=%s", name, zones[i])).OK(t)
 	}
 	got, err := client.Get(t.Context(), within, conn, &directoryv1.GetRequest{Kind: "Schedule", Name: name})

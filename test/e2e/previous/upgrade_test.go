@@ -29,7 +29,7 @@ const waitingMail = `
 // Three hosts, each with a member of etcd, are upgraded one after the other and then go back, while mail flows and other mail waits.
 func TestUpgradeAndGoBack(t *testing.T) {
 	t.Parallel()
-	o := found(t, "paris-1", "paris-2", "paris-3")
+	o := found(t, previous, "paris-1", "paris-2", "paris-3")
 	founder := o.hosts[0]
 	for _, h := range o.hosts[1:] {
 		o.join(h, previous, "--etcd")

@@ -196,7 +196,7 @@ func (s *sites) repeats(r *rand.Rand) {
 	}
 }
 
-// The previous release neither resumes nor remembers a transfer, so each break may double the messages that await their replies.
+// The two releases resume each other's transfers, and a lost reply doubles no message.
 func TestMailFlowsWithThePreviousRelease(t *testing.T) {
 	t.Parallel()
 	for _, old := range []string{sender, receiver} {
@@ -204,29 +204,9 @@ func TestMailFlowsWithThePreviousRelease(t *testing.T) {
 			within(t, false, func(s *sites, r *rand.Rand) {
 				s.Terminate(s.running[old])
 				s.start(old, harness.Previous(t, "postroad"))
-				s.flowsWithoutResuming(r)
+				s.resumes(r)
+				s.repeats(r)
 			})
 		})
-	}
-}
-
-func (s *sites) flowsWithoutResuming(r *rand.Rand) {
-	letters, _ := s.batch(r)
-	s.send(append(letters, s.write(r, scan))...)
-	s.rest()
-
-	letters, _ = s.batch(r)
-	letters = append(letters, s.write(r, scan))
-	for _, l := range letters {
-		l.spare = 1
-	}
-	s.line.set(trap{after: r.IntN(scan)})
-	s.send(letters...)
-	s.rest()
-	if s.line.set() > 0 {
-		s.t.Error("the break did not happen")
-	}
-	if resumed := s.logged(sender, "transfer_resumed"); resumed > 0 {
-		s.t.Errorf("the sender has resumed %d transfers, which the previous release cannot", resumed)
 	}
 }
