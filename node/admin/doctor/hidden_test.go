@@ -30,3 +30,10 @@ func TestTheCureOfAHiddenHostNamesItsOwnPorts(t *testing.T) {
 		}
 	}
 }
+
+func TestAWitnessWithoutTheCheckLeavesItUndecided(t *testing.T) {
+	const want = "It is unknown whether c can be reached. The version of a does not have this check."
+	if found := SeenFrom("a", "c", nil); len(found) != 1 || !found[0].GetUndecided() || found[0].GetText() != want {
+		t.Errorf("got %v", found)
+	}
+}
