@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/authority/issuer"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/cluster/forward"
 	"github.com/postroad/postroad/node/cluster/transport"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	forwardv1 "github.com/postroad/postroad/proto/postroad/forward/v1"
 	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
 	"github.com/postroad/postroad/store/catalog"
@@ -60,6 +62,16 @@ func ForwardToIssuer(dial transport.DialFunc) issuer.Forward {
 		return forward.Enter(ctx, dial, decodeNeighbour(via), config, func(s tls.ConnectionState) (*forwardv1.Open, error) {
 			proof, err := prove(s)
 			return &forwardv1.Open{Service: forwardv1.Service_SERVICE_ISSUER, TokenProof: proof}, err
+		})
+	}
+}
+
+// ForwardToAdmin lets a command reach the admin port of a Server, by its name, through the running node of its own host.
+func ForwardToAdmin(dial transport.DialFunc, id *trust.Identity, own *directoryv1.Server) issuer.Dial {
+	via := forward.Neighbour{Name: id.Name.Name, Gossip: directory.GossipAddress(own), SMTP: directory.SMTPAddress(own)}
+	return func(ctx context.Context, server string) (net.Conn, error) {
+		return forward.Enter(ctx, dial, via, id.ClientTLS(via.Name), func(tls.ConnectionState) (*forwardv1.Open, error) {
+			return &forwardv1.Open{Service: forwardv1.Service_SERVICE_ADMIN, Name: server}, nil
 		})
 	}
 }

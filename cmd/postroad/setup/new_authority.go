@@ -136,7 +136,11 @@ func (r *rootReplacement) openEtcd(ctx context.Context) (*etcd.Directory, error)
 	if err != nil {
 		return nil, err
 	}
-	d, err := etcd.Open(ctx, etcd.Config{Endpoints: etcd.KnownEndpoints(c.Data, c.Etcd.Endpoints), TLS: r.node.EtcdTLS(), Organization: c.Organization, Dial: r.dial})
+	to := etcd.Config{Endpoints: etcd.KnownEndpoints(c.Data, c.Etcd.Endpoints), TLS: r.node.EtcdTLS(), Organization: c.Organization, Dial: r.dial}
+	if !member.HasData(r.etcdData()) {
+		to.Dial = c.EtcdDialer(ctx, r.node, r.dial)
+	}
+	d, err := etcd.Open(ctx, to)
 	if err == nil {
 		d.KeepToCluster(c.Data, c.Etcd.Endpoints)
 	}
@@ -150,10 +154,14 @@ func (r *rootReplacement) moveToNewRoot(ctx context.Context, d *etcd.Directory, 
 	if err != nil {
 		return err
 	}
+	var own *directory.Object
 	for _, o := range servers {
 		name := o.GetMetadata().GetName()
 		s := o.GetServer()
 		addresses[name] = directory.AdminAddress(s)
+		if name == r.node.Name.Name {
+			own = o
+		}
 		if name == r.node.Name.Name && (s.GetPerimeter() || s.GetHashedRecipients()) {
 			return fmt.Errorf("%s is in the perimeter, and must not hold the organisation's keys; choose a host inside", name)
 		}
@@ -176,7 +184,7 @@ func (r *rootReplacement) moveToNewRoot(ctx context.Context, d *etcd.Directory, 
 	r.say("\nRun this line on each other host, also on one that is switched off now and returns later:\n\n  sudo postroad recover --trust %s\n",
 		base64.RawURLEncoding.EncodeToString(root.Raw))
 	addresses[r.node.Name.Name] = r.reach(addresses[r.node.Name.Name])
-	if err := r.awaitTrust(ctx, root, addresses); err != nil {
+	if err := r.awaitTrust(ctx, root, addresses, node.ForwardToAdmin(r.dial, r.node, own.GetServer())); err != nil {
 		return err
 	}
 	return r.becomeIssuer(ctx, root)
@@ -222,9 +230,9 @@ func (r *rootReplacement) addRoot(root *x509.Certificate) error {
 }
 
 // awaitTrust returns when every node that answers trusts the root. This host's node must answer.
-func (r *rootReplacement) awaitTrust(ctx context.Context, root *x509.Certificate, addresses map[string]string) error {
+func (r *rootReplacement) awaitTrust(ctx context.Context, root *x509.Certificate, addresses map[string]string, forwarded issuer.Dial) error {
 	for said := ""; ; {
-		lacking, silent := issuer.Distrusting(ctx, r.node, root, addresses)
+		lacking, silent := issuer.Distrusting(ctx, r.node, root, addresses, forwarded)
 		switch waiting := strings.Join(lacking, ", "); {
 		case ctx.Err() != nil:
 			return ctx.Err()
