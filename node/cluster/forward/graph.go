@@ -26,7 +26,8 @@ func Neighbours(conf *directory.Configuration, server string) []string {
 // Forwarders returns a server's neighbours outside the perimeter, whether or not forwarding is on.
 func Forwarders(conf *directory.Configuration, server string) (list []Neighbour) {
 	for _, name := range Neighbours(conf, server) {
-		if s, _ := conf.Server(name); internal(conf, name) {
+		s, _ := conf.Server(name)
+		if internal(conf, name) {
 			list = append(list, neighbourOf(s))
 		}
 	}

@@ -49,7 +49,8 @@ func (f *Forwarder) candidates(open *forwardv1.Open) []candidate {
 		if !leads && open.GetService() != admin && usable(name) && len(distance) == 1 {
 			d, leads = maxHops+1, true // The map does not show the service, but a neighbour may reach it.
 		}
-		if s, _ := conf.Server(name); leads && !slices.Contains(open.GetPath(), name) && f.offers(conf, name) {
+		s, _ := conf.Server(name)
+		if leads && !slices.Contains(open.GetPath(), name) && f.offers(conf, name) {
 			c := candidate{neighbourOf(s), d > shortest, d}
 			if !f.connected(conf, name) {
 				c.rank += 2 * maxHops

@@ -124,7 +124,8 @@ func (f *Forwarder) call(ctx context.Context, to Neighbour) (*hop, error) {
 
 func (p *peer) reached(bySMTP bool) {
 	p.blocked = time.Time{}
-	if now := time.Now(); !bySMTP {
+	now := time.Now()
+	if !bySMTP {
 		p.smtpUntil = time.Time{}
 	} else if now.After(p.smtpUntil) {
 		p.smtpUntil = now.Add(longestProbePause)
