@@ -56,3 +56,13 @@ func TestExpiredPerimeterRenewsOverPort25(t *testing.T) {
 	o.expireAndRestart(edge)
 	o.awaitHealthy(hub)
 }
+
+func TestARevokedHostBehindAFirewallStandsByAtItsNextStart(t *testing.T) {
+	t.Parallel()
+	o := newPerimeter(t)
+	o.powerOff(edge)
+	o.await(hub, "ca withdraw server/"+edge+" --reason test --yes --force")
+	o.start(edge)
+	p := o.running[edge]
+	p.Await(timeout, func() error { return harness.Contains(p.Output(), "identity_withdrawn") })
+}
