@@ -139,7 +139,7 @@ var clusterBreakages = []breakage{
 		harm: func(s *site) { s.kill("etcd-oslo-1"); s.kill("etcd-mail") }},
 	{name: "a node is dead", result: fail, code: "node-silent", about: "oslo-1",
 		harm: func(s *site) { s.kill("oslo-1") }, cure: pasteCommands},
-	{name: "a firewall closes the admin port", result: fail, code: "node-silent", about: ":6910",
+	{name: "a firewall closes the admin port", result: warn, code: "node-not-reached", about: ":6910",
 		harm: func(s *site) { s.refuse("paris-1", osloAddress, 6910) }},
 	{name: "a virtual server is paused", result: fail, code: "node-refuses-mail", about: "paused",
 		harm: func(s *site) {

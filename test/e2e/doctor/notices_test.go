@@ -77,7 +77,7 @@ func standing(all []harness.Notice) (open []harness.Notice) {
 
 func (b breakage) isTold(s *site, channel *harness.Notices) {
 	// A trouble that the table repeats counts as flapping, so its end may take an hour.
-	within := *patience + 80*time.Minute/time.Duration(*noticeSpeed)
+	within := *patience + 80*time.Minute/time.Duration(*noticeSpeed) + 2*time.Minute // No speed shortens the delay of node-not-reached.
 	allOver := func() error {
 		if open := standing(news(channel)); len(open) > 0 {
 			return fmt.Errorf("not ended: %+v", open)
