@@ -5,48 +5,60 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"reflect"
 	"sync"
 
+	"github.com/prometheus/client_golang/prometheus"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/etcdserver"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/postroad/postroad/store/etcd/protocol"
 )
 
-// addReach reports to which other members this one is connected. etcd keeps a stream with heartbeats between
-// all members, even between followers, so the answer costs no probe.
-func addReach(s *etcdserver.EtcdServer, header metadata.MD) {
-	peers := peerTransport(s)
-	if peers == nil {
-		return
+// peerLink has the IDs of two members.
+type peerLink struct{ local, remote string }
+
+// activePeers reads the only metric in which etcd shows its connections. Gathering all metrics would wait for the locks of
+// a member whose disk hangs, so it gets that gauge by registering its twin. If a new etcd changes the gauge, the result is nil,
+// and TestMembersReportTheirConnections fails.
+func activePeers() map[peerLink]float64 {
+	twin := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "etcd_network_active_peers", Help: "The current number of active peer connections.",
+	}, []string{"Local", "Remote"})
+	registered, found := errors.AsType[prometheus.AlreadyRegisteredError](prometheus.Register(twin))
+	alone := prometheus.NewRegistry()
+	if !found || alone.Register(registered.ExistingCollector) != nil {
+		return nil
 	}
-	for _, m := range s.Cluster().Members() {
-		id := m.ID
-		switch {
-		case id == s.MemberID():
-		case peers.ActiveSince(id).IsZero():
-			header.Append(protocol.UnreachedKey, id.String())
-		default:
-			header.Append(protocol.ReachedKey, id.String())
+	families, _ := alone.Gather() // A plain gauge cannot fail.
+	active := map[peerLink]float64{}
+	for _, family := range families {
+		for _, m := range family.GetMetric() {
+			labels := m.GetLabel() // They are sorted by name.
+			active[peerLink{labels[0].GetValue(), labels[1].GetValue()}] = m.GetGauge().GetValue()
 		}
 	}
+	return active
 }
 
-// peerTransport reads a private field. etcd shows its connections only in a metric, which is wrong after a restart within
-// the process. If a new etcd has renamed the field, the result is nil, and TestMembersReportTheirConnections fails.
-func peerTransport(s *etcdserver.EtcdServer) rafthttp.Transporter {
-	raft := reflect.ValueOf(s).Elem().FieldByName("r")
-	if raft.Kind() != reflect.Struct {
-		return nil
+// addReach reports to which other members this one is connected. etcd keeps a stream with heartbeats between
+// all members, even between followers, so the answer costs no probe. etcd does not lower the metric when it stops,
+// so only the rise since beforeStart counts.
+func addReach(s *etcdserver.EtcdServer, beforeStart map[peerLink]float64, header metadata.MD) {
+	if beforeStart == nil {
+		return
 	}
-	field := raft.FieldByName("transport")
-	if !field.IsValid() || field.Type() != reflect.TypeFor[rafthttp.Transporter]() {
-		return nil
+	active := activePeers()
+	for _, m := range s.Cluster().Members() {
+		link := peerLink{s.MemberID().String(), m.ID.String()}
+		switch {
+		case link.remote == link.local:
+		case active[link] > beforeStart[link]:
+			header.Append(protocol.ReachedKey, link.remote)
+		default:
+			header.Append(protocol.UnreachedKey, link.remote)
+		}
 	}
-	return *(*rafthttp.Transporter)(field.Addr().UnsafePointer())
 }
 
 // reachVoters fails unless the peer port of each voter accepts a connection. etcd would give a vote to a member

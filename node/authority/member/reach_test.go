@@ -43,4 +43,12 @@ func TestMembersReportTheirConnections(t *testing.T) {
 
 	succeeds(t, start("c", "a", "b", "c"))
 	eventually(t, "a reaches c again", aReachesC(true))
+
+	t.Log("c has restarted within this process, and does not count its earlier connection to b")
+	running["b"].Stop()
+	delete(running, "b")
+	eventually(t, "c has lost b", func() bool {
+		m := d.Members(t.Context())
+		return len(m) == 3 && maps.Equal(m[2].GetReaches(), map[string]bool{m[0].GetId(): true, m[1].GetId(): false})
+	})
 }
