@@ -47,7 +47,8 @@ func TestOnlyTheIssuerCanStopANode(t *testing.T) {
 		"another node's statement": n.nodes["hub"].signRevocation(n.identityOf("rome").Chain()),
 		"a request to the issuer":  n.nodes["hub"].signRevocation(inner.Chain()),
 	} {
-		if n.nodes["inner"].checkRevocation(r); inner.OwnWithdrawal() != nil {
+		n.nodes["inner"].checkRevocation(r)
+		if inner.OwnWithdrawal() != nil {
 			t.Fatalf("%s stops the node", name)
 		}
 	}
