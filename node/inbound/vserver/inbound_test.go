@@ -241,7 +241,7 @@ spec:
 	// A setting that the engine gets anew must have a field, or a reason to have none.
 	config := reflect.ValueOf(newRules(e, &directory.Configuration{}).engineConfig(spec))
 	for i := range config.NumField() {
-		if f := config.Type().Field(i); f.IsExported() && config.Field(i).IsZero() && !slices.Contains([]string{"TLS", "AuthGuard", "LocalDomain", "Tap", "VirtualServer", "ConnectionsOf", "HidesTLS", "MayProxy", "MayXClient", "Old", "Provisional"}, f.Name) {
+		if f := config.Type().Field(i); f.IsExported() && config.Field(i).IsZero() && !slices.Contains([]string{"TLS", "AuthGuard", "LocalDomain", "Tap", "VirtualServer", "ConnectionsOf", "HidesTLS", "MayProxy", "MayXClient", "Old", "Provisional", "Tunnel"}, f.Name) {
 			t.Errorf("smtpd.Config.%s follows no field of the directory", f.Name)
 		}
 	}

@@ -45,6 +45,7 @@ func Parts() []Part {
 		{"directory", "the connection to etcd"},
 		{"dns", "DNS questions about mail"},
 		{"doctor", "the checks that run by themselves"},
+		{"forwarding", "connections through neighbours"},
 		{"hosts", "the addresses of other nodes and of etcd"},
 		{"issuer", "joins of hosts and renewals of their certificates"},
 		{"keys", "rotation of DKIM keys and SRS secrets"},

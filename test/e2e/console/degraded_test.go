@@ -83,7 +83,9 @@ func TestAViewerSeesADegradedExit(t *testing.T) {
 	tab.Wait(laneIs("internet", "good"))
 
 	// The first message meets the fault, and the second finds the link degraded.
-	usual.Change(func(b *sickhost.Behaviour) { b.Rcpt = sickhost.Always(reason + " <private.person.long.name@a.test>: local error") })
+	usual.Change(func(b *sickhost.Behaviour) {
+		b.Rcpt = sickhost.Always(reason + " <private.person.long.name@a.test>: local error")
+	})
 	passes(spare, "first")
 	passes(spare, "second")
 
