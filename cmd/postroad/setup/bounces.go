@@ -8,20 +8,33 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/admin/bounces"
 	"github.com/postroad/postroad/node/admin/client"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	"github.com/postroad/postroad/store/directory"
 )
 
-// bounceScanTimeout keeps a long queue from delaying a change.
-const bounceScanTimeout = 5 * time.Second
+// bounceScanTimeout keeps a long queue, or a node that does not start, from delaying a change.
+const bounceScanTimeout = 15 * time.Second
 
 // NodeDialer connects to the local node. It is nil where no node runs.
 type NodeDialer func() (*grpc.ClientConn, error)
 
+// messages waits for the node, because a container follows its variables while the node is still starting.
 func (dial NodeDialer) messages(ctx context.Context, req *queuev1.MessagesRequest) (*queuev1.MessagesResponse, error) {
+	for {
+		page, err := dial.messagesNow(ctx, req)
+		if status.Code(err) != codes.Unavailable || !pace.Sleep(ctx, 200*time.Millisecond) {
+			return page, err
+		}
+	}
+}
+
+func (dial NodeDialer) messagesNow(ctx context.Context, req *queuev1.MessagesRequest) (*queuev1.MessagesResponse, error) {
 	if dial == nil {
 		return nil, errors.New("no node runs here")
 	}
