@@ -31,7 +31,7 @@ func healthCommand() *cobra.Command {
 		Long: `Say whether the node on this host has started, and whether it accepts mail.
 
 The exit code is 0 if the node has started, and 1 if it has not or if its certificate is withdrawn.
-A node that is drained or short of disk space passes, because a restart would not cure it. This is
+A node that is drained or short of disk space passes, because a restart would not fix it. This is
 the health check of the container image. With "metrics: off", a withdrawn node passes too.
 
 With --ready, the exit code is 0 only if the node accepts mail, as /readyz says it. Use that for a

@@ -46,7 +46,7 @@ func (r *Report) Text(all bool) string {
 	}
 	p.linef("Replayed %s with %s%s.", syntax.Count(r.Messages, "message"), syntax.Count(r.Recipients, "recipient"), period)
 	p.linef("The same: %d. Different: %d. Not judged: %d.", r.Same, r.Different, r.NotJudged)
-	p.causes("DIFFERENCES", "Cure", r.Differences, all)
+	p.causes("DIFFERENCES", "Fix", r.Differences, all)
 	p.causes("NOT JUDGED", "Advice", r.Open, all)
 	if len(r.Unchecked) > 0 {
 		p.linef("\nNOT CHECKED")

@@ -173,6 +173,6 @@ func (c *conn) ranges(e *goldap.Entry, name string) (values []string, err error)
 		}
 		from = min(last, maxValues) + 1
 	}
-	return nil, fmt.Errorf("%q: the server gives only %d values of %q and not the rest; if the entry was just changed, the next run cures it",
+	return nil, fmt.Errorf("%q: the server gives only %d values of %q and not the rest; if the entry was just changed, the next run fixes it",
 		e.DN, len(values), name)
 }

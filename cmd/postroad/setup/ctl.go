@@ -44,7 +44,7 @@ func (c *ctlRunner) retryConnector(ctx context.Context) {
 func (c *ctlRunner) doctor(ctx context.Context, args ...string) {
 	c.host.say("\nRunning 'postroadctl doctor':\n")
 	if err := c.command(ctx, append([]string{"doctor"}, args...)...).Run(); err != nil {
-		c.host.say("\nThe host is set up. Cure what doctor has found, and run 'postroadctl doctor' again.")
+		c.host.say("\nThe host is set up. Fix what doctor has found, and run 'postroadctl doctor' again.")
 	} else {
 		c.host.say("\nThe host is set up.")
 	}

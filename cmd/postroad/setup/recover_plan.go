@@ -133,7 +133,7 @@ func (f findings) plan(force bool) (steps []step, err error) {
 	add(restoreConfiguration, rebuild || f.empty)
 	add(redirectNodes, len(f.astray) > 0)
 	if doubts := f.doubts(steps); len(doubts) > 0 && !force {
-		return nil, fmt.Errorf("it is not safe to go on:\n- %s\nCure that and run the command again, or add --force if you are sure", strings.Join(doubts, "\n- "))
+		return nil, fmt.Errorf("it is not safe to go on:\n- %s\nFix that and run the command again, or add --force if you are sure", strings.Join(doubts, "\n- "))
 	}
 	return steps, nil
 }

@@ -58,7 +58,7 @@ func launch(ctx context.Context, h *Host, work func(context.Context, launcher) e
 		fmt.Fprintln(h.Log, "not all files of the node could be given to its user:", err)
 	}
 	if err := work(ctx, launcher{services: s, host: h}); err != nil {
-		err = fmt.Errorf("%w\nWhen the cause is cured, run the same command again to continue", err)
+		err = fmt.Errorf("%w\nWhen the cause is fixed, run the same command again to continue", err)
 		stop(err)
 		return cmp.Or(s.wait(), err)
 	}

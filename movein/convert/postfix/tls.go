@@ -61,7 +61,7 @@ func (l *listener) convertVersions(tls *directoryv1.ServerTLS) {
 		tls.OnlyTls13 = true
 		l.converted(name, "tls.onlyTls13")
 	} else if l.oldTLS && allowsModernTLS(protocols) {
-		l.converted(name, "TLS 1.2 and 1.3 only; \"Before the switch\" has the cure for devices with an older version")
+		l.converted(name, "TLS 1.2 and 1.3 only; \"Before the switch\" has the fix for devices with an older version")
 	}
 	if l.service.options[unused] != nil {
 		l.NotNeeded(l.label(unused), "At its security level, the service uses the other list of versions.")

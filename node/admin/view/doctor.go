@@ -140,7 +140,7 @@ func findingBody(f *doctorv1.Finding, indent string) string {
 		body += Wrap(indent, Silenced(f))
 	}
 	if f.GetCure() != "" {
-		body += Wrap(indent, "Cure: "+f.GetCure())
+		body += Wrap(indent, "Fix: "+f.GetCure())
 	}
 	for line := range strings.Lines(f.GetPaste()) {
 		body += indent + "  " + strings.TrimRight(line, "\n") + "\n"

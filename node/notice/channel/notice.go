@@ -186,7 +186,7 @@ func (n Notice) details() []string {
 	add(n.Title != "", "Check: "+n.Code)
 	add(!n.Since.IsZero(), since+n.Since.Format("2006-01-02 15:04 UTC"))
 	add(!n.Ended && n.Affected > 0, fmt.Sprintf("Messages affected: %d", n.Affected))
-	add(!n.Ended && n.Cure != "", "Cure: "+n.Cure)
+	add(!n.Ended && n.Cure != "", "Fix: "+n.Cure)
 	add(!n.Ended && n.Paste != "", n.Paste)
 	return lines
 }

@@ -92,7 +92,7 @@ func addChannel(t *testing.T, s *sickhost.Sites) *harness.Notices {
 
 func behindNAT(t *testing.T) {
 	s := sickhost.NewSites(t, sickhost.Plan{Name: "nat", Hidden: "berlin"})
-	harness.Has(t, harness.OneLine(s.Printed("berlin")), code, said, cure, "VPN", "Cure what doctor has found")
+	harness.Has(t, harness.OneLine(s.Printed("berlin")), code, said, cure, "VPN", "Fix what doctor has found")
 	channel := addChannel(t, s)
 	harness.Shows(t, patience, func() string { return s.CtlOn("paris", "route explain scan@branch.test").Stdout }, "spare")
 	s.Send("paris", "scan@branch.test", 1000)
