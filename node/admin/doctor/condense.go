@@ -1,0 +1,123 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/postroad/postroad/internal/syntax"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+)
+
+// mostVersions bounds how often a sentence is repeated with the details of other nodes.
+const mostVersions = 3
+
+// Condense prepares folded findings for a screen. A fault that several nodes have becomes one finding, even if its
+// times or counts differ by node. The API and the alerts keep each node's own finding, so [Fold] does not do this.
+//
+// The argument is not changed, and a finding that has no partner is returned as the same pointer.
+func Condense(folded []*doctorv1.Finding) (shown []*doctorv1.Finding) {
+	var causes []*doctorv1.Finding
+	effectsOf := make(map[*doctorv1.Finding][]*doctorv1.Finding)
+	for _, g := range Groups(folded) {
+		causes = append(causes, g.Cause)
+		effectsOf[g.Cause] = g.Effects
+	}
+	for _, same := range byFault(causes) {
+		shown = append(shown, combine(same))
+		var effects []*doctorv1.Finding
+		for _, cause := range same {
+			effects = append(effects, effectsOf[cause]...)
+		}
+		for _, same := range byFault(effects) {
+			shown = append(shown, combine(same))
+		}
+	}
+	return shown
+}
+
+// byFault collects the findings that different nodes have about the same fault, in the order of their first appearance.
+func byFault(findings []*doctorv1.Finding) (sets [][]*doctorv1.Finding) {
+	type fault struct {
+		result            Result
+		code, object, fix string
+		sentences         int
+		silencedUntil     int64
+	}
+	index := make(map[fault]int)
+	for _, f := range findings {
+		if f.GetResult() < Warn || len(f.GetNodes()) == 0 {
+			sets = append(sets, []*doctorv1.Finding{f})
+			continue
+		}
+		k := fault{f.GetResult(), f.GetCode(), f.GetObject(), f.GetCure(), len(sentencesOf(f)), f.GetSilence().GetUntilUnixMs()}
+		sharesNode := func(other *doctorv1.Finding) bool { // One node's two findings are two faults.
+			return slices.ContainsFunc(other.GetNodes(), func(n string) bool { return slices.Contains(f.GetNodes(), n) })
+		}
+		if i, seen := index[k]; seen && !slices.ContainsFunc(sets[i], sharesNode) {
+			sets[i] = append(sets[i], f)
+			continue
+		}
+		index[k] = len(sets)
+		sets = append(sets, []*doctorv1.Finding{f})
+	}
+	return sets
+}
+
+// sentencesOf returns the sentences of a finding's text without their full stops.
+func sentencesOf(f *doctorv1.Finding) []string {
+	return strings.Split(strings.TrimSuffix(f.GetText(), "."), ". ")
+}
+
+// combine makes one finding of a set from [byFault].
+func combine(same []*doctorv1.Finding) *doctorv1.Finding {
+	if len(same) == 1 {
+		return same[0]
+	}
+	one := proto.CloneOf(same[0])
+	var commands, text []string
+	for _, f := range same {
+		one.Nodes = union(one.GetNodes(), f.GetNodes())
+		one.DependsOn = union(one.GetDependsOn(), f.GetDependsOn())
+		if f.GetPaste() != "" && !slices.Contains(commands, f.GetPaste()) {
+			commands = append(commands, f.GetPaste())
+		}
+		if !proto.Equal(f.GetRemedy(), same[0].GetRemedy()) { // One node's button would leave out the mail of the others.
+			one.Remedy = remedy(ShowQueues)
+		}
+	}
+	for i := range sentencesOf(one) {
+		text = append(text, versionsOf(same, i)...)
+	}
+	one.Text = strings.Join(text, ". ") + "."
+	one.Paste = strings.Join(commands, "\n")
+	return one
+}
+
+// versionsOf returns a sentence once if the findings agree on it, and otherwise each version with its nodes.
+func versionsOf(same []*doctorv1.Finding, sentence int) (versions []string) {
+	nodes := make(map[string][]string)
+	for _, f := range same {
+		s := sentencesOf(f)[sentence]
+		if nodes[s] == nil {
+			versions = append(versions, s)
+		}
+		nodes[s] = append(nodes[s], f.GetNodes()...)
+	}
+	if len(versions) == 1 {
+		return versions
+	}
+	omitted := 0
+	for i, s := range versions {
+		versions[i] = fmt.Sprintf("%s (%s)", s, firstFew(nodes[s]))
+		if i >= mostVersions {
+			omitted += len(nodes[s])
+		}
+	}
+	if omitted == 0 {
+		return versions
+	}
+	return append(versions[:mostVersions], "`postroadctl doctor -o json` has the details of "+syntax.Count(omitted, "more node"))
+}
