@@ -60,15 +60,15 @@ func deviceTabs() []deviceTab {
 		{List: "allowed", Title: "Allowed by name", Empty: "No device has a name yet. Allow a device, or name one of the unnamed addresses.",
 			About: "These devices may send to any address without a password. A device with “no mail yet” counts as silent once the records cover 90 days. " +
 				"Needs lists the allowances for old devices, such as old TLS, that the last message needed."},
-		{List: "refused", Title: "Refused", Empty: "No client of your networks was refused in the last seven days.",
+		{List: "refused", Title: "Refused", Empty: "No client on your networks was refused in the last seven days.",
 			About: "These clients were refused in the last seven days, and have not relayed since, or keep giving up at TLS handshakes. " +
 				"Unknown hosts on the Internet are left out."},
 		{List: "old-tls", Title: "Old TLS", Empty: "No device needed old TLS for its last message.",
 			About: "The last message of these devices needed oldDevices.tls. A device that failed for lack of it is among the refused."},
-		{List: "silent", Title: "Silent", Empty: "Nothing is known to be silent. That takes 90 days of records, and an answer from every node.",
+		{List: "silent", Title: "Silent", Empty: "No device is known to be silent. That takes 90 days of records, and an answer from every node.",
 			About: "No node has had mail from these devices and networks for 90 days. Ask the owner before you remove one, since some send only once a year."},
 		{List: "unnamed", Title: "Unnamed", Empty: "No address without a name has sent mail from relay.networks.",
-			About: "These addresses have sent mail because they are in relay.networks. Once they all have names, the network can go."},
+			About: "These addresses have sent mail because they are in relay.networks. Once they all have names, you can remove the network."},
 		{List: "networks", Title: "Networks", Empty: "No virtual server has relay.networks.",
 			About: "Every address in these entries of relay.networks may relay. A row counts only the mail that needed the network."},
 	}

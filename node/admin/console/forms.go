@@ -165,7 +165,7 @@ func (f *form) open(at string, key directory.Key) (*directoryv1.Object, error) {
 	case err != nil:
 		return nil, err
 	case o == nil:
-		f.fail(at, "There is no %s named %s. Check the spelling, or search for it on the page Configuration.", key.Kind, key.Name)
+		f.fail(at, "There is no %s named %s. Check the spelling, or search for it on the Configuration page.", key.Kind, key.Name)
 	case file.GetMounted():
 		f.fail(at, "%s: %s", directory.KeyOf(o), view.ComesFrom(key.Kind, file))
 		return nil, nil

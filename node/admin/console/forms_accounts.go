@@ -26,7 +26,7 @@ func newAccount(name, password string) *directoryv1.Object {
 
 func (f *form) askAccount() string {
 	return f.ask(field{Name: "account", Label: "Account", Path: "name", Required: true, Offers: offerAccounts, Example: "carla",
-		Help: "The sign-in name, or the person's name or mail address."})
+		Help: "The user name, or the person's name or mail address."})
 }
 
 // account finds an Account by its own name, or by the name or an address of its person. For a
@@ -85,10 +85,10 @@ func setPassword(f *form) error {
 		if ldap != nil {
 			f.fail("account", "%s comes from the LDAP directory %s, and has no password in Postroad. Set the password there.", name, ldap.GetMetadata().GetName())
 		} else if person.GetRecipient().GetGroup() != nil {
-			f.fail("account", "%s is a distribution group, which does not sign in. Give the name of a person.", name)
+			f.fail("account", "%s is a distribution group, which has no password. Give the name of a person.", name)
 		}
 		f.create(newAccount(name, password))
-		f.say("%s has no account yet and gets one, to sign in as %[1]s and send mail. A password in Dovecot stays as it is.", name)
+		f.say("%s has no account yet and gets one, to authenticate as %[1]s and send mail. A password in Dovecot stays as it is.", name)
 		f.reason = "Set the password of " + name
 		return err
 	}
@@ -98,7 +98,7 @@ func setPassword(f *form) error {
 	name := o.GetMetadata().GetName()
 	o.GetAccount().Password = password
 	f.change(o)
-	f.say("%s signs in with the new password. Connections that have signed in with the old one are closed.", name)
+	f.say("%s authenticates with the new password. Connections that have authenticated with the old one are closed.", name)
 	if o.GetAccount().GetDisabled() {
 		f.say("The account stays locked. You can unlock it on the next page.")
 		f.done = link("/tasks/unlock", "account", name)
@@ -120,17 +120,17 @@ func (f *form) setLock(typed string, locked bool) (name string, err error) {
 			where = "The person is imported from " + source + ". If that LDAP directory checks the password"
 		}
 		f.fail("account", "%s has no account in Postroad. %s, lock or unlock the account there.", name, where)
-		f.link("See or delete the waiting mail of "+name,
+		f.link("See or delete the queued mail of "+name,
 			link("/queues/messages", "filter", equals(filter.Sender, directory.PrimaryKey(person.GetRecipient()))))
 		return "", nil
 	}
 	name = o.GetMetadata().GetName()
 	if locked && o.GetAccount().GetDisabled() {
 		f.fail("account", "%s is locked already.", name)
-		f.link("See or delete the waiting mail of "+name, link("/queues/messages", "filter", equals(filter.Account, name)))
+		f.link("See or delete the queued mail of "+name, link("/queues/messages", "filter", equals(filter.Account, name)))
 	}
 	if keys := len(o.GetAccount().GetApiKeys()); keys > 0 && !locked {
-		f.say("The lock also ends for the %s of %s. If a key may be stolen, an administrator must withdraw it first.", syntax.Count(keys, "API key"), name)
+		f.say("The lock also ends for the %s of %s. If a key may be stolen, an administrator must revoke it first.", syntax.Count(keys, "API key"), name)
 	}
 	o.GetAccount().Disabled = locked
 	f.change(o)
@@ -147,7 +147,7 @@ func unlockAccount(f *form) error {
 		return nil
 	}
 	name, err := f.setLock(typed, false)
-	f.say("%s can sign in again with the password that was set last. If a stolen password has not been replaced yet, set a new one first.", name)
+	f.say("%s can authenticate again with the password that was set last. If a stolen password has not been replaced yet, set a new one first.", name)
 	f.reason = "Unlock " + name
 	return err
 }
@@ -155,7 +155,7 @@ func unlockAccount(f *form) error {
 func lockAccount(f *form) error {
 	typed := f.askAccount()
 	mayDelete := f.r.who.Role.Includes(trust.RoleOperator)
-	purge := mayDelete && f.ask(field{Name: "delete", Label: "Also delete the waiting mail that this account has sent", Check: true,
+	purge := mayDelete && f.ask(field{Name: "delete", Label: "Also delete the queued mail that this account has sent", Check: true,
 		Help: "Choose this if the password was stolen. Nobody gets a bounce, and the person's mailbox is not touched."}) != ""
 	if !f.ready() {
 		return nil
@@ -164,7 +164,7 @@ func lockAccount(f *form) error {
 	if err != nil || !f.ready() {
 		return err
 	}
-	f.say("%s can no longer sign in to send mail, and open connections are closed. Mail for the person still arrives.", name)
+	f.say("%s can no longer authenticate to send mail, and open connections are closed. Mail for the person still arrives.", name)
 	f.reason = "Lock " + name
 	if !mayDelete {
 		f.say("Mail that the account has already sent is still delivered. If the password was stolen, ask an operator or an administrator to delete it.")
@@ -172,10 +172,10 @@ func lockAccount(f *form) error {
 	}
 	waiting, remarks := deleteMailOf(f.r, name, "dry run", true)
 	if purge {
-		f.say("The waiting mail of the account is deleted, which an undo cannot take back. At present that is %s.", syntax.Count(waiting, "message"))
+		f.say("The queued mail of the account is deleted, which an undo cannot take back. At present that is %s.", syntax.Count(waiting, "message"))
 		f.then = func(revision int64) *content { return purgeLocked(f.r, name, f.Reason, revision) }
 	} else if waiting > 0 {
-		f.say("The waiting mail of the account is still delivered. At present that is %s.", syntax.Count(waiting, "message"))
+		f.say("The queued mail of the account is still delivered. At present that is %s.", syntax.Count(waiting, "message"))
 	}
 	f.edit.Notes = append(f.edit.Notes, remarks...)
 	return nil
@@ -186,7 +186,7 @@ func deleteMailOf(r *request, account, reason string, dryRun bool) (messages int
 	m, err := queuev1.NewQueueServiceClient(r.conn).Act(r.Context(), &queuev1.ActRequest{Action: queuev1.Action_ACTION_DELETE,
 		OnMessages: true, AllNodes: true, Filter: equals(filter.Account, account), Reason: reason, DryRun: dryRun})
 	if err != nil {
-		return 0, []string{"The waiting mail could not be reached: " + status.Convert(err).Message()}
+		return 0, []string{"The queued mail could not be reached: " + status.Convert(err).Message()}
 	}
 	for _, n := range m.GetResults() {
 		messages += int64(n.GetMessages())
@@ -214,10 +214,10 @@ func purgeLocked(r *request, account, reason string, revision int64) *content {
 	informed := awaitRevision(r, revision)
 	deleted, remarks := deleteMailOf(r, account, reason, false)
 	if !informed {
-		remarks = append(remarks, "Some nodes have not confirmed the lock yet, and may have accepted more mail. Look at the waiting mail again.")
+		remarks = append(remarks, "Some nodes have not confirmed the lock yet, and may have accepted more mail. Check the queued mail again.")
 	}
 	return &content{title: "Account locked", template: "forms_locked", data: lockResult{Account: account, Revision: revision, Remarks: remarks,
-		Summary: fmt.Sprintf("%s is locked, and %s deleted.", account, syntax.CountOf(deleted, "waiting message was", "waiting messages were")),
+		Summary: fmt.Sprintf("%s is locked, and %s deleted.", account, syntax.CountOf(deleted, "queued message was", "queued messages were")),
 		Mail:    link("/queues/messages", "filter", equals(filter.Account, account))}}
 }
 

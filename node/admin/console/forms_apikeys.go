@@ -57,7 +57,7 @@ func withdrawAPIKey(f *form) error {
 			f.say("Last use: %s.", view.LastUse(k, len(known.GetMissing()) > 0, f.r.now))
 		}
 	}
-	f.reason = "Withdraw the API key " + name + " of " + account
+	f.reason = "Revoke the API key " + name + " of " + account
 	f.done = link("/tasks/withdraw-api-key", "account", account)
 	return nil
 }
@@ -66,7 +66,7 @@ func withdrawAPIKey(f *form) error {
 // a mounted file, because keys never do.
 func (f *form) askAPIKey(help string) (account *directoryv1.Object, name string, known *trackingv1.ListAPIKeysResponse, err error) {
 	typed := f.ask(field{Name: "account", Label: "Account", Required: true, Offers: offerAccounts, Example: "shop",
-		Help: "The account as which the application signs in."})
+		Help: "The account that the application authenticates with."})
 	name = f.ask(field{Name: "name", Label: "Name of the key", Path: "apiKeys", Required: true, Example: "web-1", Help: help})
 	known = f.listAPIKeys(typed)
 	if !f.ready() {
@@ -74,7 +74,7 @@ func (f *form) askAPIKey(help string) (account *directoryv1.Object, name string,
 	}
 	account, _, err = f.find(directory.Key{Kind: directory.KindAccount, Name: typed})
 	if account == nil && err == nil {
-		f.fail("account", "There is no Account named %s. Check the spelling, or add the account on the page Configuration.", typed)
+		f.fail("account", "There is no Account named %s. Check the spelling, or add the account on the Configuration page.", typed)
 	}
 	return account, name, known, err
 }
@@ -91,7 +91,7 @@ func (f *form) listAPIKeys(account string) *trackingv1.ListAPIKeysResponse {
 	t := plainTable(view.APIKeys(shown, f.r.now))
 	t.Columns = append(t.Columns, column{})
 	for i, k := range shown.Keys {
-		t.Rows[i].Cells = append(t.Rows[i].Cells, cell{Text: "Withdraw…", Link: link("/tasks/withdraw-api-key", "account", k.GetAccount(), "name", k.GetName())})
+		t.Rows[i].Cells = append(t.Rows[i].Cells, cell{Text: "Revoke…", Link: link("/tasks/withdraw-api-key", "account", k.GetAccount(), "name", k.GetName())})
 	}
 	t.Notes = silence(m.GetMissing())
 	if len(keys) > configPageSize {

@@ -28,16 +28,16 @@ func addApplication(f *form) error {
 		return err
 	}
 	if settings.SMTP == nil {
-		f.Nothing = "No running virtual server takes passwords, so an application could not sign in. Add a VirtualServer with the preset " +
-			"submission on the page Configuration, or allow the application by its IP address."
+		f.Nothing = "No running virtual server offers SMTP AUTH, so an application could not authenticate. Add a VirtualServer with the preset " +
+			"submission on the Configuration page, or allow the application by its IP address."
 		f.link("Allow a device", "/tasks/device")
 		return nil
 	}
 	name := f.ask(field{Name: "name", Label: "Name", Path: "name", Required: true, Example: "shop",
-		Help: "The application signs in with this user name, and tracking shows it. It may have letters, digits, dots and hyphens, but no spaces."})
+		Help: "The application authenticates with this user name, and tracking shows it. It may have letters, digits, dots and hyphens, but no spaces."})
 	sender := syntax.BareAddress(f.ask(field{Name: "sender", Label: "Sender address", Path: "sendAs", Required: true, Example: "shop@example.com",
 		Help: "The application may send only from this address, and bounces go there. Your provider must accept the address, " +
-			"unless a rule replaces it. The page Provider shows such a rule."}))
+			"unless a rule replaces it. The Provider page shows such a rule."}))
 	if !f.ready() {
 		return nil
 	}

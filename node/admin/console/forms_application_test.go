@@ -92,5 +92,5 @@ func TestTheSettingsOfAnApplicationFitTheInstallation(t *testing.T) {
 	demo.cookies[trust.RoleAdmin] = demo.signIn(rigUser(trust.RoleAdmin))
 	demo.send(applicationTask, demo.reviewShop()).has(">localhost<").lacks("host.example.test")
 	closed := applicationRig(t, container.Place{}, ofInit+", state: stopped}}")
-	closed.send(applicationTask, reply{}, "name", "shop", "sender", "shop@example.test").has("No running virtual server takes passwords").lacks("Apply")
+	closed.send(applicationTask, reply{}, "name", "shop", "sender", "shop@example.test").has("No running virtual server offers SMTP AUTH").lacks("Apply")
 }

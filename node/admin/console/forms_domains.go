@@ -74,7 +74,7 @@ func addDomain(f *form) error {
 	if len(hosts) > 0 {
 		f.say("The next page shows the DNS records to publish.")
 	} else {
-		f.say("No server takes mail from the Internet, so no MX record can point to Postroad. The next page says what to do about DNS.")
+		f.say("No server accepts mail from the Internet, so no MX record can point to Postroad. The next page says what to do about DNS.")
 	}
 	f.say("DKIM signatures for the domain need a key, which only an administrator with a shell can create. The next page has the steps.")
 	f.reason = "Add the domain " + domain
@@ -96,7 +96,7 @@ func dnsPage(r *request) (*content, error) {
 		return nil, err
 	}
 	if len(domains) == 0 {
-		return nil, status.Error(codes.NotFound, "The organisation has no domain yet. An administrator can add one on the page Tasks.")
+		return nil, status.Error(codes.NotFound, "The organisation has no domain yet. An administrator can add one on the Tasks page.")
 	}
 	d := domainRecords{Domain: directory.DomainKey(cmp.Or(r.Form.Get("domain"), domains[0])), Domains: domains}
 	if !slices.Contains(domains, d.Domain) {

@@ -66,7 +66,7 @@ func (f *form) ask(fd field) string {
 	switch {
 	case !f.sent || fd.Stored && fd.Value == now:
 	case fd.Value == "" && fd.Required:
-		f.fail(fd.Name, "This field is needed. Fill it in.")
+		f.fail(fd.Name, "This field is required. Fill it in.")
 	case fd.Lines && strings.Count(fd.Value, "\n") >= maxFieldLines:
 		f.fail(fd.Name, "A form takes at most %d lines. Divide the list, or use postroadctl.", maxFieldLines)
 	case !fd.Lines && len(fd.Value) > maxFieldBytes:
@@ -153,7 +153,7 @@ func (f *form) askPassword(fd field) string {
 			fd.Value = sealed
 		}
 	case f.sent && fd.Required:
-		f.fail(fd.Name, "This field is needed. Type a password.")
+		f.fail(fd.Name, "This field is required. Type a password.")
 	}
 	return password
 }

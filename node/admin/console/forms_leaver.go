@@ -69,7 +69,7 @@ func (f *form) lockAccountsOf(person *directoryv1.Object) error {
 		default:
 			o.GetAccount().Disabled = true
 			f.change(o)
-			f.say("The account %s can no longer sign in, and its open connections are closed.", o.GetMetadata().GetName())
+			f.say("The account %s can no longer authenticate, and its open connections are closed.", o.GetMetadata().GetName())
 		}
 	}
 	if len(known) == 0 {

@@ -30,7 +30,7 @@ func addPerson(f *form) error {
 	address := syntax.BareAddress(f.ask(field{Name: "address", Label: "Mail address", Path: "addresses", Required: true, Example: "carla@example.com"}))
 	password := f.askPassword(field{Label: "Password", Help: passwordHelp + " Leave it empty if Dovecot or an LDAP directory checks passwords."})
 	server := f.ask(home)
-	name := f.ask(field{Name: "name", Label: "Sign-in name", Path: "name", Folded: true, Help: "The default is the part of the address before the @."})
+	name := f.ask(field{Name: "name", Label: "User name", Path: "name", Folded: true, Help: "The default is the part of the address before the @."})
 	if !f.ready() {
 		return nil
 	}
@@ -48,7 +48,7 @@ func addPerson(f *form) error {
 		if directory.HasAddress(o.GetRecipient(), address) {
 			f.fail("address", "%s belongs to %s already. Choose another address.", address, directory.KeyOf(o))
 		} else if o != nil && f.ready() {
-			f.fail("name", "%s exists already. Choose another sign-in name, such as the whole address.", directory.KeyOf(o))
+			f.fail("name", "%s exists already. Choose another user name, such as the whole address.", directory.KeyOf(o))
 		}
 	}
 	person := &directoryv1.Recipient{Addresses: []string{address}, DisplayName: fullName}
@@ -62,7 +62,7 @@ func addPerson(f *form) error {
 	f.create(&directoryv1.Object{Metadata: &directoryv1.Metadata{Name: name}, Spec: &directoryv1.Object_Recipient{Recipient: person}})
 	if password != "" {
 		f.create(newAccount(name, password))
-		f.say("The person signs in as %s with the password that you typed, to send mail.", name)
+		f.say("The person authenticates as %s with the password that you typed, to send mail.", name)
 	}
 	f.reason = "Add " + address
 	f.done = link("/people/person", "name", name)

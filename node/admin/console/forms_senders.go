@@ -17,8 +17,8 @@ func stopSender(f *form) error {
 	typed := f.ask(field{Name: "sender", Label: "Sender", Path: "match", Required: true, Example: "offers@shop.example",
 		Help: "An address, or a domain for all its addresses. It is compared with the envelope sender, which “Find a message” shows."})
 	verb := f.ask(field{Name: "action", Label: "What to do", Value: "hold", Choices: []choice{
-		{"hold", "Hold", "The mail is accepted and waits until you release or delete it. This includes mail that is waiting now."},
-		{"block", "Block", "New mail is refused, and the sender is told. Mail that still waits on the node that accepted it bounces."}}})
+		{"hold", "Hold", "The mail is accepted and stays on hold until you release or delete it. This includes mail that is already queued."},
+		{"block", "Block", "New mail is refused, and the sender is notified. Mail that is still queued on the node that accepted it bounces."}}})
 	period, _ := time.ParseDuration(f.ask(field{Name: "period", Label: "For how long", Choices: []choice{
 		{Label: "Until I end it"}, {Value: "1h", Label: "One hour"}, {Value: "24h", Label: "One day"}, {Value: "168h", Label: "One week"}}}))
 	note := f.ask(field{Name: "note", Label: "Note", Path: "reason", Example: "case 4711", Help: "Lists and logs show the note. A blocked sender sees it too."})
@@ -35,7 +35,7 @@ func stopSender(f *form) error {
 	until := "you end the " + verb
 	if verb == "hold" {
 		rule.Action = directoryv1.MailRuleAction_MAIL_RULE_ACTION_HOLD
-		effect = "waits in the queues"
+		effect = "stays on hold"
 	}
 	if period > 0 {
 		rule.Expires = f.r.now.Add(period).UTC().Format(time.RFC3339)
@@ -46,7 +46,7 @@ func stopSender(f *form) error {
 		name = fmt.Sprintf("%s-%.6x", verb, sha256.Sum256([]byte(sender)))
 	}
 	f.say("On all nodes, mail from %s %s until %s.", sender, effect, until)
-	f.link("See whether mail from "+sender+" is waiting", link("/queues/messages", "filter", match))
+	f.link("See whether mail from "+sender+" is queued", link("/queues/messages", "filter", match))
 	f.reason = heading(strings.ToUpper(verb)) + " mail from " + sender
 	f.done = "/tasks"
 	key := directory.Key{Kind: directory.KindMailRule, Name: name}

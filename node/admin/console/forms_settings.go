@@ -19,7 +19,7 @@ import (
 func changeSettings(f *form) error {
 	key := requestedObject(f.r)
 	if !directory.IsKind(key.Kind) || holdsSecret(key.Kind) {
-		return status.Error(codes.InvalidArgument, "This kind of object has no form for its settings. Choose an object on the page Configuration.")
+		return status.Error(codes.InvalidArgument, "This kind of object has no form for its settings. Choose an object on the Configuration page.")
 	}
 	f.title = "Settings of " + key.Name
 	f.Back = objectLink(key)

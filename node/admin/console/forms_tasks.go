@@ -20,8 +20,8 @@ func taskGroups() []taskGroup {
 	return []taskGroup{
 		{"People and distribution groups", []task{
 			{Path: "/tasks/person", Title: "Add a person", About: "Give somebody an address, a mailbox and a password.", fill: addPerson},
-			{Path: "/tasks/alias", Title: "Add an alias", About: "Give a person or a distribution group a further address, such as info@.", fill: addAlias, HelpDesk: true},
-			{Path: "/tasks/remove-alias", Title: "Remove an alias", About: "Take a further address away from a person or a distribution group.", fill: removeAlias, HelpDesk: true},
+			{Path: "/tasks/alias", Title: "Add an alias", About: "Give a person or a distribution group an additional address, such as info@.", fill: addAlias, HelpDesk: true},
+			{Path: "/tasks/remove-alias", Title: "Remove an alias", About: "Remove an additional address from a person or a distribution group.", fill: removeAlias, HelpDesk: true},
 			{Path: "/tasks/group", Title: "Change a distribution group", About: "Add or remove members. An administrator can also create a distribution group.", fill: changeGroup, HelpDesk: true},
 			{Path: "/tasks/outside-member", Title: "Add an outside member", About: "Send a distribution group's mail to an address elsewhere too.", fill: addOutsideMember, HelpDesk: true},
 			{Path: "/tasks/leaver", Title: "Handle a leaver", About: "Lock the accounts of a person who has left, and end the memberships.", fill: handleLeaver, HelpDesk: true},
@@ -29,26 +29,26 @@ func taskGroups() []taskGroup {
 		{"Passwords and locks", []task{
 			{Path: "/tasks/password", Title: "Set a password", About: "Replace a forgotten or stolen password for sending mail.", fill: setPassword, HelpDesk: true},
 			{Path: "/tasks/lock", Title: "Lock an account", About: "Stop an account from sending, as after a theft of its password.", fill: lockAccount, HelpDesk: true},
-			{Path: "/tasks/unlock", Title: "Unlock an account", About: "Let a locked account sign in again.", fill: unlockAccount, HelpDesk: true},
+			{Path: "/tasks/unlock", Title: "Unlock an account", About: "Let a locked account send mail again.", fill: unlockAccount, HelpDesk: true},
 		}},
 		{"Printers and applications", []task{
 			{Path: "/tasks/device", Title: "Allow a device", About: "Let a printer or an application send mail without a password.", fill: allowDevice, HelpDesk: true},
-			{Path: "/tasks/remove-device", Title: "Remove a device", About: "Take a device's right to relay away.", fill: removeDevice, HelpDesk: true},
+			{Path: "/tasks/remove-device", Title: "Remove a device", About: "Stop a device from relaying.", fill: removeDevice, HelpDesk: true},
 			{Path: "/tasks/application", Title: "Add an application", About: "Give an application an account, a key and the settings to paste.", fill: addApplication},
 			{Path: "/tasks/api-key", Title: "Add an API key", About: "Give an application a key of its own for an account.", fill: addAPIKey},
-			{Path: "/tasks/withdraw-api-key", Title: "Withdraw an API key", About: "See when each key was last used, and end one of them.", fill: withdrawAPIKey},
+			{Path: "/tasks/withdraw-api-key", Title: "Revoke an API key", About: "See when each key was last used, and revoke a key.", fill: withdrawAPIKey},
 		}},
 		{"Unwanted senders", []task{
-			{Path: "/tasks/sender", Title: "Hold or block a sender", About: "Keep back or refuse the mail of an address or a domain.", fill: stopSender},
+			{Path: "/tasks/sender", Title: "Hold or block a sender", About: "Hold or refuse the mail of an address or a domain.", fill: stopSender},
 			{Path: "/tasks/end-rule", Title: "End a hold or a block", About: "Let the mail of a sender pass again.", fill: endRule},
 		}},
 		{"Domains and routes", []task{
-			{Path: "/tasks/domain", Title: "Add a domain", About: "Receive mail for a further domain.", fill: addDomain},
+			{Path: "/tasks/domain", Title: "Add a domain", About: "Receive mail for another domain.", fill: addDomain},
 			{Path: "/tasks/dns", Title: "See the DNS records of a domain", About: "Look up the MX, SPF, DMARC and DKIM records to publish.", ForAll: true},
 			{Path: "/tasks/cost", Title: "Change a cost", About: "Make mail prefer or avoid a connector.", fill: changeCost},
 		}},
-		{"Notices", []task{
-			{Path: "/tasks/channel", Title: "Add a channel", About: "Be told by mail when something goes wrong.", fill: addChannel},
+		{"Alerts", []task{
+			{Path: "/tasks/channel", Title: "Add a channel", About: "Get alerts by mail when something goes wrong.", fill: addChannel},
 		}},
 	}
 }
@@ -101,7 +101,7 @@ func objectTasks(o *directoryv1.Object, file *directoryv1.File) (links []formLin
 	add(account != nil && !account.GetDisabled() || r.GetMailbox() != nil, "Lock the account", "/tasks/lock", "account", key.Name)
 	add(account.GetDisabled(), "Unlock the account", "/tasks/unlock", "account", key.Name)
 	add(account != nil, "Add an API key", "/tasks/api-key", "account", key.Name)
-	add(len(account.GetApiKeys()) > 0, "See or withdraw API keys", "/tasks/withdraw-api-key", "account", key.Name)
+	add(len(account.GetApiKeys()) > 0, "See or revoke API keys", "/tasks/withdraw-api-key", "account", key.Name)
 	add(free && o.GetDevice() != nil, "Change the device", "/tasks/device", "device", key.Name)
 	add(free && stopsMail(o.GetMailRule()), "End this rule", "/tasks/end-rule", "rule", key.Name)
 	add(free && o.GetRoutingGroupConnector() != nil, "Change the cost", "/tasks/cost", "connector", key.String())

@@ -32,5 +32,5 @@ func TestARelayShowsADegradedProvider(t *testing.T) {
 	m := relayMap(true)
 	makeLossy(m.Connectors[0], true)
 	newRig(t, relayFake().set(showMethod, m)).
-		await(trust.RoleViewer, "/", "Connector out is degraded (loses 30 % of packets).", ">degraded<", "Last 24 hours").lacks(">takes mail<")
+		await(trust.RoleViewer, "/", "Connector out is degraded (loses 30 % of packets).", ">degraded<", "Last 24 hours").lacks(">accepting mail<")
 }

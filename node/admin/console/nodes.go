@@ -115,7 +115,7 @@ func copiesCell(n *nodev1.StatusResponse, _ time.Time) cell {
 func configurationCell(n *nodev1.StatusResponse, _ time.Time) cell {
 	switch {
 	case !n.GetDirectoryConnected():
-		return cell{Text: "etcd away for " + view.RoughSpan(time.Duration(n.GetCatalogAgeMs())*time.Millisecond), Level: warning}
+		return cell{Text: "etcd unreachable for " + view.RoughSpan(time.Duration(n.GetCatalogAgeMs())*time.Millisecond), Level: warning}
 	case n.GetDirectoryRefused() != "":
 		return cell{Text: "refused", Level: bad}
 	}

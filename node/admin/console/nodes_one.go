@@ -40,7 +40,7 @@ func loadNode(r *request) (*content, error) {
 	}
 	i := slices.IndexFunc(nodes, func(n nodeView) bool { return n.Name == name })
 	if i < 0 {
-		return nil, status.Errorf(codes.NotFound, "There is no node %s. The page Nodes lists all.", name)
+		return nil, status.Errorf(codes.NotFound, "There is no node %s. The Nodes page lists all.", name)
 	}
 	p := nodePage{nodeView: nodes[i], Absence: answers.absence()}
 	c := &content{title: name, template: "nodes_one", data: &p}
@@ -55,7 +55,7 @@ func loadNode(r *request) (*content, error) {
 	p.Facts = []nodeFact{{"Routing group", cell{Text: p.Group}}, {"SMTP address", cell{Text: n.GetSmtpAddress()}},
 		{"Process ID", cell{Text: fmt.Sprint(n.GetPid())}}}
 	level, takesMail := view.TakesMail(n)
-	p.Facts = append(p.Facts, nodeFact{"Takes mail", cell{Level: level, Text: takesMail}})
+	p.Facts = append(p.Facts, nodeFact{"Accepts mail", cell{Level: level, Text: takesMail}})
 	for _, f := range nodeColumns() {
 		p.Facts = append(p.Facts, nodeFact{heading(f.name), f.cell(n, r.now)})
 	}

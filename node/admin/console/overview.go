@@ -90,9 +90,9 @@ func latestTotals(r *request, period time.Duration) func() reading[*trackingv1.T
 func (a reading[T]) absence() string {
 	switch {
 	case a.Err != nil:
-		return "There is no answer: " + status.Convert(a.Err).Message()
+		return "The request failed: " + status.Convert(a.Err).Message()
 	case a.At.IsZero():
-		return "The nodes are being asked."
+		return "Loading…"
 	}
 	return ""
 }

@@ -32,7 +32,7 @@ func askRelayDevices(r *request) ([]deviceNews, error) {
 
 func refusedNews(m *trackingv1.ListDevicesResponse, now time.Time) deviceNews {
 	refused := m.GetRefused()
-	news := deviceNews{State: state{good, "No client of your networks was refused in the last seven days"}}
+	news := deviceNews{State: state{good, "No client on your networks was refused in the last seven days"}}
 	if len(refused) > 0 {
 		news.State = state{warning, syntax.CountOf(int64(len(refused)), "client was", "clients were") + " refused in the last seven days"}
 		news.Link = link("/devices", "list", "refused")
@@ -71,7 +71,7 @@ func silentNews(m *trackingv1.ListDevicesResponse, now time.Time) (news deviceNe
 		news.State = state{warning, syntax.CountOf(int64(len(silent)), "device has", "devices have") + " been silent for 90 days"}
 		news.Link = link("/devices", "list", "silent")
 	case len(m.GetDevices()) == 0:
-		news.State = state{idle, "It is unknown whether devices are silent, because none has a name yet"}
+		news.State = state{idle, "No named devices yet"}
 	case doubtful > 0:
 		news.State = state{idle, "It is unknown whether " + syntax.CountOf(doubtful, "device still sends", "devices still send") + " mail"}
 		news.Link = "/devices"

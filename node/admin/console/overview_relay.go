@@ -90,21 +90,21 @@ func (f relayFacts) providerState(k *topologyv1.Connector, object string) (s sta
 	case k.GetDrain() != "":
 		return state{idle, "drained"}, "The connector gets no new mail."
 	case failover >= 0:
-		return state{bad, "fails"}, firstSentence(f.doctor.faults[failover].GetText())
+		return state{bad, "failing"}, firstSentence(f.doctor.faults[failover].GetText())
 	case !k.GetUp():
-		return state{bad, "takes no mail"}, k.GetReason()
+		return state{bad, "down"}, k.GetReason()
 	case fault.GetResult() == doctor.Fail:
-		return state{bad, "fails"}, firstSentence(fault.GetText())
+		return state{bad, "failing"}, firstSentence(fault.GetText())
 	case failing:
-		return state{warning, "mail waits"}, lastError
+		return state{warning, "mail is deferred"}, lastError
 	case k.GetDegraded():
 		return state{warning, degradedWord}, verify.DegradedReason(k)
 	case fault != nil:
 		return state{warning, "needs attention"}, firstSentence(fault.GetText())
 	case slices.ContainsFunc(f.doctor.untested, func(u *doctorv1.Finding) bool { return u.GetObject() == object }):
-		return state{idle, "not tested yet"}, "The node has not signed in since its start or the last change."
+		return state{idle, "not tested yet"}, "The node has not authenticated since it started or since the last change."
 	case hour.GetMessages() == 0 && hour.GetFailed()+hour.GetDeferred() > 0:
-		return state{warning, "has taken no mail in the last hour"}, carried(hour, "hour")
+		return state{warning, "accepted no mail in the last hour"}, carried(hour, "hour")
 	case unknown != "":
 		return state{idle, "unknown"}, unknown
 	case f.doctor.outdated:
@@ -112,11 +112,11 @@ func (f relayFacts) providerState(k *topologyv1.Connector, object string) (s sta
 	case len(f.hour.Value.GetMissing())+len(f.day.Value.GetMissing()) > 0:
 		return state{idle, "unknown"}, notAllAnswered
 	case day.GetMessages() == 0 && day.GetFailed()+day.GetDeferred() > 0:
-		return state{warning, "has taken no mail in the last 24 hours"}, carried(day, "24 hours")
+		return state{warning, "accepted no mail in the last 24 hours"}, carried(day, "24 hours")
 	case day.GetMessages() == 0:
-		return state{idle, "unknown"}, "No mail was sent to it in the last 24 hours."
+		return state{idle, "unknown"}, "No mail was sent to this provider in the last 24 hours."
 	}
-	return state{good, "takes mail"}, carried(day, "24 hours")
+	return state{good, "accepting mail"}, carried(day, "24 hours")
 }
 
 // providerFault returns the most serious finding about the smart hosts of a connector, or nil.
@@ -149,7 +149,7 @@ func countsOf(m *trackingv1.TopResponse, connector string) *trackingv1.TopCounts
 
 func carried(c *trackingv1.TopCounts, period string) (text string) {
 	if c.GetMessages() > 0 {
-		text = "It has taken " + syntax.Count(c.GetMessages(), "message") + " in the last " + period + "."
+		text = "The provider accepted " + syntax.Count(c.GetMessages(), "message") + " in the last " + period + "."
 	}
 	if c.GetFailed() > 0 {
 		text += " Mail to " + syntax.Count(c.GetFailed(), "recipient") + " has failed."

@@ -44,25 +44,25 @@ func relayFake() *fake {
 }
 
 func TestARelaySaysWhetherItsProviderTakesMail(t *testing.T) {
-	const takes = ">takes mail<"
-	newRig(t, relayFake()).await(trust.RoleViewer, "/", takes, "It has taken 12 messages in the last 24 hours.", "No daily limit is set",
-		"No client of your networks was refused", "Every named device has sent mail").lacks("overview-map")
+	const takes = ">accepting mail<"
+	newRig(t, relayFake()).await(trust.RoleViewer, "/", takes, "The provider accepted 12 messages in the last 24 hours.", "No daily limit is set",
+		"No client on your networks was refused", "Every named device has sent mail").lacks("overview-map")
 	down := status.Error(codes.Unavailable, "down")
 	away := map[string]string{"mail-2": "timeout"}
 	for want, f := range map[string]*fake{
-		">takes no mail<": relayFake().set(showMethod, relayMap(false)),
-		">fails<": relayFake().set(doctorMethod, &doctorv1.ExamineResponse{Findings: []*doctorv1.Finding{
+		">down<": relayFake().set(showMethod, relayMap(false)),
+		">failing<": relayFake().set(doctorMethod, &doctorv1.ExamineResponse{Findings: []*doctorv1.Finding{
 			{Code: doctor.SmartHostLogin, Result: doctor.Fail, Object: "SMTPConnector/out"}}}),
-		">mail waits<": relayFake().set(queuesMethod, &queuev1.ListResponse{Queues: []*queuev1.Queue{
+		">mail is deferred<": relayFake().set(queuesMethod, &queuev1.ListResponse{Queues: []*queuev1.Queue{
 			{Connector: "out", Messages: 1, State: queuev1.State_STATE_RETRY}}}),
-		"Mail to 3 recipients has failed.": relayFake().set(topMethod, carriedByOut(&trackingv1.TopCounts{Failed: 3})),
-		"No mail was sent to it":           relayFake().set(topMethod, &trackingv1.TopResponse{}),
-		notAllAnswered:                     relayFake().set(queuesMethod, &queuev1.ListResponse{Missing: away}),
-		"There is no answer: down":         relayFake().fail(doctorMethod, down),
+		"Mail to 3 recipients has failed.":  relayFake().set(topMethod, carriedByOut(&trackingv1.TopCounts{Failed: 3})),
+		"No mail was sent to this provider": relayFake().set(topMethod, &trackingv1.TopResponse{}),
+		notAllAnswered:                      relayFake().set(queuesMethod, &queuev1.ListResponse{Missing: away}),
+		"The request failed: down":          relayFake().fail(doctorMethod, down),
 	} {
 		newRig(t, f).await(trust.RoleViewer, "/", want, "Last 24 hours").lacks(takes)
 	}
-	newRig(t, relayFake().fail(devicesMethod, down)).await(trust.RoleViewer, "/", "There is no answer: down").lacks("No client of your networks was refused")
+	newRig(t, relayFake().fail(devicesMethod, down)).await(trust.RoleViewer, "/", "The request failed: down").lacks("No client on your networks was refused")
 	newRig(t, relayFake().set(devicesMethod, &trackingv1.ListDevicesResponse{Missing: away, Devices: []*trackingv1.Allowed{{Name: "new"}}})).
 		await(trust.RoleViewer, "/", "unknown whether clients were refused", "unknown whether 1 device still sends mail")
 }
@@ -98,13 +98,13 @@ func TestFindingsHaveButtonsInPlaceOfCommands(t *testing.T) {
 	unrouted := doctor.Queue{Queue: &queuev1.Queue{Id: "q", Node: node, Messages: 1, WaitingFor: "a path", OldestAgeMs: 1e7}, Unrouted: true}
 	stranger := &doctor.RefusedSender{Rule: "from", Sender: "a@b.test", Client: "10.9.0.7", VirtualServer: "mx"}
 	for button, found := range map[string][]doctor.Finding{
-		"Retry the mail":      doctor.Queues(node, []doctor.Queue{stalled}, nil, drained),
-		"Open the map":        doctor.Queues(node, []doctor.Queue{unrouted}, nil, drained),
-		"Undrain the node":    doctor.Drains(node, drained),
-		"Send the mail again": doctor.FailedMail{Node: node, Messages: 2}.Judge(),
-		"Show the messages":   doctor.JudgeOffenders([]doctor.Offender{{VirtualServer: "mx", Per: "client", Name: "10.9.0.7", Held: true}}),
-		"Show the queues":     doctor.Holds(node, []doctor.Hold{{Text: "x", Cure: "y", Reply: "550", Bounced: new(2)}}),
-		"Allow this device":   doctor.Holds(node, []doctor.Hold{{Connector: "out", Text: "x", Cure: "y", Reply: "550", Bounced: new(0), Sender: stranger}}),
+		"Retry the mail":    doctor.Queues(node, []doctor.Queue{stalled}, nil, drained),
+		"Open the map":      doctor.Queues(node, []doctor.Queue{unrouted}, nil, drained),
+		"Undrain the node":  doctor.Drains(node, drained),
+		"Resend the mail":   doctor.FailedMail{Node: node, Messages: 2}.Judge(),
+		"Show the messages": doctor.JudgeOffenders([]doctor.Offender{{VirtualServer: "mx", Per: "client", Name: "10.9.0.7", Held: true}}),
+		"Show the queues":   doctor.Holds(node, []doctor.Hold{{Text: "x", Cure: "y", Reply: "550", Bounced: new(2)}}),
+		"Allow this device": doctor.Holds(node, []doctor.Hold{{Connector: "out", Text: "x", Cure: "y", Reply: "550", Bounced: new(0), Sender: stranger}}),
 	} {
 		findings := doctor.Fold(doctor.Complete([]string{found[0].Code}, found, node))
 		newRig(t, healthyFake(3).set(doctorMethod, &doctorv1.ExamineResponse{Findings: findings})).

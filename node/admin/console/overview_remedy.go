@@ -43,22 +43,22 @@ func buttonFor(r *doctor.Remedy) *remedyButton {
 		return &remedyButton{Text: "Retry the mail…", roles: only(trust.RoleOperator), List: link("/queues/messages", "filter", r.GetFilter()),
 			Link: link("/queues/act", "verb", "retry", "of", "queues", "scope", "all", "filter", cmp.Or(r.GetFilter(), allQueues))}
 	case doctor.Resend:
-		return &remedyButton{Text: "Send the mail again…", roles: only(trust.RoleOperator, trust.RoleHelpDesk),
+		return &remedyButton{Text: "Resend the mail…", roles: only(trust.RoleOperator, trust.RoleHelpDesk),
 			List: link("/queues/messages", "node", r.GetNode(), "queue", mail.QueueFailed),
 			Link: link("/queues/act", "verb", "resend", "of", "messages", "scope", "all", "node", r.GetNode(), "queue", mail.QueueFailed),
-			cure: "Remove the cause, then send the mail again. Delete the messages that nobody needs."}
+			cure: "Fix the cause, then resend the mail. Delete the messages that nobody needs."}
 	case doctor.Undrain:
 		return &remedyButton{Text: "Undrain the node…", roles: only(trust.RoleAdmin), Link: nodeLink(r.GetNode()) + "/drain?mode=none"}
 	case doctor.AllowDevice:
 		return &remedyButton{Text: "Allow this device…", roles: only(trust.RoleHelpDesk), Link: link("/tasks/device", "address", r.GetClient()),
-			cure: "If " + r.GetClient() + " is a device of yours, allow it. Its mail that waits already stays untrusted, and doctor " +
+			cure: "If " + r.GetClient() + " is a device of yours, allow it. Its queued mail stays untrusted, and doctor " +
 				"on the command line says how to send it. If the virtual server receives no Internet mail, also set relay.only."}
 	case doctor.SetPassword:
 		return &remedyButton{Text: "Set a password…", roles: only(trust.RoleHelpDesk), Link: "/tasks/password",
 			cure: "Give a long random password to each account whose password a person has chosen."}
 	case doctor.AddChannel:
 		return &remedyButton{Text: "Add a channel…", roles: only(trust.RoleAdmin), Link: "/tasks/channel",
-			cure: "Add a channel that sends notices by mail. The manual's page on notices has the steps for chats and heartbeats."}
+			cure: "Add a channel that sends alerts by mail. The manual's page on notices has the steps for chats and heartbeats."}
 	}
 	return nil
 }

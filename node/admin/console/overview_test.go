@@ -110,7 +110,7 @@ func (f *fake) hang(t *testing.T, method string) {
 func TestOverviewOfAHealthyOrganisation(t *testing.T) {
 	f := healthyFake(3)
 	r := newRig(t, f)
-	r.await(trust.RoleViewer, "/", "All is well.", "No mail waits.", "12,345", "12,210", "60 min ago", "24 h ago", "The health checks have found nothing wrong.").lacks("Check again")
+	r.await(trust.RoleViewer, "/", "All is well.", "No mail is queued.", "12,345", "12,210", "60 min ago", "24 h ago", "The health checks found no problems.").lacks("Check again")
 	r.get(trust.RoleViewer, "/").is(http.StatusOK)
 	if n := len(f.asked(doctorv1.DoctorService_Examine_FullMethodName)); n != 1 {
 		t.Errorf("doctor was asked %d times for two pictures, want once", n)
@@ -128,7 +128,7 @@ func TestOverviewFollowsLinkStateWhileOtherAnswersHang(t *testing.T) {
 		f.hang(t, method)
 	}
 	r := newRig(t, f)
-	r.get(trust.RoleViewer, "/").has("All nodes and connectors are up.", "The nodes are being asked.").lacks("All is well", "No mail waits")
+	r.get(trust.RoleViewer, "/").has("All nodes and connectors are up.", "Loading…").lacks("All is well", "No mail is queued")
 	m := ringOfSites(3)
 	m.Groups[1].Servers[0].State = "down"
 	m.Connectors[0].Up = false
@@ -161,7 +161,7 @@ func TestOverviewSentenceFollowsTheQueues(t *testing.T) {
 		newRig(t, healthyFake(3).set(queuev1.QueueService_List_FullMethodName, m)).await(trust.RoleViewer, "/", "<h1>"+want+"</h1>")
 	}
 	f := healthyFake(3).fail(queuev1.QueueService_List_FullMethodName, status.Error(codes.Internal, "the spool is closed"))
-	newRig(t, f).await(trust.RoleViewer, "/", "The queues cannot be read.", "the spool is closed").lacks("No mail waits")
+	newRig(t, f).await(trust.RoleViewer, "/", "The queues cannot be read.", "the spool is closed").lacks("No mail is queued")
 }
 
 func TestADrainIsNoTrouble(t *testing.T) {
@@ -228,6 +228,6 @@ func TestTheOverviewSaysWhatEachRoleCanDoWithHeldMail(t *testing.T) {
 	const end = `href="/tasks/end-rule?rule=audit"`
 	r.await(trust.RoleAdmin, "/", "1 message waits because the rule audit holds the mail", "Read the messages", "Show the messages", end).
 		has(`href="/tasks/channel"`, "1 warning from the health checks").lacks("postroadctl")
-	r.await(trust.RoleOperator, "/", "only an administrator can read them", "Nobody is told").lacks("Look at", end)
+	r.await(trust.RoleOperator, "/", "only an administrator can read them", "Alerts are not set up").lacks("Look at", end)
 	r.await(trust.RoleViewer, "/", "Ask an operator").lacks("Look at", end)
 }

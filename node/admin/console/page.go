@@ -198,7 +198,7 @@ func problem(err error) *content {
 		c.title = "Not found"
 		c.status = http.StatusNotFound
 	case codes.PermissionDenied:
-		c.title = "You may not do this"
+		c.title = "Permission denied"
 		c.status = http.StatusForbidden
 	case codes.InvalidArgument, codes.OutOfRange:
 		c.title = "Please correct your input"
@@ -207,7 +207,7 @@ func problem(err error) *content {
 		c.title = "This cannot be done now"
 		c.status = http.StatusConflict
 	case codes.Unavailable, codes.DeadlineExceeded:
-		c.title = "There is no answer"
+		c.title = "No response"
 		c.status = http.StatusServiceUnavailable
 	default:
 		c.title = "Something went wrong"

@@ -101,7 +101,7 @@ func (s *shownRecipient) listFacts() {
 	add("Accepts only", view.Few(r.GetRestrictions().GetAcceptFrom()), "")
 	add("Refuses", view.Few(r.GetRestrictions().GetRejectFrom()), "")
 	if r.GetRestrictions().GetAuthenticatedSendersOnly() {
-		add("Senders", "Must sign in", "")
+		add("Senders", "Must authenticate", "")
 	}
 }
 
@@ -161,7 +161,7 @@ func (s *shownRecipient) listGroups() error {
 			{Text: directory.PrimaryKey(g.GetRecipient())}, s.membershipCell(g, s.Name, !s.etcdDown)}})
 	}
 	if len(groups) > maxMemberChanges {
-		s.Groups.Notes = []string{"These are the first distribution groups. A search for the name on the page Distribution groups finds the others."}
+		s.Groups.Notes = []string{"These are the first distribution groups. A search for the name on the Distribution groups page finds the others."}
 	}
 	return err
 }

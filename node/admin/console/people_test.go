@@ -166,8 +166,8 @@ func TestRecentMailShowsThePersonsOwnFate(t *testing.T) {
 func TestALockedAccountIsMarkedUnderConfiguration(t *testing.T) {
 	c := newPeopleRig(t)
 	c.get(trust.RoleViewer, "/configuration?kind=Account").rowOf("phone").has("locked")
-	c.get(trust.RoleViewer, "/configuration/object?kind=Account&name=phone").has("cannot sign in")
-	c.get(trust.RoleViewer, "/configuration/object?kind=Account&name=cy").lacks("cannot sign in")
+	c.get(trust.RoleViewer, "/configuration/object?kind=Account&name=phone").has("cannot authenticate")
+	c.get(trust.RoleViewer, "/configuration/object?kind=Account&name=cy").lacks("cannot authenticate")
 }
 
 func TestFieldsOfferNames(t *testing.T) {
@@ -225,7 +225,7 @@ func TestMembersAreTakenAsPeopleWriteThem(t *testing.T) {
 func TestALeaverIsOneChange(t *testing.T) {
 	c := newPeopleRig(t, "{kind: ConsoleUser, name: cy}")
 	review := c.send("/tasks/leaver", reply{}, "person", "Cy de Wit", "forward", "ann").is(http.StatusOK).
-		has("The account cy can no longer sign in", "phone is locked already", "groups: solo, team.", "forwarded to a.berg@example.test",
+		has("The account cy can no longer authenticate", "phone is locked already", "groups: solo, team.", "forwarded to a.berg@example.test",
 			"stays in sales, whose filter", "solo then has no members", "stays the owner of team", "postroadctl user remove cy")
 	if to := c.send("/tasks/leaver", review).is(http.StatusSeeOther).header.Get("Location"); to != "/people/person?name=cy&applied=20" {
 		t.Errorf("the task leads to %s", to)

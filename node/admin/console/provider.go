@@ -115,7 +115,7 @@ func newProviderCard(o *directoryv1.Object, links *topologyv1.ShowResponse, fact
 	i := slices.IndexFunc(links.GetConnectors(), func(k *topologyv1.Connector) bool { return k.GetName() == key.Name && len(k.GetSmartHosts()) > 0 })
 	switch {
 	case o.GetSmtpConnector().GetDisabled():
-		card.State, card.Detail = state{idle, "disabled"}, "The connector is switched off, and sends no mail."
+		card.State, card.Detail = state{idle, "disabled"}, "The connector is disabled, and sends no mail."
 	case i < 0:
 		card.State, card.Detail = state{idle, "unknown"}, "Routing does not know the connector yet."
 	case links.GetConnectors()[i].GetBeyondPartition():
@@ -149,13 +149,13 @@ func (f relayFacts) waitingFor(connector string) (summary string, oldest []oldQu
 	}
 	switch unknown := f.queuesUnknown(); {
 	case messages == 0 && unknown != "":
-		summary = "It is unknown whether mail waits. " + unknown
+		summary = "It is unknown whether mail is queued. " + unknown
 	case unknown != "":
-		summary = "At least " + syntax.CountOf(messages, "message waits", "messages wait") + ". " + unknown
+		summary = "At least " + syntax.CountOf(messages, "message is queued", "messages are queued") + ". " + unknown
 	case messages == 0:
-		summary = "No mail waits in the queues of this connector."
+		summary = "No mail is queued for this connector."
 	default:
-		summary = syntax.CountOf(messages, "message waits", "messages wait") + "."
+		summary = syntax.CountOf(messages, "message is queued", "messages are queued") + "."
 	}
 	// The mail of a connector that is down or disabled belongs to no connector.
 	if lost := f.queues.Value.Unreachable; lost > 0 {

@@ -82,7 +82,7 @@ func lastMailOf(connector string, answer reading[departures], now time.Time) las
 			l.Text += ", " + view.RoughSpan(age) + " ago"
 		}
 		if d.gaps {
-			l.Remark = gaps + ", so it is unknown whether mail has left since."
+			l.Remark = gaps + ", so it is unknown whether mail was sent since."
 		}
 		return l
 	case d.gaps:
@@ -92,5 +92,5 @@ func lastMailOf(connector string, answer reading[departures], now time.Time) las
 	case !whole:
 		return lastMail{Text: "unknown", Remark: "The latest records of tracking have no mail to this provider."}
 	}
-	return lastMail{Text: "Tracking has no record of any.", Remark: "Only a message shows that mail can be sent. A sign-in that works does not."}
+	return lastMail{Text: "None found in message tracking.", Remark: "Send a test message to check that the provider accepts mail."}
 }

@@ -75,7 +75,7 @@ func clientTable(a *queuev1.ProviderAccount, now time.Time) table {
 		}
 		used := cell{Text: fmt.Sprint(max(percentOf(c.GetMessages(), messages), percentOf(c.GetRecipients(), recipients)), "%")}
 		if until := c.GetHeldUntilUnixMs(); until != 0 {
-			used = cell{Level: bad, Text: used.Text + ", its mail is held until there is room " + view.When(until, now)}
+			used = cell{Level: bad, Text: used.Text + ", its mail is deferred until quota is available " + view.When(until, now)}
 		} else if c.GetShareReached() {
 			used = cell{Level: warning, Text: used.Text + ", has reached its share"}
 		}

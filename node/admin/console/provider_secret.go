@@ -94,7 +94,7 @@ func newSecretStep(sentence string) (step secretStep) {
 func secretEnd(expires string, now time.Time) state {
 	day, err := time.Parse(time.DateOnly, expires)
 	if err != nil {
-		return state{idle, "Nobody has noted the date, so nothing warns you before the secret ends."}
+		return state{idle, "No expiry date is set, so you will get no warning."}
 	}
 	switch found := doctor.Secrets(doctor.Place{}, []doctor.Secret{{LastDay: day}}, now); {
 	case len(found) == 0:

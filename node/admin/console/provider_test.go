@@ -62,20 +62,20 @@ func TestThePageNamesEachProviderAndItsSender(t *testing.T) {
 		`{kind: SMTPConnector, name: spare, spec: {smartHosts: ["[spare.example]"], disabled: true}}`,
 		`{kind: SMTPConnector, name: direct, spec: {addressSpaces: ["SMTP:*"]}}`,
 		`{kind: MailRule, name: one-sender, spec: {match: "connector = out and submitter != user", action: rewrite, addresses: [{to: devices@example.test}]}}`)
-	page := newRig(t, f).await(trust.RoleViewer, "/provider", "<h2>Gmail</h2>", ">takes mail<", "Tracking has no record of any.", "No mail waits in the queues",
-		"Mail to any domain", "As scan@example.test, with a password", "Nobody has noted the date", "No daily limit is set").lacks("provider-direct", "/provider/test")
+	page := newRig(t, f).await(trust.RoleViewer, "/provider", "<h2>Gmail</h2>", ">accepting mail<", "None found in message tracking.", "No mail is queued for this connector",
+		"Mail to any domain", "As scan@example.test, with a password", "No expiry date is set", "No daily limit is set").lacks("provider-direct", "/provider/test")
 	gmail, spare, _ := strings.Cut(page.body, `id="provider-spare"`)
-	reply{t: t, body: gmail}.has("<b>devices@example.test</b>", "Applications that sign in keep their own sender.")
+	reply{t: t, body: gmail}.has("<b>devices@example.test</b>", "Applications that authenticate keep their own sender.")
 	reply{t: t, body: spare}.has("Smart host [spare.example]", ">disabled<", "keeps its own sender", "by its IP address").lacks("devices@", "Replace the secret")
 
 	none := providerFake(t, `{kind: SMTPConnector, name: direct, spec: {addressSpaces: ["SMTP:*"]}}`)
-	newRig(t, none).get(trust.RoleViewer, "/provider").is(http.StatusOK).has("No connector leads to a provider").lacks("Daily quota")
+	newRig(t, none).get(trust.RoleViewer, "/provider").is(http.StatusOK).has("No connector uses a provider").lacks("Daily quota")
 }
 
 func TestASignInIsNoProofOfSending(t *testing.T) {
 	f := providerFake(t, plainSmartHost).set(topMethod, &trackingv1.TopResponse{}).set(doctorMethod, &doctorv1.ExamineResponse{
 		Findings: []*doctorv1.Finding{{Code: doctor.SmartHostLogin, Result: doctor.Pass, Object: "SMTPConnector/out"}}})
-	newRig(t, f).await(trust.RoleViewer, "/provider", "No mail was sent to it", "Tracking has no record of any.").lacks("state good")
+	newRig(t, f).await(trust.RoleViewer, "/provider", "No mail was sent to this provider", "None found in message tracking.").lacks("state good")
 }
 
 func TestWhenMailLastLeft(t *testing.T) {
@@ -85,15 +85,15 @@ func TestWhenMailLastLeft(t *testing.T) {
 	away := map[string]string{"mail-2": "timeout"}
 	for want, m := range map[string]*trackingv1.SearchResponse{
 		`href="/find/LAST"`:                      {Events: some},
-		"unknown whether mail has left since":    {Events: some, Missing: away},
+		"unknown whether mail was sent since":    {Events: some, Missing: away},
 		"unknown <small>The records of some":     {Missing: away},
 		"unknown <small>The latest records of t": {Events: some[2:], Limited: true},
 	} {
 		m.Filtered = true
-		newRig(t, providerFake(t, plainSmartHost).set(departuresMethod, m)).await(trust.RoleViewer, "/provider", want).lacks("no record of any")
+		newRig(t, providerFake(t, plainSmartHost).set(departuresMethod, m)).await(trust.RoleViewer, "/provider", want).lacks("None found")
 	}
 	down := providerFake(t, plainSmartHost).fail(departuresMethod, status.Error(codes.Unavailable, "down"))
-	newRig(t, down).await(trust.RoleViewer, "/provider", "unknown <small>There is no answer: down")
+	newRig(t, down).await(trust.RoleViewer, "/provider", "unknown <small>The request failed: down")
 
 	quiet := providerFake(t, plainSmartHost)
 	respond(quiet, departuresMethod, func(req *trackingv1.SearchRequest) (*trackingv1.SearchResponse, error) {
@@ -111,12 +111,12 @@ func TestThePageSaysWhyMailIsHeld(t *testing.T) {
 		set(queuesMethod, &queuev1.ListResponse{Queues: []*queuev1.Queue{
 			{Connector: "out", Messages: 3, State: queuev1.State_STATE_RETRY, LastError: hostile}, {Connector: "other", Messages: 40}}})
 	r := newRig(t, f)
-	r.await(trust.RoleOperator, "/provider", "3 messages wait.", "All mail is held, because the provider refuses the password", "Retry the mail").isInert()
+	r.await(trust.RoleOperator, "/provider", "3 messages are queued.", "All mail is held, because the provider refuses the password", "Retry the mail").isInert()
 	r.await(trust.RoleViewer, "/provider", "This needs the role operator.").lacks("Retry the mail")
 
 	silent := providerFake(t, plainSmartHost).set(queuesMethod, &queuev1.ListResponse{Missing: map[string]string{"mail-2": "timeout"}})
-	newRig(t, silent).await(trust.RoleViewer, "/provider", "It is unknown whether mail waits. "+notAllAnswered, "mail-2 did not answer").
-		lacks("No mail waits", "No daily limit", ">takes mail<")
+	newRig(t, silent).await(trust.RoleViewer, "/provider", "It is unknown whether mail is queued. "+notAllAnswered, "mail-2 did not answer").
+		lacks("No mail is queued", "No daily limit", ">accepting mail<")
 }
 
 func TestWhoHasUsedTheQuota(t *testing.T) {
@@ -129,7 +129,7 @@ func TestWhoHasUsedTheQuota(t *testing.T) {
 		return newRig(t, f).await(trust.RoleViewer, "/provider", "account scan")
 	}
 	loop := &queuev1.ClientUse{Name: hostile, Filter: "account = shop", Messages: 450, Waiting: 7, HeldUntilUnixMs: time.Now().Add(time.Hour).UnixMilli()}
-	show(on("", 900, loop), on("", 890, loop)).has("900 of 1,000 messages", "90%, its mail is held", "filter=account").isInert().lacks(rest)
+	show(on("", 900, loop), on("", 890, loop)).has("900 of 1,000 messages", "90%, its mail is deferred", "filter=account").isInert().lacks(rest)
 	show(on("", 900, loop), on("", 900)).has("45%", rest) // a node of 0.6.0 names no clients
 	show(on("", 900)).has("900 of 1,000 messages", rest)
 	show(on("paris", 450, loop), on("oslo", 450, loop)).has("900 of 2,000 messages").lacks(rest)

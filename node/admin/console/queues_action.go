@@ -64,7 +64,7 @@ func readQueueAction(r *request) (*queueAction, error) {
 		return nil, err
 	}
 	if a.action == queuev1.Action_ACTION_UNSPECIFIED || a.Of != "queues" && a.Of != "messages" {
-		return nil, status.Error(codes.InvalidArgument, "The form names no action. Choose one on the page Queues.")
+		return nil, status.Error(codes.InvalidArgument, "The form names no action. Choose one on the Queues page.")
 	}
 	a.Verb = strings.ToLower(a.Verb)
 	switch {
@@ -138,7 +138,7 @@ func performQueueAction(r *request) (*content, error) {
 	c := a.content()
 	switch {
 	case a.needsTargets():
-		return nil, status.Error(codes.InvalidArgument, "The form names no queues. Choose the action again on the page Queues.")
+		return nil, status.Error(codes.InvalidArgument, "The form names no queues. Choose the action again on the Queues page.")
 	case a.Reason == "" && a.NeedsReason():
 		a.Problem = "Give a reason. It goes into the logs."
 	case len(a.Reason) > maxQueueReason:
@@ -192,11 +192,11 @@ func (a *queueAction) run(r *request, c *content, dry bool) (*content, error) {
 	case len(a.Nodes) == 0 && len(c.missing) > 0:
 		a.Summary = "There is nothing to " + a.Verb + " on the nodes that answered."
 	case len(a.Nodes) == 0 && a.action == queuev1.Action_ACTION_RETRY:
-		a.Summary = "There is nothing to retry. No mail in these queues waits for an attempt, or the queues are frozen."
+		a.Summary = "There is nothing to retry. These queues have no deferred mail, or are frozen."
 	case len(a.Nodes) == 0 && a.action == queuev1.Action_ACTION_THAW:
 		a.Summary = "There is nothing to thaw. Queues and messages are thawed separately, and only postroadctl ends a standing freeze."
 	case len(a.Nodes) == 0:
-		a.Summary = "There is nothing to " + a.Verb + ". The mail has left, or the action would not change it."
+		a.Summary = "There is nothing to " + a.Verb + ". The mail is no longer queued, or the action would not change it."
 	case dry:
 		a.Summary = "This will " + view.Planned(req, m) + "."
 		a.name(r)

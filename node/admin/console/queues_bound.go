@@ -20,7 +20,7 @@ func someQueues(r *request, filter string) (*queuev1.ListResponse, error) {
 			m.Missing = map[string]string{}
 		}
 		m.Missing[client.NoRoom] = "Only the first " + view.Thousands(maxQueues) +
-			" queues are counted. Narrow the filter on the page Queues, or use `postroadctl queue list`."
+			" queues are counted. Narrow the filter on the Queues page, or use `postroadctl queue list`."
 	}
 	return m, err
 }

@@ -33,7 +33,7 @@ func queuedMessagesPage(r *request) (*content, error) {
 	l := &queuedMessages{mailList: mailList{Of: "messages", Filter: strings.TrimSpace(r.FormValue("filter")), Fields: filter.Fields(filter.Messages),
 		Whole:    "the whole list (all pages)",
 		Examples: []string{"sender ~ *@example.com", "age > 2h", "size > 5M", "state = frozen", "hold = quarantine"}}}
-	c := &content{title: "Waiting messages", template: "queues_messages", data: l}
+	c := &content{title: "Queued messages", template: "queues_messages", data: l}
 	if l.Failed = r.FormValue("queue") == mail.QueueFailed; l.Failed {
 		c.title = "Failed messages"
 		l.Examples = []string{"sender ~ *@example.com", "error ~ *5.7.60*", "age < 2d"}

@@ -140,7 +140,7 @@ func (n realNode) answers(m *queuev1.Message) waitAnswers {
 		&doctorv1.ExamineResponse{Findings: doctor.Fold(doctor.Complete([]string{doctor.MailFrozen}, found, "paris-1"))}}
 }
 
-// rig shows the answers on the overview, on the page Queues, and in the story at /find/B.
+// rig shows the answers on the overview, on the Queues page, and in the story at /find/B.
 func (a waitAnswers) rig(t *testing.T) *rig {
 	f := fakeStory().set(queuev1.QueueService_Show_FullMethodName, a.show).
 		set(queuev1.QueueService_List_FullMethodName, a.list).

@@ -15,7 +15,7 @@ import (
 // makes clauses that need no shell from the values. The text of an older node, and that of an unknown cause, stays as it is.
 
 const (
-	retryButton = "“Retry” on the page Queues"
+	retryButton = "“Retry” on the Queues page"
 	onlyShell   = "; only the command line can end this freeze"
 )
 
@@ -64,7 +64,7 @@ func messageWords(c *queuev1.Cause) string {
 	case queuev1.CauseKind_CAUSE_KIND_FROZEN_MESSAGE:
 		return frozenWords(c)
 	case queuev1.CauseKind_CAUSE_KIND_FROZEN_QUEUE:
-		return frozenWords(c) + "; an operator can thaw the whole queue on the page Queues"
+		return frozenWords(c) + "; an operator can thaw the whole queue on the Queues page"
 	case queuev1.CauseKind_CAUSE_KIND_FROZEN_PATTERN:
 		return frozenWords(c) + onlyShell
 	case queuev1.CauseKind_CAUSE_KIND_OUTBOUND_DISABLED:
@@ -86,7 +86,7 @@ func outboundWords(c *queuev1.Cause) string {
 }
 
 func neverOpenWords(c *queuev1.Cause) string {
-	return c.GetName() + ", which is never open; " + retryButton + " sends it all the same"
+	return c.GetName() + ", which is never open; " + retryButton + " sends it anyway"
 }
 
 func frozenWords(c *queuev1.Cause) string {

@@ -13,8 +13,8 @@ func TestReasonsToWaitNeedNoShell(t *testing.T) {
 	const (
 		frozen   = "frozen by ada: a doubt"
 		byShell  = "; only the command line can end this freeze"
-		byPage   = "; an operator can thaw the whole queue on the page Queues"
-		neverDue = "schedule never of connector shut, which is never open; “Retry” on the page Queues sends it all the same"
+		byPage   = "; an operator can thaw the whole queue on the Queues page"
+		neverDue = "schedule never of connector shut, which is never open; “Retry” on the Queues page sends it anyway"
 	)
 	freezeMessage := func(n realNode, m *queuev1.Message) {
 		n.freeze(&queuev1.ActRequest{OnMessages: true, Messages: []string{m.GetQueueId()}})
@@ -24,7 +24,7 @@ func TestReasonsToWaitNeedNoShell(t *testing.T) {
 		to     string
 		before func(realNode)
 		after  func(realNode, *queuev1.Message)
-		// The first three are the words on the page Queues, in the story, and in the finding of doctor.
+		// The first three are the words on the Queues page, in the story, and in the finding of doctor.
 		queue, story, finding, note string
 	}{
 		"rule": {to: "audit@shut.test", queue: "the rule audit holds the mail; messages do not expire meanwhile",
@@ -32,8 +32,8 @@ func TestReasonsToWaitNeedNoShell(t *testing.T) {
 		"rule with an end": {to: "pause@shut.test", queue: "the rule pause holds the mail until 2099-01-02 03:04:05Z; messages do not expire meanwhile",
 			story: "the rule pause holds the mail; it does not expire meanwhile (until 2099-01-0", finding: "the rule pause holds the mail until 2099"},
 		"never open": {to: "bob@shut.test", queue: neverDue, story: neverDue},
-		"fetched": {to: "bob@asked.test", queue: "the other side to ask for its mail (ETRN, ATRN or TURN), or “Retry” on the page Queues",
-			story: "the other side has to ask for it (ETRN, ATRN or TURN), or “Retry” on the page Queues"},
+		"fetched": {to: "bob@asked.test", queue: "the other side to ask for its mail (ETRN, ATRN or TURN), or “Retry” on the Queues page",
+			story: "the other side has to ask for it (ETRN, ATRN or TURN), or “Retry” on the Queues page"},
 		"message": {to: "bob@shut.test", after: freezeMessage, queue: "the mail is frozen; messages do not expire meanwhile",
 			story: frozen + "; it does not expire meanwhile", finding: "the mail is frozen; messages do not expire meanwhile."},
 		"queue": {to: "bob@shut.test", after: func(n realNode, m *queuev1.Message) { n.freeze(&queuev1.ActRequest{Queues: []string{m.GetQueue()}}) },

@@ -28,7 +28,7 @@ func (d demo) TestFormsForAPIKeys(t *testing.T) {
 
 	k.Press("See the account's keys")
 	k.See("web-1", "127.0.0.1")
-	k.Press("Withdraw…")
+	k.Press("Revoke…")
 	k.review()
 	k.See("Last use:", " ago")
 	k.apply()

@@ -29,7 +29,7 @@ func TestFirstMinute(t *testing.T) {
 	tab := browser.Tab(t)
 	tab.Open(link)
 	tab.Press("Sign in as")
-	tab.See("All is well.", "The health checks have found nothing wrong.")
+	tab.See("All is well.", "The health checks found no problems.")
 	(&searcher{Tab: tab, t: t}).picture("demo")
 	harness.Must(t, harness.SendLetter(t, c.Node("paris-1").SMTP, "alice@example.test", "outside", "for the partner", "pat@example.test"))
 	harness.Shows(t, time.Minute, func() (all string) {

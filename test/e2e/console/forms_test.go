@@ -196,7 +196,7 @@ func (d demo) TestFormsForPeople(t *testing.T) {
 	k.review("account", "nora")
 	k.See("2 messages")
 	k.Press("Apply")
-	k.See("nora is locked, and 2 waiting messages were deleted")
+	k.See("nora is locked, and 2 queued messages were deleted")
 	k.picture()
 	refusedWith(t, "535", func() error { return signIn("nora", second) })
 	if left := d.Ctl("queue", "messages", "--all-nodes", "--filter", "account = nora").OK(t).Stdout; strings.Contains(left, "nora@") {

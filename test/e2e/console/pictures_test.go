@@ -53,7 +53,7 @@ func TestTheTasksOfTheManual(t *testing.T) {
 	refusedWith(t, "Unable to relay", func() error { return scan(relay, refused, "", "pat@partner.example") })
 
 	k := desk{d.person(t, "admin", "ada"), t, new(int)}
-	k.See("takes mail", "2 of 50 messages", "1 client was refused", "Checked 1 node")
+	k.See("accepting mail", "2 of 50 messages", "1 client was refused", "Checked 1 node")
 	illustrate(k.Tab, "pictures/console-overview.png", width, 560)
 
 	harness.Shows(t, time.Minute, d.Prints("track", "find", "hall-mfp"), "kim@shop.example", "delivered") // the page does not renew itself

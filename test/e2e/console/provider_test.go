@@ -30,7 +30,7 @@ func TestTheProviderAndANewApplication(t *testing.T) {
 	d := demo{harness.Up(t, organization+relayOfInit, "--console", "mail"), harness.Chromium(t)}
 	k := d.desk(t)
 	k.Press("Provider")
-	k.See("Smart host "+provider.Host, "devices@example.test", "Tracking has no record of any", "No mail was sent to it", "0 of 10 messages")
+	k.See("Smart host "+provider.Host, "devices@example.test", "None found in message tracking", "No mail was sent to this provider", "0 of 10 messages")
 
 	k.Press("Send a test message")
 	k.Fill("main [name=to]", "pat@partner.example")
@@ -38,7 +38,7 @@ func TestTheProviderAndANewApplication(t *testing.T) {
 	if from := provider.Wait("pat@partner.example", "Subject: Test message").From; from != "devices@example.test" {
 		t.Errorf("the test message came from %s, and the page names devices@example.test", from)
 	}
-	k.Press("See what became of it")
+	k.Press("Track the message")
 	k.See("pat@partner.example")
 
 	k.begin("Add an application")
@@ -60,7 +60,7 @@ func TestTheProviderAndANewApplication(t *testing.T) {
 
 	viewer := d.as(t, "viewer", "vera")
 	viewer.Press("Provider")
-	viewer.See("takes mail", "3 of 10 messages", "Account shop", "20%")
+	viewer.See("accepting mail", "3 of 10 messages", "Account shop", "20%")
 	viewer.Wait(`document.querySelector(".last-mail a") && !document.querySelector("a[href='/provider/test']")`)
 	desk{viewer, t, k.pictures}.picture()
 	viewer.ExpectStatus(http.StatusForbidden)

@@ -80,19 +80,19 @@ func TestTheOverviewAndTheSearchOfARelay(t *testing.T) {
 	d := demo{harness.Up(t, organization, "--console", "mail"), harness.Chromium(t)}
 	relay := d.Node("mail").SMTP
 	s := &searcher{Tab: d.admin(t), t: t}
-	s.See("No mail was sent to it in the last 24 hours", "0 of 5 messages", "No client of your networks was refused", "unknown whether 1 device still sends mail")
+	s.See("No mail was sent to this provider in the last 24 hours", "0 of 5 messages", "No client on your networks was refused", "unknown whether 1 device still sends mail")
 	s.picture("relay-new")
 
 	harness.Must(t, scan(relay, "127.0.9.11", "first@scan", "ob@example.test"))
 	refusedWith(t, "Unable to relay", func() error { return scan(relay, "127.0.9.40", "refused@scan", "pat@partner.example") })
 	harness.Shows(t, time.Minute, d.Prints("queue", "messages", "failed"), "scan@mfp3.local")
 	s.Press("Check again")
-	s.See("has taken no mail in the last hour", "1 client was refused", "127.0.9.40", "Send the mail again")
+	s.See("accepted no mail in the last hour", "1 client was refused", "127.0.9.40", "Resend the mail")
 	s.Wait(`![...document.querySelectorAll(".finding")].some(f => f.innerText.includes("mail-failed") && f.innerText.includes("postroadctl"))`)
 	s.picture("relay-failed")
 
 	takes.Store(true)
-	s.Press("Send the mail again")
+	s.Press("Resend the mail")
 	s.Press("Resend")
 	provider.Wait("ob@partner.example", "first@scan")
 	for i := range 3 {
@@ -100,7 +100,7 @@ func TestTheOverviewAndTheSearchOfARelay(t *testing.T) {
 	}
 	s.Open("/")
 	s.Wait(`document.querySelector("#relay-provider .state.good") && document.querySelector("#relay-limits .state.warning")`)
-	s.See("takes mail", "4 of 5 messages", "Every named device has sent mail")
+	s.See("accepting mail", "4 of 5 messages", "Every named device has sent mail")
 	s.picture("relay-well")
 	s.Press("Allow…")
 	s.Wait(`document.querySelector("main [name=address]").value == "127.0.9.40"`)
