@@ -27,17 +27,17 @@ func doctorCommand(c *cli) *cobra.Command {
 	var stop stopQuestion
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Find out what is wrong with the installation, and how to cure it",
-		Long: `Check the hosts, the cluster, the outside world, and the filters and mailbox stores, on all
+		Short: "Diagnose problems and show how to fix them",
+		Long: `Check the hosts, the cluster, DNS, smart hosts, filters and mailbox stores, on all
 nodes. The command changes nothing and sends no mail.
 
-Each finding has a code, which the manual explains, and a cure. What hurts mail now comes first,
-then what endangers it, and standing advice and next steps are listed last. A finding that another one
+Each finding has a code, which the manual explains, and a fix. Problems that affect mail now come first,
+then risks, then general advice and next steps. A finding that another one
 explains is listed below that cause as its effect.
 
 With --may-stop, the command only says whether a node can be stopped now: whether etcd keeps its
-majority, all mail keeps a route, and mail or second copies would be stuck on the node.
-With --restart, it accepts waiting mail, and also a node that has no substitute, such as the only
+quorum, all mail keeps a route, and mail or second copies would be stuck on the node.
+With --restart, it accepts queued mail, and also a node that has no substitute, such as the only
 bridgehead, as long as all other nodes and members of etcd work. With --wait, it waits for a yes.
 
 The exit code is 1 if a check fails. Warnings do not change it. A node that does not answer is a
@@ -70,7 +70,7 @@ failed check.`,
 			if err != nil {
 				return tooOldForDoctor(err)
 			}
-			return cmp.Or(c.answerText(m, view.Diagnosis(m, all)), doctor.Failed(m.GetFindings()))
+			return cmp.Or(c.answerText(m, view.Diagnosis(m, all)), doctor.Failed(doctor.Condense(m.GetFindings())))
 		}),
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "also show the checks that passed or were skipped, and effects in full")

@@ -26,7 +26,7 @@ func TestReferenceDoctor(t *testing.T) {
 		}
 		fmt.Fprintf(&page, "### %s\n\n%s\n\n%s. The time limit is %v.", c.Code, c.Explanation, impact, c.Limit)
 		if c.FollowsLine {
-			page.WriteString(" A host behind a slow line gets more time.")
+			page.WriteString(" A host behind a slow WAN link gets more time.")
 		}
 		if c.Cheap {
 			page.WriteString(" Each node also runs this check by itself.")

@@ -148,7 +148,7 @@ func TestNoticeOfDeadHostsTellsOfTheLostMajority(t *testing.T) {
 		switchOff("b")
 		w.fail(doctor.Finding{Code: doctor.EtcdDown, Result: doctor.Fail, Object: doctor.Etcd, DependsOn: []string{"Server/a", "Server/b"}})
 		w.expect(promised, "fail network-partition b")
-		if text := lastTitle("b: the host does not answer, and etcd has lost its majority"); !strings.Contains(text, "still accept and deliver mail") {
+		if text := lastTitle("b: the host does not answer, and etcd has lost its quorum"); !strings.Contains(text, "still accept and deliver mail") {
 			t.Errorf("the text says nothing about mail: %s", text)
 		}
 	})

@@ -111,7 +111,7 @@ func TestThePageSaysWhyMailIsHeld(t *testing.T) {
 		set(queuesMethod, &queuev1.ListResponse{Queues: []*queuev1.Queue{
 			{Connector: "out", Messages: 3, State: queuev1.State_STATE_RETRY, LastError: hostile}, {Connector: "other", Messages: 40}}})
 	r := newRig(t, f)
-	r.await(trust.RoleOperator, "/provider", "3 messages are queued.", "All mail is held, because the provider refuses the password", "Retry the mail").isInert()
+	r.await(trust.RoleOperator, "/provider", "3 messages are queued.", "All mail for the smart host is deferred, because the provider refuses the password", "Retry the mail").isInert()
 	r.await(trust.RoleViewer, "/provider", "This needs the role operator.").lacks("Retry the mail")
 
 	silent := providerFake(t, plainSmartHost).set(queuesMethod, &queuev1.ListResponse{Missing: map[string]string{"mail-2": "timeout"}})

@@ -19,7 +19,7 @@ func JudgeAPIKeys(accounts []directory.Account) (found []Finding) {
 			}
 			found = append(found, Finding{Code: APIKeyDead, Result: Warn, Object: directory.Key{Kind: directory.KindAccount, Name: a.Name}.String(),
 				Text:  fmt.Sprintf("The API key %s is listed but does not work, because an older member of etcd has changed the account.", k.GetName()),
-				Cure:  "Restart all members of etcd with the new version. If the application still needs a key, add a new one. Withdraw the old key with:",
+				Cure:  "Restart all members of etcd with the new version. If the application still needs a key, add a new one. Revoke the old key with:",
 				Paste: fmt.Sprintf("postroadctl api-keys %s --withdraw %s", a.Name, k.GetName())})
 		}
 	}

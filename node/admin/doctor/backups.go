@@ -33,11 +33,11 @@ var backupChecks = []Check{
 		Explanation: "A member of etcd has failed to make its last backup, has made none for 26 hours, or backs up the key of a replaced root."},
 	{Code: BackupsOnOneDisk, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "The backups are in more than one place.",
 		Impact: Advice, Title: "all backups are on one disk",
-		NextStep:    "Have the backups copied off the host.",
-		Explanation: "Only one member of etcd makes backups, and nothing [takes them off its host](../backup.md#copy-backups-off-the-hosts)."},
+		NextStep:    "Set up off-host copies of the backups.",
+		Explanation: "Only one member of etcd makes backups, and nothing [copies them off its host](../backup.md#copy-backups-off-the-hosts)."},
 	{Code: BackupCopyFails, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "No copy of a backup has failed.",
 		Impact: Endangers, Title: "a backup cannot be copied off its host",
-		Explanation: "The folder or the command that takes a member's backups off its host has failed. The member tries again every minute."},
+		Explanation: "The folder or the command that copies a member's backups off its host has failed. The member tries again every minute."},
 }
 
 // backupWithin leaves the daily backup some time.
@@ -109,16 +109,16 @@ func backupsOf(m *directoryv1.Member, now time.Time) (found []Finding) {
 	const readLog = "journalctl -u postroad-etcd --grep backup_"
 	switch age := now.Sub(time.UnixMilli(b.GetNewestUnixMs())); {
 	case b.GetFault() != "":
-		warn(BackupOverdue, "The last backup failed: "+sentence(b.GetFault()), "Remove the cause. The member tries again by itself.", "")
+		warn(BackupOverdue, "The last backup failed: "+sentence(b.GetFault()), "Fix the cause. The member tries again by itself.", "")
 	case age > backupWithin:
 		f := warn(BackupOverdue, fmt.Sprintf("The newest backup is %s old.", syntax.RoundAge(age.Milliseconds())),
-			"A member makes backups only while etcd has a majority. Check the clock and the log on its host:", readLog)
-		f.InImage = advise("A member makes backups only while etcd has a majority. Check the host's clock, and look for backup_ in the container's log.")
+			"A member makes backups only while etcd has a quorum. Check the clock and the log on its host:", readLog)
+		f.InImage = advise("A member makes backups only while etcd has a quorum. Check the host's clock, and look for backup_ in the container's log.")
 	case b.GetRootOutdated():
 		warn(BackupOverdue, "The backups hold the key of an earlier root, and not that of the newest.", whereKeyIs, "postroadctl recovery update")
 	}
 	if why := b.GetCopyFault(); why != "" {
-		f := warn(BackupCopyFails, "The newest backup was not taken off the host: "+sentence(why),
+		f := warn(BackupCopyFails, "The newest backup was not copied off the host: "+sentence(why),
 			"Check --backup-folder and --backup-command in /etc/postroad/etcd.env on its host. The log has the output of the command:", readLog)
 		f.InImage = advise("Check --backup-folder in the file etcd.env of the container's mounted folder, and that user 6910 may write there.", inItsLog)
 		f.InPod = advise(inStewardLog + ".")

@@ -19,9 +19,9 @@ var busyClientCheck = Check{Code: BusyClient, Area: Cluster, Limit: localLimit, 
 	Passed: "No client is using up the limits of an account at a provider.",
 	Impact: Endangers, Title: "one client sends too much mail",
 	Explanation: "One client has [reached its share](../providers.md#sending-limits) of a daily limit " +
-		"at a provider, or the limits need more than an hour for its waiting mail. The usual cause is a program in a loop. The finding " +
+		"at a provider, or the limits need more than an hour for its queued mail. The usual cause is a program in a loop. The finding " +
 		"names the client by its address or Account, and has the command that deletes only the mail behind the limit. The check itself holds no mail. " +
-		"A notice of this warning comes as soon as that of a failure."}
+		"This warning raises an alert as quickly as a failure does."}
 
 // ClientLoad is one client's use of an account at a provider.
 type ClientLoad struct {
@@ -103,9 +103,9 @@ func (c ClientLoad) text(node string) string {
 		sentences = append(sentences, fmt.Sprintf("The queues of %s hold %s of this client.", node, waits))
 	}
 	if !c.HeldUntil.IsZero() {
-		sentences = append(sentences, "The rest of the quota is kept for other clients, so this client's mail waits until "+date(c.HeldUntil)+".")
+		sentences = append(sentences, "The rest of the quota is kept for other clients, so this client's mail is deferred until "+date(c.HeldUntil)+".")
 	} else if c.Reached && len(c.Reserving) == 0 {
-		sentences = append(sentences, "When the quota is used up, the mail of all clients waits.")
+		sentences = append(sentences, "When the quota is used up, the mail of all clients is deferred.")
 	}
 	return strings.Join(sentences, " ")
 }

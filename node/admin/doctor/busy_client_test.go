@@ -17,9 +17,9 @@ func TestBusyClients(t *testing.T) {
 		"an hour is fine": {ClientLoad{Waiting: 1800, Needs: time.Hour}, nil},
 		"a long backlog":  {ClientLoad{Waiting: 19_400, Needs: 11 * time.Hour, Connectors: out}, []string{"from 192.0.2.1", "at least 11h", "--filter 'client = 192.0.2.1 and "}},
 		"with a reserve": {ClientLoad{Messages: 1800, MessagesPerDay: 2000, Reached: true, HeldUntil: time.Unix(0, 0), Connectors: out, Reserving: out},
-			[]string{"1800 of the 2000 messages", "waits until 1970-01-01", "SMTPConnector out reserveQuota=false"}},
+			[]string{"1800 of the 2000 messages", "is deferred until 1970-01-01", "SMTPConnector out reserveQuota=false"}},
 		"without a reserve": {ClientLoad{Messages: 90, MessagesPerDay: 2000, Recipients: 9000, RecipientsPerDay: 10_000, Reached: true, Connectors: out},
-			[]string{"9000 of the 10000 recipients", "the mail of all clients waits", "SMTPConnector out reserveQuota=true"}},
+			[]string{"9000 of the 10000 recipients", "the mail of all clients is deferred", "SMTPConnector out reserveQuota=true"}},
 	} {
 		c.load.Client, c.load.Filter = "192.0.2.1", "client = 192.0.2.1"
 		said := ""

@@ -16,15 +16,15 @@ const NoChannelInDemo = "The node listens on a loopback address, as in a demo."
 
 // NoChannel is not Cheap, or it would raise an alert in each organisation that relies on Prometheus.
 var channelChecks = []Check{
-	{Code: NoChannel, Area: Cluster, Limit: localLimit, Passed: "The organisation has a channel for notices.",
-		Impact: Advice, Title: "there is no channel for notices",
-		NextStep: "Add a channel, so that you are told when something goes wrong.",
-		Explanation: "The organisation has no Channel, so nobody is told when a check fails, unless Prometheus watches the nodes. " +
+	{Code: NoChannel, Area: Cluster, Limit: localLimit, Passed: "The organisation has a channel for alerts.",
+		Impact: Advice, Title: "alerts are not set up",
+		NextStep: "Set up alerts by adding a channel.",
+		Explanation: "The organisation has no Channel, so no alert is sent when a check fails, unless Prometheus watches the nodes. " +
 			"[Monitoring](../monitoring.md) shows how to add one."},
 	{Code: ChannelFails, Area: World, Limit: localLimit, Cheap: true, Causes: []string{LinkDown, ProviderHold, SmartHost},
 		Passed: "No channel has failed.",
-		Impact: Endangers, Title: "a channel for notices does not work",
-		Explanation: "A node cannot read the URL of a Channel, or its last notice, test or heartbeat was not accepted. The check sends nothing " +
+		Impact: Endangers, Title: "a channel for alerts does not work",
+		Explanation: "A node cannot read the URL of a Channel, or its last alert, test or heartbeat was not accepted. The check sends nothing " +
 			"itself. The warning ends when the node next reaches the channel, as with `postroadctl notify test`."},
 }
 
@@ -42,7 +42,7 @@ func HasChannel(conf *directory.Configuration, demo bool) []Finding {
 		channel = "{kind: Channel, name: chat, spec: {type: slack, urlFile: /etc/postroad/chat.url}}"
 	)
 	return []Finding{{Code: NoChannel, Result: Warn, Object: "Organization/" + conf.Organization().Name,
-		Text: "Nobody is told when something goes wrong, because there is no Channel.",
+		Text: "Alerts are not set up.",
 		Cure: write + " " + manualOnHost + steps, Paste: applyCommand(channel), Remedy: remedy(AddChannel),
 		InImage: &Variant{Cure: write + " " + instruction(manualInImage+steps) + " " + addToMountedFile, Paste: channel},
 		InPod: &Variant{Cure: "Put the URL of Slack, Teams or ntfy into the key chat.url of a Secret, and list that Secret in secrets. " +

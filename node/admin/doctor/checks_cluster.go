@@ -62,17 +62,17 @@ var clusterChecks = []Check{
 	{Code: EtcdDown, Area: Cluster, OfCluster: true, Limit: LongestLimit,
 		Causes: []string{HostHidden, CertExpired, CertWithdrawn, EtcdForeignMember, NetworkPartition, PathMTU},
 		Passed: "etcd accepts changes.",
-		Impact: Endangers, Title: "etcd has lost its majority",
-		Consequence: "As seen from this side, etcd has lost its majority. The nodes that run still accept and deliver mail, " +
+		Impact: Endangers, Title: "etcd has lost its quorum",
+		Consequence: "As seen from this side, etcd has lost its quorum. The nodes that run still accept and deliver mail, " +
 			"but the configuration cannot be changed.",
-		Explanation: "The node that you are connected to does not reach a majority of etcd's members. Mail still flows, because each " +
+		Explanation: "The node that you are connected to does not reach a quorum of etcd's members. Mail still flows, because each " +
 			"node has its own copy of the configuration, but the configuration cannot be changed. If the members that would make a " +
-			"majority are only late, for example because of a slow disk, the result is unknown and the check is skipped."},
+			"quorum are only late, for example because of a slow disk, the result is unknown and the check is skipped."},
 	{Code: EtcdMemberDown, Area: Cluster, OfCluster: true, Limit: LongestLimit,
 		Causes: []string{HostHidden, CertExpired, NetworkPartition, PathMTU, DiskSlow, NodeSilent},
 		Passed: "Every member of etcd answers.",
 		Impact: Endangers, Title: "a member of etcd does not work",
-		Explanation: "A member of etcd does not answer, or cannot take changes. The other members still have a majority."},
+		Explanation: "A member of etcd does not answer, or cannot accept changes. The other members still have a quorum."},
 	{Code: EtcdNoSpareVote, Area: Cluster, OfCluster: true, Limit: LongestLimit, Causes: []string{EtcdMemberDown, EtcdForeignMember},
 		Passed: "etcd can lose a member.",
 		Impact: Endangers, OfWarning: Advice, Title: "etcd cannot afford to lose a member",
@@ -116,10 +116,10 @@ var clusterChecks = []Check{
 		Explanation: "etcd has no configuration, a different one or an older one, for example after a restore. The node keeps its last " +
 			"good configuration until you restore a backup or accept what etcd has."},
 	{Code: TrustRecord, Area: Cluster, Limit: localLimit, Cheap: true, Causes: []string{DiskFull, CertWithdrawn, EtcdUnreachable},
-		Passed: "The nodes and etcd have stored all withdrawals.",
-		Impact: Endangers, Title: "withdrawn certificates are not stored",
-		Explanation: "A node cannot store the list of authorities and withdrawn certificates on its disk, or etcd lacks a part of that list. " +
-			"A withdrawn certificate could then be accepted again: by the node after a restart without etcd, or by a new host."},
+		Passed: "The nodes and etcd have stored all revocations.",
+		Impact: Endangers, Title: "revoked certificates are not stored",
+		Explanation: "A node cannot store the list of authorities and revoked certificates on its disk, or etcd lacks a part of that list. " +
+			"A revoked certificate could then be accepted again: by the node after a restart without etcd, or by a new host."},
 	{Code: OldAuthority, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "No replaced authority is still trusted.",
 		Impact: Advice, Title: "a replaced authority is still trusted",
 		Explanation: "A root or a host authority was [replaced](../security.md#replace-the-root-ca), but not retired. Its key can " +
@@ -142,7 +142,7 @@ var clusterChecks = []Check{
 		Causes: []string{HostHidden, CertExpired, ClockWrong, NetworkPartition, PathMTU, DiskSlow},
 		Passed: "Every node answers.",
 		Impact: Hurts, Title: "the node does not answer",
-		Explanation: "A node does not answer on its admin port, so its own checks did not run. The cure is to start the node only if its host " +
+		Explanation: "A node does not answer on its admin port, so its own checks did not run. The fix is to start the node only if its host " +
 			"refuses the connection. If the node does not start, run `postroad doctor` on its host."},
 	nodeNotReachedCheck,
 	{Code: NodeUnchecked, Area: Cluster, OfCluster: true, Limit: LongestLimit, Causes: []string{DiskSlow},
@@ -165,13 +165,13 @@ var clusterChecks = []Check{
 			"trying. With the default lifetime, 60 days are left when the warning first appears."},
 	{Code: MailLost, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "No node has lost its spool.",
 		Impact: Hurts, Title: "queued mail is missing",
-		Explanation: "A node runs on another spool than the one in which mail waited. Its disk is not mounted, or was replaced. " +
+		Explanation: "A node runs on another spool than the one in which mail was queued. Its disk is not mounted, or was replaced. " +
 			"The check also fails if the spool was put back to an older state, such as a snapshot."},
 	{Code: LedgerUnbalanced, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "Every ledger balances.",
 		Impact: Hurts, Title: "the spool does not match its ledger",
 		Explanation: "The spool of a node holds other mail than its ledger says, so mail was lost or the spool is damaged."},
 	{Code: SecondCopy, Area: Cluster, Limit: localLimit, Cheap: true, Causes: []string{HostHidden, NodeSilent, PortClosed, DiskFull, DiskSlow},
-		Passed: "No waiting mail lacks a second copy that it should have.",
+		Passed: "No queued mail lacks a second copy that it should have.",
 		Impact: Hurts, OfWarning: Endangers, Title: "mail lacks its second copy",
 		Explanation: "Mail that should have a [second copy](../second-copy.md) has none, or a node keeps copies for a node that is away. " +
 			"The check fails if a node refuses mail for that reason."},
@@ -183,10 +183,10 @@ var clusterChecks = []Check{
 	{Code: NodeRefusesMail, Area: Cluster, Limit: localLimit, Cheap: true,
 		Causes: []string{DiskFull, DiskSlow, Overloaded, SecondCopy, ObjectDegraded}, Passed: "No node refuses mail.",
 		Impact: Hurts, Title: "the node refuses mail",
-		Explanation: "A node has told the others that it takes no mail, for example because its disk hangs or its virtual server is " +
-			"paused. Mail goes round the node where it can, and mail for its mailboxes waits."},
+		Explanation: "A node has told the others that it accepts no mail, for example because its disk hangs or its virtual server is " +
+			"paused. Mail fails over to other nodes where it can, and mail for its mailboxes is queued."},
 	{Code: NodeTakesNoMail, Area: Cluster, Limit: LongestLimit, Causes: []string{HostHidden, PortClosed, CertExpired, ClockWrong, NodeRefusesMail},
-		Passed: "Every node takes mail from the others.",
+		Passed: "Every node accepts mail from the others.",
 		Impact: Hurts, Title: "other nodes cannot hand mail to the node",
 		Explanation: "A node runs, but other nodes have failed to hand it mail for half a minute."},
 	{Code: OutboundDisabled, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "Outbound mail is enabled.",
@@ -207,16 +207,16 @@ var clusterChecks = []Check{
 		PathMTU, NodeTakesNoMail, CertExpired, PasswordFile, SecretExpired,
 		SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin, LMTP}, Passed: "Every link is up.",
 		Impact: Hurts, Title: "a connector is down",
-		Explanation: "A bridgehead cannot send over a connector. Mail takes another route if there is one. The bridgehead keeps " +
-			"trying, and puts the link back into service by itself."},
+		Explanation: "A bridgehead cannot send over a connector. Mail fails over to another route if there is one. The bridgehead keeps " +
+			"probing the link, and uses it again when it recovers."},
 	{Code: ServerDown, Area: Cluster, Limit: LongestLimit, Causes: []string{HostHidden, PathMTU, NodeSilent, PortClosed, CertExpired, GroupUnjoined, LinkDown},
-		Passed: "Link state has every server as alive.",
+		Passed: "Every server is up in link state.",
 		Impact: Hurts, Title: "the other nodes see the server as down",
 		Explanation: "According to link state, a server is down or has never been heard of. No mail is routed through it."},
 	{Code: GroupCutOff, Area: Cluster, Limit: LongestLimit, Causes: []string{HostHidden, NodeSilent, GroupUnjoined, LinkOneWay, LinkDown, ServerDown},
 		Passed: "Every routing group reaches every other.",
 		Impact: Hurts, Title: "a routing group is cut off",
-		Explanation: "No working route leads from one routing group to another, so the mail between them waits."},
+		Explanation: "No working route leads from one routing group to another, so the mail between them is queued."},
 	{Code: NoWayOut, Area: Cluster, Limit: LongestLimit,
 		Causes: []string{HostHidden, SmartHostRecovered, NodeSilent, GroupUnjoined, LinkDown, ServerDown, GroupCutOff},
 		Passed: "Every routing group has a route to the Internet.",
@@ -229,8 +229,8 @@ var clusterChecks = []Check{
 		Explanation: "The nodes have had different link state or different revisions of the configuration for several seconds, " +
 			"so they may choose different routes."},
 	{Code: ConnectorUnused, Area: Cluster, Limit: LongestLimit, Passed: "Every connector can be used.",
-		Impact: Advice, Title: "no mail can take a connector",
-		Explanation: "No mail can take a connector, because it is disabled, has no bridgehead or leads nowhere, " +
+		Impact: Advice, Title: "no mail can use a connector",
+		Explanation: "No mail can use a connector, because it is disabled, has no bridgehead or leads nowhere, " +
 			"or because a routing group at one of its ends has no server."},
 	{Code: LoadUneven, Area: Cluster, Limit: LongestLimit, Passed: "Connectors of equal cost share the load.",
 		Impact: Advice, Title: "connectors do not share the load",
@@ -247,13 +247,13 @@ var clusterChecks = []Check{
 			"when it expires. A message that is frozen individually or held by a rule does not expire. The finding says which case applies."},
 	{Code: ProviderHold, Area: Cluster, Limit: localLimit, Cheap: true,
 		Causes: []string{SmartHostRecovered, PasswordFile, SecretExpired, SmartHostName, SmartHost, SmartHostLogin},
-		Passed: "No mail is held for an account at a provider.",
-		Impact: Hurts, Title: "mail for the smart host is held",
+		Passed: "No mail is deferred for an account at a provider.",
+		Impact: Hurts, Title: "mail for the smart host is deferred",
 		Explanation: "A smart host refuses mail because of your account or its quota, refuses one message after another, " +
 			"or has deferred all mail for half an hour. " +
-			"The mail is held instead of bounced. If authentication fails or a permission is missing, mail fails over " +
+			"The mail is deferred instead of bounced. If authentication fails or a permission is missing, mail fails over " +
 			"to a backup connector if there is one, and the finding names it. The check " +
-			"only warns if a daily limit in the connector's `limits` holds the mail back, or if another bridgehead has taken the mail over."},
+			"only warns if a daily limit in the connector's `limits` defers the mail, or if another bridgehead has taken the mail over."},
 	linkDegradedCheck,
 	spareRefusesCheck,
 	busyClientCheck,
@@ -262,16 +262,16 @@ var clusterChecks = []Check{
 			LinkDown, ServerDown, GroupCutOff, NoWayOut, Resolver, OutboundPort, SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin, Milter, LMTP,
 			MailFolder, ProviderHold, DiskSlow, LinkDegraded, BusyClient},
 		Impact: Hurts, Title: "mail has stalled",
-		Explanation: "Mail waits, and the finding gives the reason of its queue. For your own nodes, mailbox stores and smart hosts, the " +
+		Explanation: "Mail stays queued, and the finding gives the last error of its queue. For your own nodes, mailbox stores and smart hosts, the " +
 			"check warns after a minute and fails after 15 minutes. For other people's mail hosts it warns after an hour and never fails, " +
 			"because greylisting and dead domains are normal. The same holds for single messages that a healthy smart host defers. " +
 			"A transfer that stalls on large packets (MTU) fails at once. The check " +
-			"also warns, after the same times, if nothing has failed but mail waits for a reply, a connection or its turn. A transfer " +
+			"also warns, after the same times, if nothing has failed but mail is waiting for a reply, a connection or its turn. A transfer " +
 			"that moves does not count, and neither does mail that waits for a schedule or for a limit that you have set."},
 
-	{Code: StopEtcd, Area: Cluster, Limit: LongestLimit, Passed: "etcd keeps its majority without this host.",
-		Impact: Endangers, Title: "a stop would cost etcd its majority",
-		Explanation: "With `--may-stop`: etcd loses its majority if the member on the node's host stops too, " +
+	{Code: StopEtcd, Area: Cluster, Limit: LongestLimit, Passed: "etcd keeps its quorum without this host.",
+		Impact: Endangers, Title: "a stop would cost etcd its quorum",
+		Explanation: "With `--may-stop`: etcd loses its quorum if the member on the node's host stops too, " +
 			"because the others are too few or do not reach each other. A member is on that host if it " +
 			"has the node's name or address. Stopping only the service `postroad` does not affect etcd."},
 	{Code: StopRoutes, Area: Cluster, Limit: LongestLimit, Passed: "All other mail keeps a route.",
@@ -282,11 +282,11 @@ var clusterChecks = []Check{
 		Impact: Endangers, Title: "a stop would leave mail without second copies",
 		Explanation: "With `--may-stop`: the check fails if the node keeps the only copies of a node that is away, or is the only keeper " +
 			"for a node that requires second copies. It warns if that node only prefers them."},
-	{Code: StopMail, Area: Cluster, Limit: LongestLimit, Passed: "No mail waits on the node without a second copy.",
-		Impact: Endangers, Title: "a stop would leave mail waiting on the node",
-		Explanation: "With `--may-stop`: mail waits on the node without a second copy. It is safe on the disk, but does not move until the " +
+	{Code: StopMail, Area: Cluster, Limit: LongestLimit, Passed: "No mail is queued on the node without a second copy.",
+		Impact: Endangers, Title: "a stop would leave mail queued on the node",
+		Explanation: "With `--may-stop`: mail is queued on the node without a second copy. It is safe on the disk, but does not move until the " +
 			"node runs again. The check fails until the node is drained, and then warns of the mail that is left."},
 	{Code: StopMailboxes, Area: Cluster, Limit: LongestLimit, Passed: "The node has no mailboxes.",
 		Impact: Endangers, Title: "a stop would delay the mail for its mailboxes",
-		Explanation: "With `--may-stop`: the node is the home server of mailboxes. Their mail waits on other nodes until it runs again."},
+		Explanation: "With `--may-stop`: the node is the home server of mailboxes. Their mail is queued on other nodes until it runs again."},
 }

@@ -49,8 +49,8 @@ var hostChecks = []Check{
 			"when the node refuses mail. The limits are `backPressure` of the Server and `minFree` in `node.yaml`."},
 	{Code: DiskSlow, Area: Host, OfCluster: true, Limit: localLimit, Cheap: true, NodeWide: true, Passed: "No node reports a slow disk.",
 		Impact: Hurts, Title: "the disk is slow",
-		Explanation: "The disk of a node's spool has repeatedly needed two seconds or more for a sync. The node still takes mail, but other " +
-			"nodes route through it only if there is no other way. It recovers by itself when the disk has been quick for 30 seconds. A node " +
+		Explanation: "The disk of a node's spool has repeatedly needed two seconds or more for a sync. The node still accepts mail, but other " +
+			"nodes route through it only if there is no other route. It recovers by itself when the disk has been quick for 30 seconds. A node " +
 			"notices a slow disk only when it uses the disk, and older nodes do not report one."},
 	{Code: Overloaded, Area: Host, Limit: localLimit, Cheap: true, NodeWide: true, Passed: "Memory and the number of queued messages are within their limits.",
 		Impact: Hurts, Title: "the node is overloaded",
@@ -65,9 +65,9 @@ var hostChecks = []Check{
 		Impact: Hurts, Title: "a certificate has expired or is not valid yet",
 		Explanation: "A certificate of a node, of the cluster's CA, of etcd, of a virtual server, of a connector or of the console has expired " +
 			"or is not valid yet. New connections that verify it fail. A renewed certificate takes effect without a restart."},
-	{Code: CertWithdrawn, Area: Host, Limit: localLimit, Cheap: true, NodeWide: true, Passed: "The node's certificate is not withdrawn.",
-		Impact: Hurts, Title: "the node's certificate is withdrawn",
-		Explanation: "An administrator has [withdrawn](../security.md#revoke-a-certificate) the node's certificate, or the " +
+	{Code: CertWithdrawn, Area: Host, Limit: localLimit, Cheap: true, NodeWide: true, Passed: "The node's certificate is not revoked.",
+		Impact: Hurts, Title: "the node's certificate is revoked",
+		Explanation: "An administrator has [revoked](../security.md#revoke-a-certificate) the node's certificate, or the " +
 			"authority that signed it. Other nodes and etcd refuse the node. It accepts and sends no mail, and keeps its spool."},
 	{Code: CertWrongName, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{CertWrongName}, Passed: "All certificates have the right names.",
 		Impact: Hurts, OfWarning: Advice, Title: "a certificate has the wrong name",
@@ -80,7 +80,7 @@ var hostChecks = []Check{
 		Explanation: "A certificate expires soon. The warning comes weeks ahead, but not while a " +
 			"certificate can still be expected to renew itself. The check also warns of an authority in a certificate's chain or in the " +
 			"`caFile` for an LDAP or ACME server, and it keeps warning after such an authority has expired."},
-	{Code: CertNotForClients, Area: Host, Limit: localLimit, Passed: "No mail is held for lack of a certificate for client authentication.",
+	{Code: CertNotForClients, Area: Host, Limit: localLimit, Passed: "No mail is deferred for lack of a certificate for client authentication.",
 		Impact: Endangers, Title: "a certificate is not meant for client authentication",
 		Explanation: "The [client certificate](../providers.md#client-certificates) of a connector lacks the extended key usage " +
 			"for client authentication, as those of Let's Encrypt do. The node presents it anyway. " +

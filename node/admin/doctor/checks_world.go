@@ -66,9 +66,9 @@ const sureOnly = " A fault is a failure on a host that has a public address and 
 var worldChecks = []Check{
 	{Code: Resolver, Area: World, Limit: LongestLimit, NodeWide: true, Causes: []string{Resolver}, Passed: "The name servers answer.",
 		Impact: Hurts, OfWarning: Endangers, Title: "a name server does not answer",
-		Explanation: "Each name server in `outbound.dnsServers` or `/etc/resolv.conf` must answer a question about " +
-			"one of your own names or about the root zone. " +
-			"Without DNS, mail for other domains waits in the queue. The check also warns if DNS does not answer for the names of the other nodes. " +
+		Explanation: "Each name server in `outbound.dnsServers` or `/etc/resolv.conf` must answer a query for " +
+			"one of your own names or for the root zone. " +
+			"Without DNS, mail for other domains stays queued. The check also warns if DNS does not answer for the names of the other nodes. " +
 			"A node that needs no DNS for its mail otherwise skips the check. " +
 			"While no name server answers, the checks of DNS records are skipped."},
 	{Code: ResolverDNSSEC, Area: World, Limit: LongestLimit, Passed: "The name servers that DANE relies on validate DNSSEC.",
@@ -119,7 +119,7 @@ var worldChecks = []Check{
 	{Code: TLSA, Area: World, Limit: LongestLimit, Causes: []string{CertUnreadable}, Passed: "No TLSA record contradicts a certificate.",
 		Impact: Hurts, OfWarning: Endangers, Title: "the TLSA records do not fit the certificate",
 		Explanation: "If one of your mail hosts has TLSA records, one of them must match the certificate that the host shows. " +
-			"Otherwise senders that use DANE hold back their mail."},
+			"Otherwise senders that use DANE defer their mail."},
 	{Code: MTASTS, Area: World, Limit: LongestLimit, Causes: []string{CertUnreadable, CertExpired, CertWrongName},
 		Passed: "No MTA-STS policy contradicts the mail hosts.",
 		Impact: Hurts, OfWarning: Endangers, Title: "an MTA-STS policy does not fit the mail hosts",
@@ -132,7 +132,7 @@ var worldChecks = []Check{
 			"That is a failure, and the node ignores such a list. The check warns if a list lacks 127.0.0.2 or does not answer."},
 	{Code: OutboundPort, Area: World, Limit: localLimit, Cheap: true, Passed: "MX hosts accept connections.",
 		Impact: Hurts, Title: "outbound connections to MX hosts fail",
-		Explanation: "Many providers block outbound port 25. The check calls no host: it judges the connections that " +
+		Explanation: "Many providers block outbound port 25. The check opens no connection. It judges the connections that " +
 			"the node has attempted for real mail in the last two hours. " +
 			"It fails if the MX hosts of three domains accepted no connection and none has succeeded since. " +
 			"It is skipped until the node has tried to send mail."},
@@ -141,7 +141,7 @@ var worldChecks = []Check{
 		Explanation: "The name of each smart host must lead to an address: in DNS, in `/etc/hosts`, or with the search list of `/etc/resolv.conf`."},
 	{Code: SmartHost, Area: World, Limit: answerLimit, Causes: []string{SmartHost}, Passed: "The smart hosts answer.",
 		Impact: Hurts, OfWarning: Endangers, Title: "a smart host does not work",
-		Explanation: "Each bridgehead connects to each of its smart hosts, and leaves before `MAIL FROM`. " +
+		Explanation: "Each bridgehead connects to each of its smart hosts, and disconnects before `MAIL FROM`. " +
 			"The check fails if no smart host of a connector works, and warns if only some do. " +
 			"The session has the timeouts of mail. If a host is slow, the check says that it has no answer yet, and a later run shows the result. " +
 			"A temporary error does not count while the host accepts mail. " +
@@ -153,17 +153,17 @@ var worldChecks = []Check{
 			"A smart host with credentials must offer TLS in any case."},
 	{Code: SmartHostLogin, Area: World, Limit: answerLimit, Causes: []string{PasswordFile, SecretExpired, SmartHostLogin},
 		Passed: "No smart host refuses its credentials. Only a sent message shows that the account may send.",
-		Impact: Hurts, OfWarning: Endangers, Title: "the sign-in at a smart host fails",
-		Explanation: "Each bridgehead signs in once, at the first smart host that answers. To keep the account from being locked, " +
+		Impact: Hurts, OfWarning: Endangers, Title: "authentication at a smart host fails",
+		Explanation: "Each bridgehead authenticates once, at the first smart host that answers. To keep the account from being locked, " +
 			"a refused password is not tried again for five minutes, even after a restart, unless the password file or the connector changes. " +
-			"Each node also signs in by itself at its start and after such a change. " +
+			"Each node also authenticates by itself at its start and after such a change. " +
 			"With OAuth, the check requests a new token, " +
 			"so it finds an expired secret while the token in use still works."},
 	smartHostRecoveredCheck,
 	smartHostSizeCheck,
 	smallSizeLimitCheck,
-	{Code: OpenRelay, Area: World, Limit: localLimit, Cheap: true, Passed: "No virtual server relays for strangers.",
-		Impact: Hurts, OfWarning: Endangers, Title: "strangers may relay",
+	{Code: OpenRelay, Area: World, Limit: localLimit, Cheap: true, Passed: "No virtual server relays for untrusted clients.",
+		Impact: Hurts, OfWarning: Endangers, Title: "untrusted clients may relay",
 		Explanation: "The node applies its relay rules to addresses from all over the Internet, without opening a connection. " +
 			"It tries a foreign domain, and sender-specified routing with `%`, `!` and a quoted `@` at your own, shared and relayed domains. " +
 			"An open relay is a failure on a public address. On a private address it is a warning, because a firewall may protect it. " +
@@ -184,7 +184,7 @@ var worldChecks = []Check{
 	{Code: SharedPort, Area: World, Limit: 5 * time.Second, Passed: "No list of clients keeps another node from delivering.",
 		Impact: Endangers, Title: "another node cannot deliver to a shared port",
 		Explanation: "Virtual servers that share a port are chosen by the client's address, and that holds for your other nodes too. " +
-			"The check looks up the address of each node, and warns if that address leads to no virtual server, or to one where nodes cannot sign in."},
+			"The check looks up the address of each node, and warns if that address leads to no virtual server, or to one where nodes cannot authenticate."},
 	{Code: OldDevices, Area: World, Limit: localLimit, Cheap: true, Passed: "No allowance for old devices reaches further than needed.",
 		Impact: Advice, Title: "an allowance for old devices reaches too far",
 		Explanation: "The check warns of `oldDevices` on a virtual server that is open to the Internet, " +
@@ -193,14 +193,14 @@ var worldChecks = []Check{
 		Impact: Advice, Title: "passwords cross the network unencrypted",
 		Explanation: "The check warns of `authentication.basicInClear` on a virtual server, and of `plaintext` on " +
 			"an LDAP source that has credentials or checks the passwords of users. Loopback addresses are exempt."},
-	{Code: LoginWithoutHost, Area: World, Limit: localLimit, Cheap: true, Passed: "No connector has credentials for the hosts of strangers.",
+	{Code: LoginWithoutHost, Area: World, Limit: localLimit, Cheap: true, Passed: "No connector has credentials for untrusted hosts.",
 		Impact: Hurts, Title: "a connector has credentials but no smart host",
 		Explanation: "A connector has `credentials`, no smart host, and an address space with domains of many owners, such as `*` or `*.com`. " +
-			"Its mail waits, because the MX host of any recipient would get the password."},
+			"Its mail is queued, because the MX host of any recipient would get the password."},
 	{Code: InternalCert, Area: World, Limit: localLimit, Cheap: true, Passed: "No mail program or Internet host is shown the node's internal certificate.",
 		Impact: Advice, Title: "clients are shown the internal certificate",
 		Explanation: "Without `tls.acme` or `tls.certificateFile`, a virtual server shows the certificate from your private CA. " +
-			"The check warns of this on submission ports at which somebody can sign in, and on port 25 of a public address."},
+			"The check warns of this on submission ports at which clients can authenticate, and on port 25 of a public address."},
 	{Code: Backscatter, Area: World, Limit: localLimit, Cheap: true, Passed: "No public virtual server accepts unknown recipients.",
 		Impact: Advice, Title: "unknown recipients are accepted",
 		Explanation: "With `recipientFilter.acceptUnknown`, spam to unknown recipients bounces to its forged senders, " +
@@ -220,16 +220,16 @@ var worldChecks = []Check{
 			"and a rewrite rule that the connector's sender policy overrides."},
 	{Code: APIKeyDead, Area: World, Limit: localLimit, Cheap: true, Passed: "Every listed API key works.",
 		Impact: Endangers, Title: "an API key is listed but does not work",
-		Explanation: "An Account lists an API key that has lost its hash, or that was withdrawn but not removed. This happened when a member of etcd " +
+		Explanation: "An Account lists an API key that has lost its hash, or that was revoked but not removed. This happened when a member of etcd " +
 			"of version 0.5.0 changed the Account for a node of 0.6.0. A lost hash cannot be made again, so the application needs a new key."},
-	{Code: PasswordEnding, Area: World, Limit: localLimit, Cheap: true, Passed: "Nothing signs in to a mailbox of Microsoft 365 with a password.",
+	{Code: PasswordEnding, Area: World, Limit: localLimit, Cheap: true, Passed: "Nothing authenticates to a mailbox of Microsoft 365 with a password.",
 		Impact: Endangers, Title: "Microsoft 365 is ending passwords for SMTP",
-		Explanation: "A connector or a virtual server signs in to a mailbox of Microsoft 365 with a password. " +
+		Explanation: "A connector or a virtual server authenticates to a mailbox of Microsoft 365 with a password. " +
 			"[Such passwords are off by default](../microsoft-365.md#if-you-still-use-a-password) from the end of December 2026, " +
 			"and Microsoft will later remove them. The check goes by the preset or by the name of the smart host."},
 	{Code: OutsideRecipients, Area: World, Limit: localLimit, Cheap: true, Passed: "No connector hands mail for every domain to High Volume Email.",
 		Impact: Endangers, Title: "High Volume Email would get outside recipients",
-		Explanation: "Microsoft's [High Volume Email](../microsoft-365.md#microsofts-high-volume-email) takes only recipients inside your tenant. " +
+		Explanation: "Microsoft's [High Volume Email](../microsoft-365.md#microsofts-high-volume-email) accepts only recipients inside your tenant. " +
 			"The check warns if its connector has the address space `*`, because mail for other domains would be refused."},
 	{Code: ProviderSenders, Area: World, Limit: localLimit, Cheap: true, Passed: "The configuration shows no sender that a provider would refuse.",
 		Impact: Endangers, Title: "a provider would get senders that it does not accept",
@@ -256,7 +256,7 @@ var storeChecks = []Check{
 			"A service that does not answer is a failure, or a warning if mail passes without it."},
 	{Code: LMTP, Area: FiltersAndStores, Limit: answerLimit, Causes: []string{LMTP}, Passed: "The LMTP servers answer.",
 		Impact: Hurts, Title: "an LMTP server does not work",
-		Explanation: "The node connects to its mailbox store, such as Dovecot, and to each LMTP gateway, and leaves after `LHLO`."},
+		Explanation: "The node connects to its mailbox store, such as Dovecot, and to each LMTP gateway, and disconnects after `LHLO`."},
 	{Code: LMTPUser, Area: FiltersAndStores, Limit: LongestLimit, Causes: []string{LMTP}, Passed: "The mailbox store knows the users.",
 		Impact: Hurts, OfWarning: Endangers, Title: "the mailbox store does not know some users",
 		Explanation: "The node names the primary address of each of its mailboxes to its mailbox store, such as Dovecot, in `RCPT TO`, and sends no message. " +
@@ -273,27 +273,27 @@ var storeChecks = []Check{
 	{Code: LDAP, Area: FiltersAndStores, Limit: answerLimit, Causes: []string{PasswordFile, SecretExpired, Resolver},
 		Passed: "The LDAP servers answer and accept the credentials.",
 		Impact: Endangers, Title: "an LDAP source cannot be imported as configured",
-		Explanation: "The node that reads an LDAP source connects to each of its servers, signs in at the first that answers, " +
+		Explanation: "The node that reads an LDAP source connects to each of its servers, binds to the first that answers, " +
 			"and looks for the search bases. " +
 			"A refused password is not tried again for five minutes, unless the password file or the source changes. Paused sources are left out. " +
-			"The check also warns if the last import is held, or if etcd takes its changes only from an administrator. " +
+			"The check also warns if the last import is held, or if etcd accepts its changes only from an administrator. " +
 			"It fails if `skipDisabled` or the filter needs the state of users, and Active Directory hides that state."},
 	{Code: LDAPAuth, Area: FiltersAndStores, Limit: answerLimit, Causes: []string{PasswordFile, SecretExpired, Resolver, LDAP},
 		Passed: "The LDAP directories that check passwords answer, and have users.",
 		Impact: Hurts, OfWarning: Endangers, Title: "an LDAP directory cannot check passwords",
 		Explanation: "Each node with `authentication.ldap` on a virtual server connects to the servers of that source, " +
-			"signs in with the source's credentials, " +
+			"binds with the source's credentials, " +
 			"and searches for one user who matches the filter. It tries no user's password. It fails if Active Directory hides the state of users."},
 	{Code: WindowsAuth, Area: FiltersAndStores, Limit: answerLimit, Passed: "The keytabs have AES keys, and NTLM can be checked where it is offered.",
 		Impact: Hurts, OfWarning: Endangers, Title: "Windows authentication has a fault",
 		Explanation: "Each node with `authentication.windows` reads its keytab, and looks for AES keys and the service name SMTPSVC. " +
 			"It cannot tell whether the domain still has the same keys. With `ntlm`, it lets `ntlm_auth` ask the domain about the user " +
-			"`postroad-doctor`, who should not exist, so the domain controller logs a failed sign-in."},
+			"`postroad-doctor`, who should not exist, so the domain controller logs a failed logon."},
 	{Code: ConsoleSignIn, Area: FiltersAndStores, Limit: LongestLimit, Causes: []string{SecretExpired, Resolver, EtcdDown, EtcdUnreachable},
 		Passed: "People can sign in to the web console.",
 		Impact: Endangers, OfWarning: Advice, Title: "the sign-in to the console has a fault",
 		Explanation: "A server with `signIn` needs a console that is switched on. For OpenID Connect, the node reads " +
-			"the client secret's file, and both the node and one member of etcd fetch the provider's signing keys. For LDAP, that member signs in " +
+			"the client secret's file, and both the node and one member of etcd fetch the provider's signing keys. For LDAP, that member binds " +
 			"with the source's credentials and looks for the groups. No person's password is tried, and only a sign-in shows whether the client secret " +
 			"is right. The check fails if Active Directory hides the state of users. See [signing in](../users.md#if-sign-in-fails)."},
 }

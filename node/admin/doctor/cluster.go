@@ -117,9 +117,9 @@ var validations = map[verify.CheckName]validation{
 	verify.MailHasCopies:  {SecondCopy, Warn, "Second copies of ", "Check the nodes that keep the copies.", "postroadctl node list -o wide"},
 	verify.EtcdHasSpace:   {EtcdStorage, Fail, "The member ", "The flags of a member are in /etc/postroad/etcd.env on its host.", ""},
 	verify.EtcdFlagsApply: {EtcdSettings, Warn, "A member reports a problem: ", "The flags of a member are in /etc/postroad/etcd.env on its host.", ""},
-	verify.ServersUp: {ServerDown, Fail, "Link state has the server as down: ",
+	verify.ServersUp: {ServerDown, Fail, "The other nodes see the server as down: ",
 		"Start the node, or open the link state port between it and the other nodes.", "postroadctl linkstate list"},
-	verify.LinksUp: {LinkDown, Fail, "The link is down: ", "Remove that cause. The bridgehead then puts the link back into service by itself.",
+	verify.LinksUp: {LinkDown, Fail, "The link is down: ", "Fix that error. Postroad probes the connector, and returns it to service when it recovers.",
 		"postroadctl linkstate list"},
 	verify.GroupsReachable: {GroupCutOff, Fail, "The routing group ", "Repair, enable or undrain a connector between them, or add one.",
 		"postroadctl topology show"},
@@ -214,6 +214,8 @@ func (c ClusterFacts) finding(v validation, d verify.Detail, names dependencies)
 		f.Object = Etcd + " " + d.Object
 	}
 	switch {
+	case f.Code == LinkDown:
+		f.Text = strings.TrimSpace(c.whileDown(d.Object) + " " + f.Text)
 	case f.Code == ServerDown:
 		f.InPod = advise(checkPod, inPodLogs)
 	case f.Code == EtcdStorage || f.Code == EtcdSettings:

@@ -113,13 +113,13 @@ func TestStalledMail(t *testing.T) {
 		{queuev1.State_STATE_RETRY, true, 48 * time.Hour, "connection refused", "WARN mail-stalled queue x"},
 		{queuev1.State_STATE_RETRY, false, 10 * time.Second, "451 busy", ""},
 		{queuev1.State_STATE_RETRY, false, 2 * time.Minute, "451 busy", "WARN mail-stalled queue x"},
-		{queuev1.State_STATE_READY, false, time.Hour, "a path to the destination", "FAIL mail-stalled queue x"},
+		{queuev1.State_STATE_READY, false, time.Hour, "a route to the destination", "FAIL mail-stalled queue x"},
 		{queuev1.State_STATE_ACTIVE, true, 10 * time.Second, mtu, "FAIL mail-stalled queue x"},
 		{queuev1.State_STATE_SCHEDULED, false, 5 * time.Hour, "schedule night", ""},
 		{queuev1.State_STATE_REMOTE, false, 5 * time.Hour, "ETRN", ""},
 		{queuev1.State_STATE_FROZEN, false, 0, "`queue thaw`", "WARN mail-frozen queue x"},
 	} {
-		q := Queue{Outside: c.outside, Unrouted: c.reason == "a path to the destination", Queue: &queuev1.Queue{Destination: "x", State: c.state, Messages: 3, OldestAgeMs: c.age.Milliseconds(), WaitingFor: c.reason}}
+		q := Queue{Outside: c.outside, Unrouted: c.reason == "a route to the destination", Queue: &queuev1.Queue{Destination: "x", State: c.state, Messages: 3, OldestAgeMs: c.age.Milliseconds(), WaitingFor: c.reason}}
 		found := Queues("a", []Queue{q}, nil, nil)
 		if got := foldedLines(found...); got != c.want || got != "" && !strings.Contains(found[0].Text, c.reason) {
 			t.Errorf("%+v: %+v", c, found)

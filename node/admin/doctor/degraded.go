@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/internal/syntax"
-	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/node/admin/verify"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -23,11 +22,11 @@ var linkDegradedCheck = Check{Code: LinkDegraded, Area: Cluster, Limit: localLim
 		SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin, LMTP, ProviderHold},
 	Passed: "No link is degraded.",
 	Impact: Endangers, Title: "a connector is degraded",
-	Explanation: "A connector is up, but mail makes poor progress over it at one bridgehead. The line loses packets, or the next host " +
+	Explanation: "A connector is up, but mail makes poor progress over it at one bridgehead. The WAN link loses packets, or the next host " +
 		"refuses connections, is silent, defers all mail or does not reply to the end of a message. " +
-		"It may also refuse authentication, or deny the account the permission to send. The finding gives the measure. " +
-		"Mail takes a sound way if there is one, unless the connector has `onLinkDown: hold` or `suppressStateChanges`. The bridgehead " +
-		"tests the link, and puts it back into service by itself. While the link is on trial with real mail, the check is skipped."}
+		"It may also refuse authentication, or deny the account the permission to send. The finding gives the last error or the packet loss. " +
+		"Mail fails over to a healthy route if there is one, unless the connector has `onLinkDown: hold` or `suppressStateChanges`. The bridgehead " +
+		"probes the link, and uses it again when it recovers. While the link is being probed with real mail, the check is skipped."}
 
 var spareRefusesCheck = Check{Code: SpareRefuses, Area: Cluster, Limit: localLimit, Cheap: true,
 	Passed: "No backup has refused mail.",
@@ -49,15 +48,15 @@ func DegradedLinks(node string, m *topologyv1.ShowResponse) (found []Finding) {
 		b := k.GetBridgeheads()[i]
 		if !verify.IsDegraded(b.GetDegraded()) {
 			// The trial may still fail, so notices must not give the all-clear yet.
-			f := Undecided(LinkDegraded, fmt.Sprintf("The connector %s is on trial at %s. The next message shows whether it works again.", k.GetName(), node))
+			f := Undecided(LinkDegraded, fmt.Sprintf("The connector %s is being probed at %s. The next message shows whether it works again.", k.GetName(), node))
 			f.Object = connector(k)
 			found = append(found, f)
 			continue
 		}
 		f := Finding{Code: LinkDegraded, Result: Warn, Object: connector(k),
-			Text: fmt.Sprintf("The connector %s is degraded at %s: %s This began on %s. %s",
-				k.GetName(), node, sentence(b.GetReason()), date(time.UnixMilli(b.GetSinceUnixMs())), detour(m, k, b)),
-			Cure:  degradedCure(b.GetDegraded()) + " The bridgehead tests the link, and puts it back into service by itself.",
+			Text: fmt.Sprintf("%s The connector %s is degraded: %s This began on %s.",
+				detour(m, k, b), k.GetName(), sentence(b.GetReason()), date(time.UnixMilli(b.GetSinceUnixMs()))),
+			Cure:  degradedCure(b.GetDegraded()) + " Postroad probes the connector, and returns it to service when it recovers.",
 			Paste: "postroadctl linkstate list", Remedy: remedy(ShowMap)}
 		for _, remote := range k.GetRemoteBridgeheads() {
 			f.DependsOn = append(f.DependsOn, server(remote))
@@ -69,34 +68,16 @@ func DegradedLinks(node string, m *topologyv1.ShowResponse) (found []Finding) {
 
 // detour says what becomes of the mail for a degraded link.
 func detour(m *topologyv1.ShowResponse, k *topologyv1.Connector, b *topologyv1.Bridgehead) string {
-	switch {
-	case !b.GetAvoided():
-		return "Mail stays on the link, because the connector has onLinkDown: hold or suppressStateChanges."
-	case !mayHaveSoundWay(m, k):
-		return "No other connector or bridgehead offers a sound way, so mail still uses the link."
+	if !b.GetAvoided() {
+		return "Mail does not fail over, because the connector has onLinkDown: hold or suppressStateChanges."
 	}
-	return "Mail goes round the link wherever it has a sound way."
-}
-
-// mayHaveSoundWay is false only if no other link could take the mail of a connector. Whether one does depends on the message.
-func mayHaveSoundWay(m *topologyv1.ShowResponse, k *topologyv1.Connector) bool {
-	sound := func(b *topologyv1.Bridgehead) bool { return b.GetUp() && !verify.IsDegraded(b.GetDegraded()) }
-	ofHost := func(b *topologyv1.Bridgehead) bool { // Mail avoids such a host at all bridgeheads.
-		return b.GetAvoided() && linkstate.Degradation(b.GetDegraded()).OfAllBridgeheads()
-	}
-	return slices.ContainsFunc(m.GetConnectors(), func(other *topologyv1.Connector) bool {
-		beside := other.GetSourceGroup() == k.GetSourceGroup()
-		if k.GetTargetGroup() == "" {
-			beside = len(other.GetAddressSpaces()) > 0
-		}
-		return beside && other.GetUp() && slices.ContainsFunc(other.GetBridgeheads(), sound) && !slices.ContainsFunc(other.GetBridgeheads(), ofHost)
-	})
+	return whereMailGoes(m, k, false)
 }
 
 func degradedCure(cause linkstatev1.Degradation) string {
 	switch cause {
 	case linkstatev1.Degradation_DEGRADATION_LOSSY:
-		return "Find where the line loses packets, for example with mtr from the bridgehead to the next host, and tell the operator of that line."
+		return "Find where the network loses packets, for example with mtr from the bridgehead to the next host, and report it to the network's operator."
 	case linkstatev1.Degradation_DEGRADATION_REFUSING:
 		return "Check that the mail service of the next host runs, and that neither a firewall nor a connection limit turns the bridgehead away. " +
 			"If the host refuses authentication, correct the connector's credentials."
@@ -105,11 +86,11 @@ func degradedCure(cause linkstatev1.Degradation) string {
 	case linkstatev1.Degradation_DEGRADATION_FORBIDDEN:
 		return "Give the connector's account the permission to send at the provider. The refusal applies to all bridgeheads."
 	case linkstatev1.Degradation_DEGRADATION_DEFERRING:
-		return "The next host has a trouble of its own, such as a full disk or a broken filter. Read its log, or show its reply to its operator."
+		return "The next host answers with a temporary server error. Check its status page or its log, or send its reply to its operator."
 	case linkstatev1.Degradation_DEGRADATION_HANGING:
-		return "The next host takes messages and does not confirm them. Check its content filter and its disk, or tell its operator."
+		return "The next host receives messages and does not confirm them. Check its content filter and its disk, or tell its operator."
 	}
-	return "Check that the next host is not overloaded, and that no firewall or tunnel on the way drops packets."
+	return "Check that no firewall, tunnel or hosting provider blocks the port, and that the next host is not overloaded."
 }
 
 // RefusingSpare is a backup connector, or a later entry of smartHosts, that has refused mail.

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/postroad/postroad/node/admin/verify"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -28,7 +30,7 @@ func TestADegradedLinkHasItsMeasureAndACureThatFits(t *testing.T) {
 		linkstatev1.Degradation_DEGRADATION_LOSSY:     "mtr",
 		linkstatev1.Degradation_DEGRADATION_SILENT:    "not overloaded",
 		linkstatev1.Degradation_DEGRADATION_REFUSING:  "connection limit",
-		linkstatev1.Degradation_DEGRADATION_DEFERRING: "a trouble of its own",
+		linkstatev1.Degradation_DEGRADATION_DEFERRING: "a temporary server error",
 		linkstatev1.Degradation_DEGRADATION_HANGING:   "does not confirm",
 		linkstatev1.Degradation_DEGRADATION_MUTE:      "does not reply",
 		linkstatev1.Degradation_DEGRADATION_FORBIDDEN: "permission to send",
@@ -40,8 +42,8 @@ func TestADegradedLinkHasItsMeasureAndACureThatFits(t *testing.T) {
 		if got := foldedLines(found...); len(found) != 1 || got != "WARN link-degraded SMTPConnector/out" {
 			t.Fatalf("%v: %v", cause, found)
 		}
-		const text = "The connector out is degraded at a: loses 30 % of packets. This began on 2026-03-04 at 05:06 UTC. " +
-			"Mail goes round the link wherever it has a sound way."
+		const text = "Mail is using the backup connector spare. The connector out is degraded: loses 30 % of packets. " +
+			"This began on 2026-03-04 at 05:06 UTC."
 		if f := found[0]; f.Text != text || !strings.Contains(f.Cure, cure) {
 			t.Errorf("%v: %s\n%s", cause, f.Text, f.Cure)
 		}
@@ -52,7 +54,8 @@ func TestADegradedLinkHasItsMeasureAndACureThatFits(t *testing.T) {
 }
 
 func TestADegradedLinkSaysWhereItsMailGoes(t *testing.T) {
-	const round, none, stays = "goes round", "No other connector or bridgehead", "onLinkDown: hold"
+	const round, none, stays = "using the backup connector spare.", "no healthy backup route", "onLinkDown: hold"
+	const unsure = "queued unless"
 	second := &topologyv1.Bridgehead{Server: "b", Up: true}
 	for name, c := range map[string]struct {
 		change func(out, spare *topologyv1.Connector)
@@ -64,7 +67,14 @@ func TestADegradedLinkSaysWhereItsMailGoes(t *testing.T) {
 		"both are degraded": {func(out, spare *topologyv1.Connector) { spare.Bridgeheads = out.Bridgeheads }, none},
 		"a second bridgehead": {func(out, spare *topologyv1.Connector) {
 			spare.Up, out.Bridgeheads = false, append(out.Bridgeheads, second)
-		}, round},
+		}, "using the connector out through b."},
+		"the spare has other domains": {func(_, spare *topologyv1.Connector) { spare.AddressSpaces = []string{"SMTP:fax.test;1"} }, unsure},
+		"the spare is reserved":       {func(_, spare *topologyv1.Connector) { spare.Senders = []string{"a.test"} }, unsure},
+		"the spare is out of reach":   {func(_, spare *topologyv1.Connector) { spare.SourceGroup = "h" }, none},
+		"the spare is drained":        {func(_, spare *topologyv1.Connector) { spare.Drain = "hard" }, none},
+		"only the backup fails":       {func(out, _ *topologyv1.Connector) { out.AddressSpaces = []string{"SMTP:*;9"} }, "using the connector spare."},
+		"a second WAN link":           {func(out, spare *topologyv1.Connector) { out.TargetGroup, spare.TargetGroup = "h", "h" }, "spare to reach h."},
+		"a WAN link to elsewhere":     {func(out, spare *topologyv1.Connector) { out.TargetGroup, spare.TargetGroup = "h", "i" }, none},
 		"a second bridgehead to a host that hangs": {func(out, spare *topologyv1.Connector) {
 			spare.Up, out.Bridgeheads = false, append(out.Bridgeheads, second)
 			out.Bridgeheads[0].Degraded = linkstatev1.Degradation_DEGRADATION_HANGING
@@ -79,6 +89,22 @@ func TestADegradedLinkSaysWhereItsMailGoes(t *testing.T) {
 		c.change(out, spare)
 		if got := DegradedLinks("a", mapWith(out, spare))[0].Text; !strings.Contains(got, c.want) {
 			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
+
+func TestALinkThatIsDownSaysWhereItsMailGoes(t *testing.T) {
+	out := exitAt("out", 0, "")
+	out.Up = false
+	for mode, want := range map[directoryv1.OnLinkDown]string{
+		0:                                        "Mail is using the backup connector spare. ",
+		directoryv1.OnLinkDown_ON_LINK_DOWN_HOLD: "Mail is queued and does not fail over",
+	} {
+		spec := &directoryv1.Object_SmtpConnector{SmtpConnector: &directoryv1.SMTPConnector{OnLinkDown: mode}}
+		c := ClusterFacts{Map: mapWith(out, exitAt("spare", 0, "")), Objects: []*directoryv1.Object{{Metadata: &directoryv1.Metadata{Name: "out"}, Spec: spec}},
+			Validated: []verify.Check{{Name: verify.LinksUp, Failures: []verify.Detail{{Object: "out", Bridgehead: "a", Reason: "timed out"}}}}}
+		if got := c.validated()[0].Text; !strings.HasPrefix(got, want) {
+			t.Errorf("%v: %s", mode, got)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func JudgeDistrust(clients []*trackingv1.RefusedClient) (found []Finding) {
 	if more := len(clients) - maxDistrusting; more > 0 {
 		found = append(found, Finding{Code: CertificateDistrusted, Result: Warn, Undecided: true,
 			Text: syntax.CountOf(int64(more), "more client keeps", "more clients keep") + " giving up at TLS handshakes.",
-			Cure: "List all such clients with their cures:", Paste: "postroadctl device list --only refused"})
+			Cure: "List all such clients with their fixes:", Paste: "postroadctl device list --only refused"})
 	}
 	return found
 }

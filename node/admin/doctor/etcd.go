@@ -50,7 +50,7 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 		}
 		f := Finding{Code: EtcdMemberDown, Result: Fail, Object: object, DependsOn: causes[:2:2],
 			Text:  fmt.Sprintf("The member at %s does not work: %s", m.GetAddress(), sentence(m.GetError())),
-			Cure:  "The cause is unknown, and the member may be running. Check its host, its disk and the way to it. " + ifGone,
+			Cure:  "The cause is unknown, and the member may be running. Check its host, its disk and the connection to it. " + ifGone,
 			InPod: advise(checkPod, inPodLogs, "If its volume is damaged,", joinsAgain)}
 		// A host that is dead or cut off silences both. One that refuses the connection has a fault of etcd's own.
 		explained := m.GetRole() != ""
@@ -83,11 +83,11 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 		causes = append(causes, object)
 	}
 	if !c.Majority && c.mayHaveMajority() {
-		const why = "etcd did not confirm a read in time, although enough of its members may be running. Whether it takes changes is unknown."
+		const why = "etcd did not confirm a read in time, although enough of its members may be running. Whether it accepts changes is unknown."
 		return slices.Concat(found, down, []Finding{Undecided(EtcdDown, why), Undecided(EtcdNoSpareVote, why)})
 	}
 	if !c.Majority {
-		const why = "etcd has no majority."
+		const why = "etcd has no quorum."
 		// A host that has been off for days must not hide the crash of another member, or another host that hangs.
 		if ownFault || len(silences) > 1 {
 			hosts = nil
@@ -111,13 +111,13 @@ func (f Finding) withStart() Finding {
 // noMajority is the finding for etcd as a whole. stopped says that a member is known not to run.
 func (c ClusterFacts) noMajority(reasons []string, stopped bool) Finding {
 	f := Finding{Code: EtcdDown, Result: Fail, Object: Etcd,
-		Text: sentence(fmt.Sprintf("As seen from %s, etcd has lost its majority. The nodes that run still accept and deliver mail, "+
+		Text: sentence(fmt.Sprintf("As seen from %s, etcd has lost its quorum. The nodes that run still accept and deliver mail, "+
 			"but the configuration cannot be changed. %s", c.Asked, strings.Join(reasons, "; "))),
-		Cure: "The cause is unknown, and the members may be running. Check their hosts, their disks, their certificates and the way to them.",
+		Cure: "The cause is unknown, and the members may be running. Check their hosts, their disks, their certificates and the connections to them.",
 		InPod: advise("Check that the first three pods run.", inPodLogs,
 			"If the volumes of most of them are lost for good, delete their claims and pods; the first pod then restores the newest backup.")}
 	if stopped {
-		const keepData = "Do not move a member's data away while etcd has no majority. If most members are lost for good, "
+		const keepData = "Do not move a member's data away while etcd has no quorum. If most members are lost for good, "
 		f.Cure = "Start the members on their hosts, or open their ports. " + keepData + "run `postroad recover` on the host with the newest data."
 		f.Paste = startMember
 		f.InImage = advise("Start the containers of the members, or publish their ports.",
@@ -132,7 +132,7 @@ func foreignMember(m *directoryv1.Member) Finding {
 		Cure:    "Upgrade its host to this version, and run these commands there. The member then joins the others again:",
 		Paste:   "systemctl stop postroad-etcd\nmv /var/lib/postroad-etcd/member /var/lib/postroad-etcd/member.$(date +%s)\n" + startMember,
 		InImage: advise("Upgrade its image to this version. Then " + memberData + ". The member then joins the others again."),
-		InPod:   advise("Upgrade the chart to this version. If the finding stays, wait until no mail waits in that pod. Then", joinsAgain)}
+		InPod:   advise("Upgrade the chart to this version. If the finding stays, wait until no mail is queued in that pod. Then", joinsAgain)}
 }
 
 func (c ClusterFacts) spareVote(down []string) []Finding {

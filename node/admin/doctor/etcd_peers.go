@@ -121,7 +121,7 @@ func (s StopFacts) quorumOf(remaining []*directoryv1.Member, voters int) []Findi
 		return []Finding{Undecided(StopEtcd, "Enough members work without this host. "+unknownLinks(pairs(remaining, peersUnknown)))}
 	}
 	return []Finding{{Code: StopEtcd, Result: Fail, Object: memberObject(s.Beside[0]),
-		Text: fmt.Sprintf("Without this host, etcd has no quorum and cannot take changes, because the members %s do not reach each other.",
+		Text: fmt.Sprintf("Without this host, etcd has no quorum and cannot accept changes, because the members %s do not reach each other.",
 			pairs(remaining, peersApart)),
 		Cure: connectMembers + " Stopping only the service postroad does not affect etcd."}}
 }

@@ -21,7 +21,7 @@ const BadmailAge = 7 * 24 * time.Hour
 // The checks are not Cheap, or every mistyped address would raise an alert for a week.
 var failedChecks = []Check{
 	{Code: MailFailed, Area: Cluster, Limit: LongestLimit, Passed: "No failed mail is kept.",
-		Impact: Endangers, Title: "failed mail waits to be sent again",
+		Impact: Endangers, Title: "mail has failed and can be sent again",
 		Explanation: "Mail has failed or expired, and the node keeps it so that `postroadctl message resend` can send it again. The warning " +
 			"ends when the mail is sent again, is deleted, or reaches `failedMail.maxAge`. The check also warns if the disk had no room for failed mail. " +
 			"It passes if a node keeps at most 20 messages, all have failed because of a wrong address or a full or closed mailbox, " +
@@ -91,17 +91,17 @@ func (f FailedMail) Judge() (found []Finding) {
 				"`postroadctl queue messages failed" + on + "` lists the mail."})
 	}
 	return append(found, Finding{Code: MailFailed, Result: Warn, Object: "failed mail of " + f.Node,
-		Text: fmt.Sprintf("%s and can be sent again, the oldest until %s.%s The latest failure: %s",
+		Text: fmt.Sprintf("%s and can be sent again, the oldest until %s.%s Last error: %s",
 			syntax.CountOf(f.Messages, "message has failed", "messages have failed"), date(f.Oldest.Add(f.Settings.MaxAge)), suppressed, sentence(f.LastError)),
 		Cure: "`postroadctl queue messages failed" + on + "` lists the mail, and `postroadctl queue delete failed --no-ndr --reason TEXT" + on +
-			"` discards it. Remove the cause, then send it again:",
+			"` discards it. Fix the cause, then send it again:",
 		Paste: "postroadctl message resend --all" + on, Remedy: &Remedy{Kind: Resend, Node: f.Node}})
 }
 
 // BadmailFound is the finding for a folder with recent badmail. reason is that of the newest message.
 func BadmailFound(folder string, messages int, reason string) Finding {
 	return Finding{Code: Badmail, Result: Warn, Object: folder,
-		Text: fmt.Sprintf("In the last seven days, %s could be neither delivered nor bounced. The latest failure: %s",
+		Text: fmt.Sprintf("In the last seven days, %s could be neither delivered nor bounced. Last error: %s",
 			syntax.Count(messages, "message"), sentence(reason)),
 		Cure:  "Read the files on the node's host, tell the senders, and delete the files. ID.eml is a message, and ID.json says why it is there.",
 		Paste: "ls -lt " + shellWord(folder),

@@ -20,13 +20,13 @@ const (
 	viaGateway = "Docker's proxy forwards clients from that address, among them all IPv6 clients of a published port"
 	viaNode    = "Kubernetes may give that address to clients that come through a load balancer or a NodePort"
 	// distrustNode is the cure for a pod that trusts the address of its machine.
-	distrustNode = "Let applications sign in, and take that address out of the list. If no load balancer, NodePort or proxy " +
-		"leads to the pods, strangers cannot come that way, and you may silence this finding."
+	distrustNode = "Let applications authenticate, and take that address out of the list. If no load balancer, NodePort or proxy " +
+		"leads to the pods, untrusted clients cannot come that way, and you may silence this finding."
 )
 
 // GatewayRelays returns the finding for a virtual server that relays for the gateway of its container.
 func GatewayRelays(object string, gateway netip.Addr) Finding {
-	const text = "The container's gateway %s may relay. %s, so strangers may be able to send to any domain."
+	const text = "The container's gateway %s may relay. %s, so untrusted clients may be able to send to any domain."
 	return Finding{Code: OpenRelay, Result: Warn, Object: object, Text: fmt.Sprintf(text, gateway, viaGateway),
 		InPod: &Variant{Text: fmt.Sprintf(text, gateway, viaNode), Cure: distrustNode},
 		Cure: fmt.Sprintf("Take %s out of the relay networks and devices, or give the container a Docker network outside them. "+
@@ -47,7 +47,7 @@ func (l Listener) judgeGateways(conf *directory.Configuration) (found []Finding)
 			trusted := fmt.Sprintf("The container's gateway %s is trusted in %s. ", g.Address, strings.Join(fields, ", "))
 			found = append(found, Finding{Code: WideNetworks, Result: Warn, Object: l.Object(),
 				Text: trusted + viaGateway + ".", InPod: &Variant{Text: trusted + viaNode + ".", Cure: distrustNode},
-				Cure: "Take that address out of the list, or publish the port only on an address that strangers cannot reach."})
+				Cure: "Take that address out of the list, or publish the port only on an address that untrusted clients cannot reach."})
 		}
 	}
 	return found

@@ -45,13 +45,13 @@ func (s RefusedSender) explain(f *Finding, connector string) {
 	case s.Policy != "":
 		f.Text += fmt.Sprintf(" The refused mail is from %s. The sender policy of %s %s.", cmp.Or(s.Original, "<>"), connector, s.Policy)
 		f.Cure = "Allow these senders at the provider, for example with Send As or a verified domain, or correct senderPolicy of SMTPConnector/" +
-			connector + ". The mail then leaves by itself."
+			connector + ". Queued mail is then sent automatically."
 	case s.Rule == "":
 		suggestSenderPolicy(f, connector, s.Original)
 	default:
 		f.Text += fmt.Sprintf(" The rule %s already rewrites the sender to %s.", s.Rule, s.Sender)
 		f.Cure = fmt.Sprintf("Allow %s as a sender at the provider, or correct the address in MailRule/%s. If the rule covers only some mail or "+
-			"some header fields, widen it. The mail then leaves by itself.", s.Sender, s.Rule)
+			"some header fields, widen it. Queued mail is then sent automatically.", s.Sender, s.Rule)
 	}
 }
 
@@ -67,7 +67,7 @@ func (s RefusedSender) explainUntrusted(f *Finding, connector string) {
 	if s.Sender == "" || connector == "" {
 		return
 	}
-	f.Cure += " The waiting mail stays untrusted. To send it, apply this rule, retry the mail, and delete the rule again:"
+	f.Cure += " The queued mail stays untrusted. To send it, apply this rule, retry the mail, and delete the rule again:"
 	*f = f.adding(fmt.Sprintf("{kind: MailRule, name: untrusted-%s, spec: {match: %q, action: rewrite, addresses: [{to: %q}], keepInReplyTo: true}}",
 		strings.Trim(strings.NewReplacer(".", "-", ":", "-").Replace(s.Client), "-"),
 		fmt.Sprintf("connector = %s and submitter = stranger and client = %s", connector, s.Client), s.Sender))

@@ -64,7 +64,7 @@ func Hidden(name, from string, ports []Port) Finding {
 	}
 	return Finding{Code: HostHidden, Result: Fail, Nodes: []string{name}, Object: server(name),
 		Text: fmt.Sprintf("The node %s runs and can dial out, but the routing group %s can connect to none of its ports. "+
-			"The host is probably behind NAT or a firewall. Mail for it waits, unless it has another route.", name, from),
+			"The host is probably behind NAT or a firewall. Mail for it is queued, unless it has another route.", name, from),
 		Cure: fmt.Sprintf("Forward the TCP ports %s on the site's router to this host, and let %s lead to the router's outside address "+
 			"for the other sites. If the host has a member of etcd, also forward 2379 and 2380. "+
 			"Or join the sites by a VPN, and let %[2]s lead to the host's address in the VPN.", strings.Join(forward, ", "), hostsOf(ports))}
@@ -74,7 +74,7 @@ func Hidden(name, from string, ports []Port) Finding {
 func HiddenByName(name, from string, ports []Port) Finding {
 	return Finding{Code: HostHidden, Result: Warn, Nodes: []string{name}, Object: server(name),
 		Text: fmt.Sprintf("The node %s runs and can dial out, but the routing group %s cannot look up %s. "+
-			"Mail for the node waits, unless it has another route.", name, from, hostsOf(ports)),
+			"Mail for the node is queued, unless it has another route.", name, from, hostsOf(ports)),
 		Cure: "Put the name into DNS, or into /etc/hosts of the other hosts. Behind NAT, it must lead to the router's outside address. " +
 			"Then run doctor again, which tries the ports."}
 }

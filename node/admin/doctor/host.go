@@ -169,13 +169,16 @@ func Resources(data string, pressures []*nodev1.Pressure, full bool) (found []Fi
 		default:
 			f.Object = "queues"
 			f.Text = "The spool holds " + syntax.Count(int64(p.GetValue()), "message")
-			f.Cure = "Find out what the mail waits for, or raise backPressure of the Server."
+			f.Cure = "Find out why the mail is queued, or raise backPressure of the Server."
 			f.Paste, f.Remedy = "postroadctl queue list", remedy(ShowQueues)
 		}
 		if f.Code == DiskFull {
 			f.InImage = advise(f.Cure, "The disk is that of the container's volume.")
 		}
 		f.Text += ", so the node " + effect + "."
+		if f.Result == Fail {
+			f.Text += " Clients get a temporary error and have to retry."
+		}
 		found = append(found, f)
 	}
 	return found

@@ -63,13 +63,13 @@ func TestTitleNamesTheHostThatHasTheFault(t *testing.T) {
 		return g
 	}
 	for want, g := range map[string]Group{
-		"c: the host does not answer":                                    of(NetworkPartition, "", "c", NodeSilent, EtcdMemberDown),
-		"b, c: the host does not answer, and etcd has lost its majority": of(NetworkPartition, "", "b c", NodeSilent, EtcdDown),
-		"c: a port of the node cannot be reached":                        of(PortClosed, "Server/c", "a b"),
-		"a, b, c and 2 more: the disk is short of space (/var)":          of(DiskFull, "/var", "a b c d e"),
-		"a member of etcd does not work (etcd c)":                        of(EtcdMemberDown, "etcd c", ""),
-		"etcd has lost its majority":                                     of(EtcdDown, Etcd, ""),
-		"a: the check from-a-newer-node needs attention":                 of("from-a-newer-node", "", "a"),
+		"c: the host does not answer":                                  of(NetworkPartition, "", "c", NodeSilent, EtcdMemberDown),
+		"b, c: the host does not answer, and etcd has lost its quorum": of(NetworkPartition, "", "b c", NodeSilent, EtcdDown),
+		"c: a port of the node cannot be reached":                      of(PortClosed, "Server/c", "a b"),
+		"a, b, c and 2 more: the disk is short of space (/var)":        of(DiskFull, "/var", "a b c d e"),
+		"a member of etcd does not work (etcd c)":                      of(EtcdMemberDown, "etcd c", ""),
+		"etcd has lost its quorum":                                     of(EtcdDown, Etcd, ""),
+		"a: the check from-a-newer-node needs attention":               of("from-a-newer-node", "", "a"),
 	} {
 		if got := g.Title(); got != want {
 			t.Errorf("got %q, want %q", got, want)

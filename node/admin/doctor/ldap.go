@@ -34,11 +34,11 @@ func JudgeLDAPSignIns(all []LDAPSignIn) (found []Finding) {
 			found = append(found, f)
 		case s.NoUsers:
 			found = append(found, Finding{Code: LDAPAuth, Result: Fail, Object: object,
-				Text: fmt.Sprintf("No user of %s can sign in, because no entry with a login name or an address is below its bases and matches the filter.",
+				Text: fmt.Sprintf("No user of %s can authenticate, because no entry with a login name or an address is below its bases and matches the filter.",
 					source),
 				Cure: "Correct authentication.ldap.filter of " + object + ", or the bases of the source, or let the source's account read the users."})
 		case len(s.Source.Faults) > 0:
-			f := s.Source.finding(LDAPAuth, "Users of the LDAP directory cannot sign in, and get the reply 454 (%s).")
+			f := s.Source.finding(LDAPAuth, "Users of the LDAP directory cannot authenticate, and get the reply 454 (%s).")
 			f.Object = object
 			f.DependsOn = []string{source}
 			found = append(found, f)

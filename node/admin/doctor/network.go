@@ -10,6 +10,8 @@ import (
 	"github.com/postroad/postroad/node/admin/verify"
 )
 
+const meanwhile = "Meanwhile, mail fails over if it has another route, and is queued otherwise."
+
 // network names the nodes that the network keeps from the asked one.
 func (c ClusterFacts) network() (found []Finding) {
 	var lost, stalled []string
@@ -46,14 +48,14 @@ func (c ClusterFacts) lostHosts(lost []string) Finding {
 	if len(lost) == 1 {
 		f.Text = fmt.Sprintf("The host %s does not answer. It is unknown whether it is down or only cut off: %s gets no packet back from it. "+
 			"If it is cut off, its node may still be accepting mail.", lost[0], c.Asked)
-		f.Cure = "Check that the host has power and has joined. If it runs, check the line, the VPN, the routes and the firewalls on the way to it, " +
-			"and run `postroadctl doctor` there. Mail waits or takes another route meanwhile."
+		f.Cure = "Check that the host has power and has joined. If it runs, check the WAN link, the VPN, the routes and the firewalls, " +
+			"and run `postroadctl doctor` there. " + meanwhile
 		return f
 	}
 	f.Text = fmt.Sprintf("%d hosts do not answer. It is unknown whether they are down or the network is split: %s gets no packet back from them. %s "+
 		"The nodes there may be running and accepting mail.", len(lost), c.Asked, c.sides(lost))
-	f.Cure = "Check the line, the VPN, the routes and the firewalls between the two sides, and that those hosts have power and have joined. " +
-		"Mail waits or takes another route meanwhile. To see the other side, run `postroadctl doctor` on a host there."
+	f.Cure = "Check the WAN link, the VPN, the routes and the firewalls between the two sides, and that those hosts have power and have joined. " +
+		meanwhile + " To see the other side, run `postroadctl doctor` on a host there."
 	return f
 }
 
@@ -94,6 +96,9 @@ func (c ClusterFacts) silent() (found []Finding) {
 		f := Finding{Code: NodeSilent, Result: Fail, Nodes: []string{name}, Object: server(name), Text: "The node does not answer at " + sentence(why),
 			InPod: advise("Check that the pod of this name runs, and that no NetworkPolicy keeps the pods apart.", inPodLogs)}
 		f.Maintenance = c.inMaintenance(name)
+		if s, _ := serverOf(c.Map, name); s.GetState() == "down" {
+			f.Text += " " + meanwhile
+		}
 		if c.Paths[name] == phrase.FaultRefused && slices.Contains(heard, name) {
 			f.Text += c.rejectedHint()
 		}
@@ -132,7 +137,7 @@ func silenceCure(fault phrase.Fault) (cure, paste string) {
 	case phrase.FaultFiltered:
 		return "The host answers on its SMTP port. Open its admin port in the firewalls between the hosts, or correct adminAddress of its Server.", ""
 	case phrase.FaultSilent, phrase.FaultStalls:
-		return "The node may be running. Check the network on the way to its host, and the address that its Server and DNS have for it.", ""
+		return "The node may be running. Check the network connection to its host, and the address that its Server and DNS have for it.", ""
 	}
 	return "Nothing shows that the node is stopped, so it probably hangs or is overloaded. These commands on its host show its state and its log:",
 		"systemctl status postroad\njournalctl -u postroad -n 50"

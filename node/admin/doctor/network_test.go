@@ -76,7 +76,7 @@ func TestTheSecondLostMemberBringsNewsOfTheMajority(t *testing.T) {
 				news = append(news, g.Title())
 			}
 		}
-		if !strings.Contains(strings.Join(news, "; "), "etcd has lost its majority") {
+		if !strings.Contains(strings.Join(news, "; "), "etcd has lost its quorum") {
 			t.Errorf("fault %d: the new titles are %q", path, news)
 		}
 	}

@@ -35,7 +35,7 @@ func Status(s *nodev1.StatusResponse, virtualServers []string) (found []Finding)
 	fail(s.GetLedgerImbalance(), Finding{Code: LedgerUnbalanced, Object: server(name), Text: "The ledger does not balance: ",
 		Cure: "Compare the counts, then stop the node and run `postroad spool check` on its host.", Paste: "postroadctl node ledger -o wide"})
 	refusal := Finding{Code: NodeRefusesMail, Object: server(name), Text: "The node refuses mail: ",
-		Cure: "The node's log has the details. It takes mail again by itself when the cause is gone."}
+		Cure: "The node's log has the details. It accepts mail again when the cause is gone."}
 	switch why := s.GetRefusal(); why {
 	case phrase.VirtualServerStopped, phrase.VirtualServerPaused, phrase.VirtualServerFailed:
 		refusal.DependsOn = virtualServers
@@ -91,7 +91,7 @@ func EtcdAway(node string, result Result, endpoints []string, reason string) Fin
 func Objects(objects []*nodev1.ObjectStatus) (found []Finding) {
 	for _, o := range objects {
 		f := Finding{Code: ObjectDegraded, Result: Warn, Object: o.GetKind() + "/" + o.GetName(),
-			Cure: "Remove that cause. The node then recovers by itself.", Paste: "postroadctl get " + o.GetKind() + " " + shellWord(o.GetName()) + " -o yaml"}
+			Cure: "Fix that error. The node then recovers by itself.", Paste: "postroadctl get " + o.GetKind() + " " + shellWord(o.GetName()) + " -o yaml"}
 		switch o.GetState() {
 		case "degraded":
 			f.Text = "A part of it does not work: " + sentence(o.GetReason())

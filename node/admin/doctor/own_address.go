@@ -50,15 +50,15 @@ func (l Listener) judgeOwnClients(conf *directory.Configuration) (found []Findin
 	switch {
 	case len(rights) > 0 && !conf.DistrustsOwnAddress():
 		found = append(found, Finding{Code: OpenRelay, Result: Warn, Object: l.Object(),
-			Text: fmt.Sprintf("%s, which %s. %s, so strangers may be able to send to any domain.", came, strings.Join(rights, " and "), viaOwnAddress),
+			Text: fmt.Sprintf("%s, which %s. %s, so untrusted clients may be able to send to any domain.", came, strings.Join(rights, " and "), viaOwnAddress),
 			Cure: keepAddresses + " Then let Postroad distrust its own address." + byItself, Paste: "postroadctl patch Organization distrustOwnAddress=true"})
 	case own.Refused && !own.MayRelay:
 		found = append(found, Finding{Code: ForwardedClients, Result: Warn, Object: l.Object(),
-			Text: fmt.Sprintf("%s, and were not allowed to relay. %s, so the node cannot tell your devices from strangers.", came, viaOwnAddress),
+			Text: fmt.Sprintf("%s, and were not allowed to relay. %s, so the node cannot tell your devices from untrusted clients.", came, viaOwnAddress),
 			Cure: keepAddresses + byItself})
 	case mayNameClients:
 		found = append(found, Finding{Code: ForwardedClients, Result: Warn, Object: l.Object(),
-			Text: fmt.Sprintf("%s, and were not allowed to use PROXY or XCLIENT. %s, so the node cannot tell your proxy from strangers.", came, viaOwnAddress),
+			Text: fmt.Sprintf("%s, and were not allowed to use PROXY or XCLIENT. %s, so the node cannot tell your proxy from untrusted clients.", came, viaOwnAddress),
 			Cure: keepAddresses + byItself})
 	}
 	judgedAbove := func(field string) bool { return strings.HasPrefix(field, "protocol.") }

@@ -36,11 +36,11 @@ func (h Hold) bounces(node string) string {
 	const advice = "Message tracking lists bounced mail, which can be sent again if failed mail is kept."
 	switch {
 	case h.Bounced == nil:
-		return "It is unknown how many messages bounced before the hold began. " + advice
+		return "It is unknown how many messages bounced before Postroad began to defer the mail. " + advice
 	case *h.Bounced == 0:
-		return "No message bounced before the hold began."
+		return "No message bounced before Postroad began to defer the mail."
 	}
-	return fmt.Sprintf("%s bounced on %s before the hold began. %s", syntax.Count(*h.Bounced, "message"), node, advice)
+	return fmt.Sprintf("%s bounced on %s before Postroad began to defer the mail. %s", syntax.Count(*h.Bounced, "message"), node, advice)
 }
 
 // ownCure names the connector in the commands of the fix. The smart host of a virtual server cannot be drained.
@@ -66,7 +66,7 @@ func Holds(node string, holds []Hold) (found []Finding) {
 	for _, h := range holds {
 		h.Cure = h.ownCure()
 		f := Finding{Code: ProviderHold, Result: Warn, Object: server(node), Text: instruction(h.Text),
-			Cure: instruction(h.Cure) + " The mail then leaves by itself.", Paste: "postroadctl queue list", Remedy: remedy(ShowQueues)}
+			Cure: instruction(h.Cure) + " Queued mail is then sent automatically.", Paste: "postroadctl queue list", Remedy: remedy(ShowQueues)}
 		if h.Connector != "" {
 			f.Object = "SMTPConnector/" + h.Connector
 			f.Paste = "postroadctl queue retry --connector " + shellWord(h.Connector)
@@ -77,20 +77,20 @@ func Holds(node string, holds []Hold) (found []Finding) {
 			f.Paste, f.Remedy = "postroadctl queue list", remedy(ShowQueues)
 		case h.FailedOverTo != "":
 			f.Result = Fail
-			f.Text = fmt.Sprintf("%s%s instead of %s. The smart host refuses mail, because %s. %s The last error was: %s",
+			f.Text = fmt.Sprintf("%s%s instead of %s. The smart host refuses mail, because %s. %s Last error: %s",
 				string(phrase.UsesBackup), h.FailedOverTo, cmp.Or(h.Connector, "the smart host"), h.Text, h.bounces(node), sentence(h.Reply))
-			f.Cure = instruction(h.Cure) + " Mail then returns to this connector by itself."
+			f.Cure = instruction(h.Cure) + " Mail then returns to this connector automatically."
 		case h.HandedTo != "" && h.Messages == 0:
-			f.Text = fmt.Sprintf("The smart host refuses mail from %s, because %s. The mail was handed to %s. %s The last error was: %s",
+			f.Text = fmt.Sprintf("The smart host refuses mail from %s, because %s. The mail was handed to %s. %s Last error: %s",
 				node, h.Text, h.HandedTo, h.bounces(node), sentence(h.Reply))
 			f.Cure = instruction(h.Cure)
 			f.Paste, f.Remedy = "postroadctl queue list", remedy(ShowQueues)
 		case h.All:
 			f.Result = Fail
-			f.Text = fmt.Sprintf("All mail is held, because %s. %s The last error was: %s", h.Text, h.bounces(node), sentence(h.Reply))
+			f.Text = fmt.Sprintf("All mail for the smart host is deferred, because %s. %s Last error: %s", h.Text, h.bounces(node), sentence(h.Reply))
 		default:
 			f.Result = Fail
-			f.Text = fmt.Sprintf("%s held, because %s. %s The last error was: %s",
+			f.Text = fmt.Sprintf("%s deferred, because %s. %s Last error: %s",
 				syntax.CountOf(int64(h.Messages), "message is", "messages are"), h.Text, h.bounces(node), sentence(h.Reply))
 		}
 		if h.Reply != "" && (h.Bounced == nil || *h.Bounced > 0) {

@@ -10,9 +10,9 @@ import (
 
 func TestAHoldSaysHowManyMessagesBounced(t *testing.T) {
 	for want, bounced := range map[string]*int{
-		"2 messages bounced on a before the hold began. Message tracking":                 new(2),
-		"No message bounced before the hold began. The last error":                        new(0),
-		"It is unknown how many messages bounced before the hold began. Message tracking": nil,
+		"2 messages bounced on a before Postroad began to defer the mail. Message tracking":                 new(2),
+		"No message bounced before Postroad began to defer the mail. Last error":                            new(0),
+		"It is unknown how many messages bounced before Postroad began to defer the mail. Message tracking": nil,
 	} {
 		for _, h := range []Hold{{All: true}, {Messages: 3}, {HandedTo: "b"}, {Messages: 1, Sender: &RefusedSender{Rule: "r"}}} {
 			h.Reply = "550 no"
@@ -31,7 +31,7 @@ func TestAFailoverIsOneFailureThatNamesTheBackup(t *testing.T) {
 		found := append(Holds("a", []Hold{{Connector: "out", All: true, Reply: "535 no", HandedTo: "b", FailedOverTo: "ses"}}), other)
 		groups := Groups(Fold(Complete([]string{ProviderHold, other.Code}, found, "a")))
 		title := groups[0].Title()
-		if len(groups) != 1 || found[0].Result != Fail || strings.Contains(title+found[0].Text, "is held") ||
+		if len(groups) != 1 || found[0].Result != Fail || strings.Contains(title+found[0].Text, "is deferred") ||
 			!strings.HasSuffix(title, "mail is using the backup ses instead of out") {
 			t.Errorf("%s: %v", title, groups)
 		}

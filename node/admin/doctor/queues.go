@@ -95,12 +95,12 @@ func stall(q Queue, f Finding, names dependencies) (Finding, bool) {
 		reason = cmp.Or(q.GetLastError(), reason) // without the time of the next attempt
 	}
 	f.Code = MailStalled
-	f.Cure = cmp.Or(instruction(q.GetAdvice()), "Remove that cause. The mail is then sent at its next attempt, or at once if you retry it.")
+	f.Cure = cmp.Or(instruction(q.GetAdvice()), "Fix that error. The mail is then sent at its next attempt, or at once if you retry it.")
 	f.Paste = "postroadctl queue retry " + shellWord(q.GetId()) + " --node " + shellWord(q.GetNode())
 	f.Remedy = remedyFor(Retry, "node = %q and queue = %q", q.GetNode(), q.GetId())
 	if q.Unrouted {
 		reason = "the queue needs " + reason
-		f.Cure = "Restore a route. The mail then leaves by itself."
+		f.Cure = "Restore a route. Queued mail is then sent automatically."
 		f.Paste, f.Remedy = "postroadctl topology show", remedy(ShowMap)
 	}
 	switch inside := failing && !q.Outside; {
@@ -115,8 +115,12 @@ func stall(q Queue, f Finding, names dependencies) (Finding, bool) {
 	case age < warnOutside && (!inside || age < warnInside):
 		return f, false
 	}
-	f.Text = fmt.Sprintf("%s, the oldest for %s: %s", syntax.CountOf(q.GetMessages(), "message waits", "messages wait"),
-		syntax.RoundAge(q.GetOldestAgeMs()), sentence(reason))
+	label := "Reason"
+	if reason == q.GetLastError() {
+		label = "Last error"
+	}
+	f.Text = fmt.Sprintf("%s, the oldest for %s. %s: %s", syntax.CountOf(q.GetMessages(), "message is queued", "messages are queued"),
+		syntax.RoundAge(q.GetOldestAgeMs()), label, sentence(reason))
 	return q.withDependencies(f, reason, names), true
 }
 
@@ -127,8 +131,8 @@ func heldUp(q Queue, f Finding, names dependencies) (Finding, bool) {
 	}
 	f.Code = MailStalled
 	f.Text = fmt.Sprintf("%s for %s, which is slow or does not answer. The queue waits for %s",
-		syntax.CountOf(q.GetMessages(), "message waits", "messages wait"), q.GetNextHop(), sentence(q.HeldUpBy))
-	f.Cure = "Look at the load of that host and of the line to it. If both have room, raise outbound.maxConnectionsPerLink."
+		syntax.CountOf(q.GetMessages(), "message is queued", "messages are queued"), q.GetNextHop(), sentence(q.HeldUpBy))
+	f.Cure = "Check the load of that host and of the network. If both have spare capacity, raise outbound.maxConnectionsPerLink."
 	f.Remedy = remedyFor(ShowMessages, "node = %q and queue = %q", q.GetNode(), q.GetId())
 	return q.withDependencies(f, "", names), true
 }

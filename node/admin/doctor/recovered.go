@@ -9,9 +9,9 @@ import (
 // SmartHostRecovered is the code of the finding that a smart host works again.
 const SmartHostRecovered = "smart-host-recovered"
 
-var smartHostRecoveredCheck = Check{Code: SmartHostRecovered, Area: World, Limit: answerLimit, Passed: "No mail waits for a smart host that works again.",
-	Impact: Hurts, Title: "mail still waits for a smart host that works again",
-	Explanation: "The node's last attempt at a smart host failed, but the check has just connected and signed in, for example with a corrected secret. " +
+var smartHostRecoveredCheck = Check{Code: SmartHostRecovered, Area: World, Limit: answerLimit, Passed: "No mail is queued for a smart host that works again.",
+	Impact: Hurts, Title: "mail is still queued for a smart host that works again",
+	Explanation: "The node's last attempt at a smart host failed, but the check has just connected and authenticated, for example with a corrected secret. " +
 		"The link and the queues keep their last error until the next attempt, so their findings become warnings behind this one."}
 
 // Recovered is the finding for an object whose smart host failed at the last attempt and works now.
@@ -25,15 +25,15 @@ func outdated() map[string]string {
 	return map[string]string{
 		LinkDown:     "The link is down until its next probe.",
 		NoWayOut:     "The route to the Internet returns with the link.",
-		ProviderHold: "Mail is held until the next attempt.",
-		MailStalled:  "Mail waits for the next attempt.",
+		ProviderHold: "Mail is deferred until the next attempt.",
+		MailStalled:  "Mail is queued until the next attempt.",
 	}
 }
 
 // supersede rewords the findings that a smart host has disproved a moment ago. It leaves them alone
 // while that smart host still fails on another node.
 func supersede(all []*doctorv1.Finding) {
-	const cure = "Retry the mail, or wait for the next attempt. Only a sent message shows that the smart host takes mail."
+	const cure = "Retry the mail, or wait for the next attempt. Only a sent message shows that the smart host accepts mail."
 	for _, r := range all {
 		stillFails := func(f *doctorv1.Finding) bool {
 			return f.GetResult() == Fail && f.GetObject() == r.GetObject() &&

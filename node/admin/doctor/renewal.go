@@ -60,7 +60,7 @@ func (c ClusterFacts) issuer(now time.Time) (found []Finding) {
 	case known.GetIssuer() == "" && known.GetSignedBy() == "":
 		f.Text = "The organisation has no issuer, so somebody must renew the certificates of all nodes and etcd members by hand, or mail stops."
 	case known.GetIssuer() == "":
-		f.Text = "The host authority was withdrawn and has no successor, so no certificate is renewed."
+		f.Text = "The host authority was revoked and has no successor, so no certificate is renewed."
 	case !slices.Contains(servers, known.GetIssuer()):
 		f.Text = fmt.Sprintf("The issuer %s is no longer a Server, so no certificate is renewed.", known.GetIssuer())
 	case ends.Sub(now) < verify.WarnOfAuthority:

@@ -16,7 +16,7 @@ func TestIssuerFindings(t *testing.T) {
 	for want, r := range map[string]*directoryv1.Renewal{
 		"": {Issuer: "a", IssuerExpiresUnixMs: far},
 		"no-issuer: The organisation has no issuer":       {},
-		"no-issuer: The host authority was withdrawn":     {SignedBy: "key"},
+		"no-issuer: The host authority was revoked":       {SignedBy: "key"},
 		"no-issuer: The issuer b is no longer a Server":   {Issuer: "b", IssuerExpiresUnixMs: far},
 		"cert-expiring: The host authority expires on":    {Issuer: "a", IssuerExpiresUnixMs: near},
 		"issuer-broken: No certificate is renewed":        {Issuer: "a", IssuerExpiresUnixMs: far, IssuerFault: "no key"},

@@ -13,7 +13,7 @@ var rewritingCheck = Check{Code: Rewriting, Area: World, Limit: localLimit, Pass
 	Impact: Hurts, OfWarning: Advice, Title: "a rewrite rule does not work as intended",
 	Explanation: "The check fails if this node cannot read a [rewrite rule](../rules.md). It warns if a rule sends bounces to an address of " +
 		"yours that no recipient has, or if a rule is meant for clients whose sender it may not rewrite. It also warns if mail is rewritten to " +
-		"the mailbox with which a connector signs in, while Postroad's own bounces still leave over that connector with the null sender."}
+		"the mailbox with which a connector authenticates, while Postroad's own bounces are still sent over that connector with the null sender."}
 
 // RewriteRule is what a node has found out about one rewrite rule.
 type RewriteRule struct {
@@ -58,10 +58,10 @@ func JudgeRewriting(rules []RewriteRule) (found []Finding) {
 		}
 		if r.Untrusted != "" {
 			warn("The rule is meant for the clients in "+r.Untrusted+", but they may not relay, so their sender addresses are not rewritten.",
-				"Add the network to relay.networks of their VirtualServer, or let the clients sign in.", "")
+				"Add the network to relay.networks of their VirtualServer, or let the clients authenticate.", "")
 		}
 		if r.Connector != "" {
-			warn(fmt.Sprintf("Mail leaves as %s, but Postroad's bounces leave over connector %s with the null sender, which the provider may refuse.",
+			warn(fmt.Sprintf("Mail is sent as %s, but Postroad's bounces are sent over connector %s with the null sender, which the provider may refuse.",
 				r.Mailbox, r.Connector),
 				"Apply this rule, which also rewrites bounces and delay notices.",
 				fmt.Sprintf("{kind: MailRule, name: reports-%s, spec: {match: connector = %[1]s and submitter = system, "+

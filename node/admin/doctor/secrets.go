@@ -40,7 +40,7 @@ func Secrets(at Place, secrets []Secret, now time.Time) (found []Finding) {
 		case s.LastDay.Sub(now) > warnOfApplication:
 			continue
 		}
-		f.Text = fmt.Sprintf("The secret with which %s signs in %s on %s, as %s says.", s.User, verb, s.LastDay.Format(time.DateOnly), field)
+		f.Text = fmt.Sprintf("The secret with which %s authenticates %s on %s, as %s says.", s.User, verb, s.LastDay.Format(time.DateOnly), field)
 		found = append(found, f)
 	}
 	return found

@@ -37,7 +37,7 @@ var senderChecks = []Check{
 	{Code: ClientLimit, Area: World, Limit: localLimit, Cheap: true, Passed: "No client address can take all connections of a public virtual server.",
 		Impact: Advice, Title: "one client can take all connections",
 		Explanation: "The check warns if `limits.maxConnectionsPerAddress` is not below `limits.maxConnections` on a virtual server that " +
-			"strangers can reach. An organisation that is not strict has no limit for an address unless you set one."},
+			"untrusted clients can reach. An organisation that is not strict has no limit for an address unless you set one."},
 	{Code: RateLimit, Area: World, Limit: localLimit, Cheap: true, Passed: "No client or account has exceeded a rate limit.",
 		Impact: Hurts, Title: "a client or account has exceeded a rate limit",
 		Explanation: "The check names the clients and accounts whose mail has exceeded an entry of `rateLimits` in the last 15 minutes, also in a dry run. " +
@@ -150,7 +150,7 @@ func JudgeDKIMKeys(conf *directory.Configuration, self directory.Server, now tim
 	inPerimeter := self.Spec.GetPerimeter() || self.Spec.GetHashedRecipients()
 	switch gets := conf.GetsDKIMKeys(self.Name); {
 	case gets && lacks:
-		holder(true, "The server sends mail to outside hosts but lacks private DKIM keys, so that mail waits.",
+		holder(true, "The server sends mail to outside hosts but lacks private DKIM keys, so that mail is queued.",
 			"Run the same version on this node and on all members of etcd, and restart the node.")
 	case !gets && has:
 		holder(false, "The server does not sign, but etcd gives it the private DKIM keys.",

@@ -26,7 +26,7 @@ var singlePointChecks = []Check{
 	{Code: SingleExit, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "No server depends on one other host for its Internet mail.",
 		Impact: Advice, Title: "all Internet mail depends on one host",
 		Explanation: "One host is the only bridgehead of all connectors for the address space `*` that other servers can use. While it is down, their " +
-			"mail to the Internet waits. The check reads the configuration, whatever is up or drained now. It does not count your MX records, " +
+			"mail to the Internet is queued. The check reads the configuration, whatever is up or drained now. It does not count your MX records, " +
 			"and is skipped for a single host and in a demo."},
 	{Code: SingleHub, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "No single host joins the routing groups.",
 		Impact: Advice, Title: "one host joins the routing groups",
@@ -87,14 +87,14 @@ func (c ClusterFacts) singlePoints() (found []Finding) {
 		f := Finding{Result: Warn, Nodes: []string{host}, Object: server(host)}
 		if groups, exit := l.onlyExit(host, whole); len(groups) > 0 {
 			f.Code = SingleExit
-			f.Text = fmt.Sprintf("This host alone sends the Internet mail of %s. While it is down, that mail waits.", strings.Join(groups, ", "))
+			f.Text = fmt.Sprintf("This host alone sends the Internet mail of %s. While it is down, that mail is queued.", strings.Join(groups, ", "))
 			f.Cure, f.Paste = l.secondBridgehead(host, []string{exit})
 			f.Cure = "The second host needs a PTR record and a place in your SPF record, or access to the smart host. " + f.Cure
 			found = append(found, f)
 		}
 		if cuts := l.cuts(host, whole); len(cuts) > 0 {
 			f.Code = SingleHub
-			f.Text = fmt.Sprintf("This host alone joins routing groups. While it is down, mail waits %s.", describeCuts(cuts))
+			f.Text = fmt.Sprintf("This host alone joins routing groups. While it is down, mail is queued %s.", describeCuts(cuts))
 			f.Cure, f.Paste = l.wayRound(host, whole)
 			found = append(found, f)
 		}
@@ -146,7 +146,7 @@ func (l layout) wayRound(host string, whole map[way]bool) (cure, paste string) {
 			for _, w := range links {
 				lines = append(lines, fmt.Sprintf("postroadctl group connect %s %s --cost %d", shellWord(w.from), shellWord(w.to), spareCost))
 			}
-			return "Add spare connectors that lead round this host. The servers at their ends must reach each other's ports:", strings.Join(lines, "\n")
+			return "Add backup connectors that bypass this host. The servers at their ends must reach each other's ports:", strings.Join(lines, "\n")
 		}
 	}
 	var connectors []string

@@ -41,7 +41,7 @@ func (s StopFacts) Judge() []*doctorv1.Finding {
 	found := slices.Concat(s.etcd(), s.routes(), s.copies(), s.mail(), s.events())
 	if s.Mailboxes > 0 {
 		found = append(found, Finding{Code: StopMailboxes, Result: Warn, Object: server(s.Node),
-			Text: fmt.Sprintf("The node is the home server of %s. Mail for this server waits on other nodes until it runs again.",
+			Text: fmt.Sprintf("The node is the home server of %s. Mail for this server is queued on other nodes until it runs again.",
 				syntax.CountOf(s.Mailboxes, "mailbox", "mailboxes")),
 			Cure: "Start the node again before that mail expires."})
 	}
@@ -52,7 +52,7 @@ func (s StopFacts) etcd() []Finding {
 	// Without the list of members, their addresses stand in for them, and nothing says which of them work.
 	if !slices.ContainsFunc(s.Members, func(m *directoryv1.Member) bool { return m.GetName() != "" || m.GetId() != "" }) {
 		return []Finding{{Code: StopEtcd, Result: Fail, Object: Etcd, Undecided: true,
-			Text: "The asked node reaches no member of etcd, so it is not known whether etcd needs this host for its majority.",
+			Text: "The asked node reaches no member of etcd, so it is not known whether etcd needs this host for its quorum.",
 			Cure: "Ask another node, or repair etcd first. Stopping only the service postroad does not affect etcd."}}
 	}
 	mayVote := func(m *directoryv1.Member) bool {
@@ -69,14 +69,14 @@ func (s StopFacts) etcd() []Finding {
 		return s.quorumOf(remaining, voters)
 	}
 	return []Finding{{Code: StopEtcd, Result: Fail, Object: memberObject(s.Beside[0]),
-		Text: fmt.Sprintf("Without this host, etcd has %d of %s and cannot take changes.", len(remaining), syntax.Count(voters, "vote")),
+		Text: fmt.Sprintf("Without this host, etcd has %d of %s and cannot accept changes.", len(remaining), syntax.Count(voters, "vote")),
 		Cure: "Bring back or add other members first, or stop only the service postroad and leave postroad-etcd running."}}
 }
 
 func (s StopFacts) routes() (found []Finding) {
 	fail := func(object, text string) {
 		found = append(found, Finding{Code: StopRoutes, Result: Fail, Object: object, Text: text,
-			Cure: "Start or add another bridgehead or connector first, or accept that this mail waits.", Paste: "postroadctl topology show"})
+			Cure: "Start or add another bridgehead or connector first, or accept that this mail is queued.", Paste: "postroadctl topology show"})
 	}
 	if !slices.ContainsFunc(s.Nodes, func(n *nodev1.StatusResponse) bool { return n.GetName() != s.Node }) {
 		return []Finding{{Code: StopRoutes, Result: Fail, Object: server(s.Node), Text: "No other node answers, so nobody would accept mail.",
@@ -171,7 +171,7 @@ func (s StopFacts) copies() (found []Finding) {
 func (s StopFacts) mail() []Finding {
 	n := verify.Named(s.Nodes, s.Node)
 	if n == nil {
-		return []Finding{{Code: StopMail, Result: Warn, Object: server(s.Node), Text: "The node does not answer, so its waiting mail is not known.",
+		return []Finding{{Code: StopMail, Result: Warn, Object: server(s.Node), Text: "The node does not answer, so its queued mail is not known.",
 			Cure: "It may have stopped already. If it runs, ask again on its host."}}
 	}
 	single := n.GetQueued() - n.GetSecondCopy().GetCopied()
@@ -179,11 +179,11 @@ func (s StopFacts) mail() []Finding {
 		return nil
 	}
 	f := Finding{Code: StopMail, Result: Fail, Object: server(s.Node),
-		Text: syntax.CountOf(single, "message waits", "messages wait") + " on the node without a second copy, and would not move until it runs again.",
+		Text: syntax.CountOf(single, "message is queued", "messages are queued") + " on the node without a second copy, and would not move until it runs again.",
 		Cure: "Drain the node first.", Paste: "postroadctl node drain " + shellWord(s.Node) + " --wait"}
 	if self, _ := serverOf(s.Map, s.Node); isDrained(self.GetDrain()) {
 		f.Result = Warn
-		f.Cure = "The mail is safe on the disk. To see what it waits for, list the queues."
+		f.Cure = "The mail is safe on the disk. To see why it is queued, list the queues."
 		f.Paste = "postroadctl queue list --node " + shellWord(s.Node)
 	}
 	return []Finding{f}

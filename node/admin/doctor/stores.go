@@ -111,7 +111,7 @@ func JudgeAuthSockets(all []AuthSocket) (found []Finding) {
 	for _, s := range all {
 		if s.Fault != "" {
 			found = append(found, Finding{Code: DovecotAuth, Result: Fail,
-				Text:    fmt.Sprintf("Dovecot's users cannot sign in, because the socket %s does not work (%s).", s.Path, s.Fault),
+				Text:    fmt.Sprintf("Dovecot's users cannot authenticate, because the socket %s does not work (%s).", s.Path, s.Fault),
 				Cure:    "Start Dovecot. If it runs, check that its service auth has a unix_listener at this path which the node's user may open.",
 				Paste:   "systemctl restart dovecot",
 				InImage: advise("Start Dovecot. If it runs, check that its socket is mounted into the container at this path, and that user 6910 may open it."),
@@ -202,7 +202,7 @@ func (s SourceAnswer) judgeImport() []Finding {
 		f.Text = "The import is held, so new people get no mail: " + s.Import.GetHold().GetReason() + "."
 		f.Cure = "Repair the LDAP directory. If the removals are intended, run `postroadctl source confirm " + shellWord(s.Name) + "`."
 	case phrase.ChangesWait.Begins(s.Import.GetError()):
-		f.Text = "New people get no mail, because etcd does not take this node's import: " + s.Import.GetError() + "."
+		f.Text = "New people get no mail, because etcd does not accept this node's import: " + s.Import.GetError() + "."
 		f.Cure = "Run this command with an administrator's context."
 		f.Paste = "postroadctl source sync " + shellWord(s.Name)
 	default:

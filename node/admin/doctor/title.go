@@ -31,11 +31,8 @@ func (g Group) Title() string {
 	for _, effect := range g.graveEffects() {
 		title += ", and " + effect.Title
 	}
-	for _, each := range g.Findings() {
-		if backup := Failover(each); backup != "" {
-			title += ", and " + backup
-			break
-		}
+	if backup := Rerouted(g.Decisive()); backup != "" {
+		title += ", and " + backup
 	}
 	switch {
 	case len(hosts) > mostHostsInTitle:

@@ -36,18 +36,18 @@ func JudgeWindowsSignIns(all []WindowsSignIn) (found []Finding) {
 		forWindows := slices.ContainsFunc(s.Names, func(name string) bool { return strings.HasPrefix(strings.ToUpper(name), "SMTPSVC/") })
 		switch {
 		case s.KeytabFault != nil:
-			add(Finding{Result: Fail, Text: "Clients cannot sign in with Kerberos, and get the reply 454 (" + s.KeytabFault.Error() + ").",
+			add(Finding{Result: Fail, Text: "Clients cannot authenticate with Kerberos, and get the reply 454 (" + s.KeytabFault.Error() + ").",
 				Cure: "Export the AES keys of the service's account to " + s.KeytabFile + ", and let the node's user read the file."})
 		case s.KeytabFile != "" && !forWindows:
 			add(Finding{Result: Warn, Text: "Windows programs ask for the service SMTPSVC/HOST, but the keytab has only " + strings.Join(s.Names, ", ") + ".",
 				Cure: "Register SMTPSVC/HOST for the service's account with setspn or samba-tool, and export the keytab under that name."})
 		}
 		if s.Public {
-			add(Finding{Result: Warn, Text: "Every user of the host can read " + s.KeytabFile + ", and can sign in as anybody with its keys.",
+			add(Finding{Result: Warn, Text: "Every user of the host can read " + s.KeytabFile + ", and can authenticate as any user with its keys.",
 				Cure: "Give the file the group postroad and the mode 0640."})
 		}
 		if s.NTLMFault != nil {
-			add(Finding{Result: Fail, Text: "Clients cannot sign in with NTLM, and get the reply 454 (" + s.NTLMFault.Error() + ").",
+			add(Finding{Result: Fail, Text: "Clients cannot authenticate with NTLM, and get the reply 454 (" + s.NTLMFault.Error() + ").",
 				Cure:    "Join the host to the domain, start winbind, and add the group winbindd_priv to SupplementaryGroups of the node's systemd unit.",
 				InImage: advise("The image has no winbind, so it cannot check NTLM. Let the clients use Kerberos, or run the package on a host of the domain.")})
 		}

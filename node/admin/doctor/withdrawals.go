@@ -25,12 +25,12 @@ type Withdrawals struct {
 func (w Withdrawals) Judge() (found []Finding) {
 	if w.Unsaved != "" {
 		found = append(found, Finding{Code: TrustRecord, Result: Fail, Object: "Server/" + w.Server,
-			Text: "The node cannot store the list of withdrawn certificates: " + sentence(w.Unsaved),
+			Text: "The node cannot store the list of revoked certificates: " + sentence(w.Unsaved),
 			Cure: "Let the node's user write to the folder trust in the data folder. The node tries again by itself."})
 	}
 	if w.Unshared != "" {
 		found = append(found, Finding{Code: TrustRecord, Result: Fail, Object: Etcd,
-			Text: "etcd lacks authorities or withdrawals that the node knows, and the node cannot write them: " + sentence(w.Unshared),
+			Text: "etcd lacks authorities or revocations that the node knows, and the node cannot write them: " + sentence(w.Unshared),
 			Cure: "Connect to that node with an administrator's context, and write them.", Paste: "postroadctl ca repair"})
 	}
 	if w.OldRoot || w.OldHostAuthority {
@@ -48,13 +48,13 @@ func (c Certificate) withdrawn() Finding {
 	rescue := func(manual, folder string) Variant {
 		return Variant{
 			Cure: instruction(verify.CertificateAdvice(phrase.FaultOwnWithdrawn)) + " Unless the node returns with a new certificate, export its " +
-				"waiting mail, and give the files to `postroad spool import` on another node. Leave out mail that other nodes have taken over " +
+				"queued mail, and give the files to `postroad spool import` on another node. Leave out mail that other nodes have taken over " +
 				"from second copies, as " + manual + "backup.md describes.",
 			Paste: "postroad spool export --data " + shellWord(c.Data) + " --to " + folder}
 	}
 	onHost, inImage := rescue(manualOnHost, "/var/tmp/rescued"), rescue(manualInImage, "/var/lib/postroad/rescued")
 	return Finding{Code: CertWithdrawn, Result: Fail, Object: c.Object,
-		Text: "The node's certificate is withdrawn, so the node accepts and sends no mail, and keeps its spool: " + sentence(phrase.WithoutCure(c.Err)),
+		Text: "The node's certificate is revoked, so the node accepts and sends no mail, and keeps its spool: " + sentence(phrase.WithoutCure(c.Err)),
 		Cure: onHost.Cure, Paste: onHost.Paste, InImage: &inImage,
-		InPod: advise("Delete the pod. Its successor gets new keys, and keeps the waiting mail.")}
+		InPod: advise("Delete the pod. Its successor gets new keys, and keeps the queued mail.")}
 }

@@ -116,7 +116,7 @@ func Shortened(found []Finding) (kept []Finding) {
 	for k, i := range summary {
 		kept[i].Text = fmt.Sprintf("The check has the same result for %s.", firstFew(objects[k]))
 		if kept[i].Result >= Warn {
-			kept[i].Cure = "Cure the other findings of this check, and run it again to see these."
+			kept[i].Cure = "Fix the other findings of this check, and run it again to see these."
 		}
 	}
 	return kept

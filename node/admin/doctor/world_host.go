@@ -46,9 +46,9 @@ func JudgeNameServers(all []NameServers) (found []Finding) {
 			f.DependsOn = []string{s.Object} // Where mail needs the same servers, that finding comes first.
 		case s.Vital:
 			f.Result = Fail
-			f.Text = fmt.Sprintf("No name server works, so mail that needs DNS has to wait: %s.", faults)
+			f.Text = fmt.Sprintf("No name server works, so mail that needs DNS stays queued: %s.", faults)
 		default:
-			f.Text = fmt.Sprintf("No name server works, so mail for domains that have no connector would wait: %s.", faults)
+			f.Text = fmt.Sprintf("No name server works, so mail for domains that have no connector would stay queued: %s.", faults)
 			f.Cure += " If this node sends no such mail, set connectorsOnly on its virtual server."
 		}
 		if f.Text != "" {

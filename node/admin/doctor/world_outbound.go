@@ -49,15 +49,15 @@ func JudgeOutboundPort(node string, exits []string, connected time.Time, failed 
 	case now.Sub(connected) < successCounts:
 		return nil
 	case !connected.IsZero():
-		return []Finding{Undecided(OutboundPort, "The node last reached an MX host on "+date(connected)+", and the check calls no stranger.")}
+		return []Finding{Undecided(OutboundPort, "The node last reached an MX host on "+date(connected)+", and the check opens no connection itself.")}
 	case len(hosts) == 0:
-		return []Finding{Undecided(OutboundPort, "The node has not tried to reach an MX host lately, and the check calls no stranger.")}
+		return []Finding{Undecided(OutboundPort, "The node has not tried to reach an MX host lately, and the check opens no connection itself.")}
 	}
 	slices.Sort(domains)
 	text := fmt.Sprintf("The MX hosts of %s accept no connection (%s: %s), and no other MX host has accepted one since.",
 		firstFew(domains), last.Address, last.Reason)
 	return []Finding{{Code: OutboundPort, Result: failIf(len(hosts) >= deadHosts), Object: exits[0], DependsOn: exits[1:],
-		Text:  fmt.Sprintf("%s Port %d may be closed outwards.", text, last.Address.Port()),
+		Text:  fmt.Sprintf("%s Port %d may be blocked for outbound connections.", text, last.Address.Port()),
 		Cure:  "Open the port in the firewall, ask your provider to unblock it, or send through a smart host. Then retry the mail.",
 		Paste: "postroadctl queue retry --server " + shellWord(node), Remedy: remedyFor(Retry, "node = %q", node)}}
 }
@@ -153,7 +153,7 @@ func (h NextHop) finding(code, reasons string, othersWork bool) Finding {
 	f := Finding{Code: code, Result: failIf(!othersWork && !h.Spare && !h.Demo)}
 	switch code {
 	case LMTP:
-		f.Text = "The LMTP server does not answer, so its mail waits in the queue"
+		f.Text = "The LMTP server does not answer, so its mail stays queued"
 		f.Cure = "Start the server (for Dovecot: `systemctl start dovecot`). If it runs, check its address in the configuration, " +
 			"and that the node's user may open the socket."
 		f.InImage = advise("Start the LMTP server, and check its address in the configuration. A socket must be mounted into the container, " +
@@ -163,13 +163,13 @@ func (h NextHop) finding(code, reasons string, othersWork bool) Finding {
 		f.Cure = "Correct the name of the smart host, or add it to DNS or /etc/hosts."
 	case SmartHost:
 		f.Text = "The smart host does not answer or refuses the session"
-		f.Cure = "Start the smart host, open the firewall to it, or correct its name and port."
+		f.Cure = "Check the smart host's name and port, that it is running, and that no firewall or hosting provider blocks that port."
 	case SmartHostTLS:
-		f.Text = "The smart host does not meet the TLS settings"
+		f.Text = "TLS with the smart host fails"
 		f.Cure = "Use the name that is in the smart host's certificate and the port on which it offers TLS. " +
 			"If the certificate is from a private authority, " + cure.Trust(h.At) + "."
 	case SmartHostLogin:
-		f.Text = "The login as " + h.Account + " fails"
+		f.Text = "Authentication as " + h.Account + " fails"
 		f.Cure = instruction(cure.WrongPassword(h.At, h.PasswordFile))
 		if h.PasswordFile == "" {
 			f.Cure = "Try again later. If the failure lasts, check credentials.oauth and the smart host's log."
@@ -182,12 +182,12 @@ func (h NextHop) finding(code, reasons string, othersWork bool) Finding {
 	case othersWork:
 		f.Text += " Mail goes to the other smart hosts."
 	case h.Demo:
-		f.Text += " In a trial on one machine, this only keeps mail for outside domains in the queue."
+		f.Text += " In a demo on one machine, this only keeps mail for outside domains in the queue."
 	}
 	return f
 }
 
-const rememberedRefusal = " This is the answer to an earlier run. To keep the account from being locked, " +
+const rememberedRefusal = " This is the result of an earlier check. To keep the account from being locked, " +
 	"the same password or secret is tried only once in five minutes."
 
 // OfLastTry marks a finding about a smart host as one that was not checked again.

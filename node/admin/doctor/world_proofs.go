@@ -25,7 +25,7 @@ func (d Domain) judgePolicy() (found []Finding) {
 	}
 	add := func(text, cure, paste string) {
 		if p.Enforced {
-			text += " Senders that use MTA-STS hold back their mail."
+			text += " Senders that use MTA-STS defer their mail."
 		}
 		found = append(found, Finding{
 			Code: MTASTS, Result: failIf(p.Enforced), Object: d.Name, Text: text, Cure: cure, Paste: paste, DependsOn: []string{p.Object},
@@ -70,10 +70,10 @@ func JudgeTLSA(hosts []TLSAHost) (found []Finding) {
 		case h.Unknown != "":
 			f = unanswered(TLSA, h.Name, h.Unknown)
 		case h.Record == "":
-			f.Text = fmt.Sprintf("The host has TLSA records, but %s offers no STARTTLS. Senders that use DANE hold back their mail.", h.Object)
+			f.Text = fmt.Sprintf("The host has TLSA records, but %s offers no STARTTLS. Senders that use DANE defer their mail.", h.Object)
 			f.Cure = "Offer STARTTLS, or remove the TLSA records."
 		case h.Mismatch != "":
-			f.Text = fmt.Sprintf("Senders that use DANE hold back their mail for %s: %s.", h.Object, h.Mismatch)
+			f.Text = fmt.Sprintf("Senders that use DANE defer their mail for %s: %s.", h.Object, h.Mismatch)
 			f.Cure = "Publish this record."
 			f.Paste = fmt.Sprintf("_25._tcp.%s. IN TLSA %s", h.Name, h.Record)
 		default:

@@ -10,7 +10,10 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/cluster/transport"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -47,7 +50,7 @@ func (n *Node) ownExams() []Exam {
 		known(n.webhooks, doctor.WebhookUnusable, doctor.WebhookFailing, doctor.WebhookDropped),
 		known(n.holds, doctor.ProviderHold),
 		known(n.busyClients, doctor.BusyClient),
-		known(func() []doctor.Finding { return doctor.DegradedLinks(name, topology()) }, doctor.LinkDegraded),
+		known(func() []doctor.Finding { return n.degraded(topology()) }, doctor.LinkDegraded),
 		known(func() []doctor.Finding { return n.spares(topology()) }, doctor.SpareRefuses),
 		known(func() []doctor.Finding { return n.queues(topology()) }, doctor.MailStalled, doctor.MailFrozen, doctor.MailQuarantined, doctor.OutboundDisabled),
 	}
@@ -101,6 +104,15 @@ func (n *Node) mayForwardEtcd(conf *directory.Configuration) bool {
 
 func (n *Node) queues(m *topologyv1.ShowResponse) []doctor.Finding {
 	return doctor.Queues(n.Host.Name, n.Operator.WaitingQueues(), n.Operator.Freezes(), m)
+}
+
+// degraded quotes whole replies, which link state has shortened. It copies the map, because the other exams are reading it.
+func (n *Node) degraded(m *topologyv1.ShowResponse) []doctor.Finding {
+	if slices.ContainsFunc(m.GetConnectors(), (*topologyv1.Connector).GetDegraded) {
+		m = proto.CloneOf(m)
+		verify.ReasonsOf(n.Operator.LinkState()).CompleteMap(m)
+	}
+	return doctor.DegradedLinks(n.Host.Name, m)
 }
 
 func (n *Node) holds() []doctor.Finding {

@@ -97,7 +97,7 @@ func (w *world) standing() (found []doctor.Finding) {
 		if !known || last.works() {
 			continue
 		}
-		if t.exits = w.withoutMailSince(t, last.at); len(t.exits) == 0 {
+		if t.exits = w.withoutMailSince(t, last); len(t.exits) == 0 {
 			continue
 		}
 		for _, f := range doctor.JudgeNextHops([]doctor.NextHop{w.describe(t, w.afterMail(t, last))}) {
@@ -109,9 +109,12 @@ func (w *world) standing() (found []doctor.Finding) {
 	return found
 }
 
-// withoutMailSince returns the exits of a target whose smart hosts have taken no connection for mail since a time.
-func (w *world) withoutMailSince(t target, since time.Time) []route.Exit {
+// withoutMailSince returns the exits of a target whose smart hosts have taken no connection for mail since a try.
+func (w *world) withoutMailSince(t target, try smartHostTry) []route.Exit {
 	return slices.DeleteFunc(slices.Clone(t.exits), func(e route.Exit) bool {
-		return e.Hop.Kind == mail.HopSmartHost && w.Stages.WorkedSince(e.Hop, since)
+		if try.refused && w.Stages.Queues.LastNewConnection(e.Hop.Connector) >= time.Since(try.at) {
+			return false // A connection that was open before has authenticated with the old password.
+		}
+		return e.Hop.Kind == mail.HopSmartHost && w.Stages.WorkedSince(e.Hop, try.at)
 	})
 }

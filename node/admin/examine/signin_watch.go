@@ -70,5 +70,5 @@ func (w *world) isDue(t target, fingerprint string, now time.Time) bool {
 		pause = doctor.RefusalLasts
 	}
 	pause <<= min(last.earlier, mostDoublings)
-	return !last.works() && now.Sub(last.at) >= pause && len(w.withoutMailSince(t, last.at)) > 0
+	return !last.works() && now.Sub(last.at) >= pause && len(w.withoutMailSince(t, last)) > 0
 }

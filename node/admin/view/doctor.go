@@ -14,7 +14,31 @@ import (
 // Diagnosis writes the faults that doctor found, and a line that counts all results. With all, it
 // also writes the checks that passed or were skipped, and every effect with its cure.
 func Diagnosis(m *doctorv1.ExamineResponse, all bool) string {
-	return Findings(m.GetFindings(), all) + Checked(m) + "\n" + unknownChecks(m.GetFindings(), all)
+	shown := doctor.Condense(m.GetFindings())
+	return diagnosisHeadline(shown) + Findings(shown, all) + Checked(m) + "\n" + unknownChecks(shown, all)
+}
+
+// diagnosisHeadline names the most urgent problem and says what becomes of the mail. Without a warning or a failure it is empty,
+// because the line that counts the results says enough.
+func diagnosisHeadline(findings []*doctorv1.Finding) string {
+	troubles, advice := doctor.Faults(findings)
+	switch {
+	case len(troubles)+len(advice) == 0:
+		return ""
+	case len(troubles) == 0 && doctor.CountUnknown(findings) > 0:
+		return "No check has failed, but some results are unknown.\n\n"
+	case len(troubles) == 0:
+		return "No check has failed.\n\n"
+	}
+	first := troubles[0]
+	text := first.Title() + "."
+	if f := first.Decisive(); f != nil && doctor.Rerouted(f) == "" { // The title names a backup itself.
+		text += " " + doctor.Outcome(f) + "."
+	}
+	if more := len(troubles) - 1; more > 0 {
+		text += " " + syntax.CountOf(more, "more problem is", "more problems are") + " listed below."
+	}
+	return Wrap("", text) + "\n"
 }
 
 // Checked says which nodes doctor has examined, and counts the results.
@@ -23,7 +47,7 @@ func Checked(m *doctorv1.ExamineResponse) string {
 	if missing := slices.Sorted(maps.Keys(m.GetMissing())); len(missing) > 0 {
 		nodes += ", but not " + Some(missing, ", ")
 	}
-	return fmt.Sprintf("Checked %s: %s.", nodes, results(m.GetFindings()))
+	return fmt.Sprintf("Checked %s: %s.", nodes, results(doctor.Condense(m.GetFindings())))
 }
 
 // FirstUnknown gives the reason for the first check whose result is unknown, or nothing. One missing source
@@ -158,6 +182,8 @@ func effects(findings []*doctorv1.Finding, all bool) (text string) {
 			text += findingBody(f, findingIndent+"  ")
 		} else if doctor.Failover(f) != "" { // The cause does not say where the mail goes.
 			text += Wrap(findingIndent+"  ", f.GetText())
+		} else if outcome := doctor.Outcome(f); outcome != "" {
+			text += Wrap(findingIndent+"  ", outcome+".")
 		}
 	}
 	return text

@@ -1,8 +1,10 @@
 package view
 
 import (
+	"strings"
 	"testing"
 
+	"github.com/postroad/postroad/node/admin/doctor"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 )
 
@@ -20,6 +22,27 @@ func TestATitleNamesItsNodeOnce(t *testing.T) {
 	} {
 		if got := findingTitle(&doctorv1.Finding{Code: "code", Object: c.object, Nodes: c.nodes}); got != c.want {
 			t.Errorf("the title is %q, and should be %q", got, c.want)
+		}
+	}
+}
+
+func TestADiagnosisBeginsWithTheOutcome(t *testing.T) {
+	warning := func(code, node, text string) *doctorv1.Finding {
+		return &doctorv1.Finding{Code: code, Result: doctor.Warn, Object: "C/out", Nodes: []string{node}, Text: text}
+	}
+	const backup = "Mail is using the backup connector ses. This began at "
+	for want, findings := range map[string][]*doctorv1.Finding{
+		"a, b: a connector is degraded (C/out), and mail is using the backup connector ses. WARN": {
+			warning(doctor.LinkDegraded, "a", backup+"5."), warning(doctor.LinkDegraded, "b", backup+"6.")},
+		"a: a connector is down (C/out). Mail is queued. 1 more problem is listed below. WARN": {
+			warning(doctor.LinkDown, "a", "Mail is queued. Why."), warning(doctor.CertExpiring, "a", "Soon.")},
+		"a: a connector is degraded (C/out). WARN": {warning(doctor.LinkDegraded, "a", "The text of an older node.")},
+		"No check has failed. Next steps:":         {warning(doctor.NoChannel, "a", "Alerts are not set up.")},
+		"Checked ":                                 nil,
+	} {
+		got := Diagnosis(&doctorv1.ExamineResponse{Findings: findings}, false)
+		if !strings.HasPrefix(strings.Join(strings.Fields(got), " "), want) {
+			t.Errorf("the diagnosis should begin with %q:\n%s", want, got)
 		}
 	}
 }

@@ -25,16 +25,16 @@ func TestStatusBeginsWithWhatHurtsMail(t *testing.T) {
 		level, sentence string
 		inOrder         []string
 	}{
-		{list{advice}, true, Warning, "Connector out cannot hand over its mail.", []string{"Standing advice:", advice.Text}},
+		{list{advice}, true, Warning, "Connector out is failing.", []string{"Standing advice:", advice.Text}},
 		{list{advice}, false, Good, "Nothing is broken, but there is standing advice.", []string{"Standing advice:", advice.Text}},
 		{list{step}, false, Good, "All is well.", []string{"Next steps:"}},
 		{list{step, advice}, false, Good, "Nothing is broken, but there is standing advice.", []string{advice.Text, "Next steps:"}},
 		{list{advice, expiry}, false, Warning, "Warning: The certificate expires soon.", []string{expiry.Code, "Standing advice:", advice.Code}},
 		{list{expiry, advice, stalled}, false, Warning, "Warning: 3 messages wait.", []string{stalled.Code, expiry.Code, "Standing advice:", advice.Code}},
-		{list{issuer}, true, Bad, "Connector out cannot hand over its mail, and 1 check has failed.", nil},
+		{list{issuer}, true, Bad, "Connector out is failing, and 1 check has failed.", nil},
 		{list{issuer, stalled}, false, Bad, "3 messages wait, and 1 check has failed.", []string{stalled.Code, issuer.Code}},
 		{list{dead, etcd}, false, Bad,
-			"2 hosts do not answer, and etcd has lost its majority, which stops changes of the configuration but not mail.", nil},
+			"2 hosts do not answer, and etcd has lost its quorum, which stops configuration changes but not mail.", nil},
 	} {
 		o := Overview{Links: LinkHealthOf(&topologyv1.ShowResponse{Connectors: []*topologyv1.Connector{{Name: "out", Up: true}}}), Complete: true,
 			Findings: c.findings, Failures: int64(doctor.Count(c.findings, doctor.Fail)), Warnings: int64(doctor.Count(c.findings, doctor.Warn))}
@@ -59,7 +59,7 @@ func TestStatusBeginsWithWhatHurtsMail(t *testing.T) {
 func TestNextStepsAreNoWarnings(t *testing.T) {
 	steps := []*doctorv1.Finding{{Code: doctor.NoChannel, Result: doctor.Warn}, {Code: doctor.RecoveryKeyOnHost, Result: doctor.Warn}}
 	status := Status(Overview{Complete: true, Findings: steps, Warnings: 2}, steps)
-	if strings.Contains(strings.ToLower(status), "warn") || !strings.Contains(status, "  - Add a channel") || !strings.Contains(status, "  - Move the recovery key") {
+	if strings.Contains(strings.ToLower(status), "warn") || !strings.Contains(status, "  - Set up alerts") || !strings.Contains(status, "  - Move the recovery key") {
 		t.Errorf("status:\n%s", status)
 	}
 	text := Diagnosis(&doctorv1.ExamineResponse{Findings: steps}, false)
@@ -86,7 +86,7 @@ func TestChecksThatCouldNotBeMadeAreNoGoodNews(t *testing.T) {
 func TestDoctorSpellsOutALostMajorityBehindItsCause(t *testing.T) {
 	text := Findings([]*doctorv1.Finding{{Code: doctor.NetworkPartition, Result: doctor.Fail},
 		{Code: doctor.EtcdDown, Result: doctor.Fail, CausedBy: doctor.NetworkPartition}}, false)
-	if !strings.Contains(text, "etcd has lost its majority") {
+	if !strings.Contains(text, "etcd has lost its quorum") {
 		t.Errorf("got:\n%s", text)
 	}
 }

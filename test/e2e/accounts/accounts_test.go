@@ -67,7 +67,7 @@ func TestAnAccountAtAProvider(t *testing.T) {
 	send("oslo-2", "second.test", 6)
 	const why = "because the tenant has reached Microsoft's daily limit of outside recipients"
 	shows(t, c.Prints("queue", "list"), why, "5.7.233", "send bulk mail through another provider")
-	shows(t, c.Prints("doctor", "--check", "provider-hold"), "SMTPConnector/second", "1 message is held, "+why)
+	shows(t, c.Prints("doctor", "--check", "provider-hold"), "SMTPConnector/second", "1 message is deferred, "+why)
 	shows(t, c.Metrics("oslo-2"), `postroad_provider_holds{cause="quota",connector="second"} 1`)
 	provider.Refuse(standin.AtRcpt, "")
 	c.Ctl("queue", "retry", "--connector", "second").OK(t)

@@ -94,7 +94,7 @@ func TestNoScanIsLostToARefusal(t *testing.T) {
 	for range 5 {
 		r.scan(1)
 	}
-	shows(t, doctor, "All mail is held, because Microsoft 365 has blocked the mailbox", "No message bounced before the hold began.", "5.2.251")
+	shows(t, doctor, "All mail for the smart host is deferred, because Microsoft 365 has blocked the mailbox", "No message bounced before Postroad began to defer the mail.", "5.2.251")
 	shows(t, func() string { return fmt.Sprint(r.provider.Refusals()) }, standin.MicrosoftThrottled+":5]")
 	r.provider.Refuse(standin.AtData, "")
 	r.scan(1)
@@ -115,7 +115,7 @@ func TestNoScanIsLostToARefusal(t *testing.T) {
 		r.scan(1)
 	}
 	const why = "because several messages in a row were refused"
-	shows(t, doctor, "5 messages are held, "+why, "2 messages bounced on oslo-1 before the hold began.", "Tomorrow's reason")
+	shows(t, doctor, "5 messages are deferred, "+why, "2 messages bounced on oslo-1 before Postroad began to defer the mail.", "Tomorrow's reason")
 	shows(t, r.Prints("queue", "list"), why, "Tomorrow's reason")
 	shows(t, r.Prints("track", "find", "-o", "json", "--recipient", r.sent[len(r.sent)-1]), "(held, "+why)
 

@@ -136,10 +136,10 @@ func (d withProvider) numbersAgree(t *testing.T) {
 	tab.See("h left (mx)")
 	harness.Has(t, harness.OneLine(d.Ctl("queue", "limits").OK(t).Stdout), "connector provider edge 2, no limit 2 of 2")
 	harness.Has(t, d.Ctl("queue", "freeze", "--filter", "messages > 0", "--node", "edge", "--reason", "count", "--dry-run").OK(t).Stdout, "50 queues with 60 messages")
-	harness.Has(t, harness.OneLine(d.Ctl("status").Stdout), "Waiting 60 messages")
+	harness.Has(t, harness.OneLine(d.Ctl("status").Stdout), "Queued 60 messages")
 
 	tab.Open("/")
 	d.Signal(d.Endpoints().Etcd.PID, syscall.SIGKILL)
 	tab.Press("Check again")
-	tab.See("etcd has lost its majority")
+	tab.See("etcd has lost its quorum")
 }

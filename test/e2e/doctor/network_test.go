@@ -118,7 +118,7 @@ func (s *site) partition() {
 	f := s.blames("network-partition", "node-silent", "etcd-down")
 	harness.Has(s.t, f.Text, "This side: paris (paris-1).", "Other side: hub (mail), oslo (oslo-1).")
 	for _, command := range []string{"status", "doctor"} {
-		harness.Has(s.t, harness.OneLine(s.ctl(command).Stdout), "etcd has lost its majority")
+		harness.Has(s.t, harness.OneLine(s.ctl(command).Stdout), "etcd has lost its quorum")
 	}
 	s.beyond("hub-oslo", "hub-paris", "mail", "oslo-1", "oslo-hub")
 	picture := s.ctl("topology", "show").Stdout

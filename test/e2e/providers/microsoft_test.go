@@ -21,7 +21,7 @@ func TestMicrosoftSwitchesPasswordsOff(t *testing.T) {
 	provider.Refuse(standin.AtAuth, standin.MicrosoftBasicAuthOff)
 	harness.Must(t, c.Send("relay", mailbox, "late@example.test", "", pat))
 	shows(t, c, "doctor --check smart-host-login", "5.7.139", "December 2026", "credentials.oauth", "to gain time")
-	shows(t, c, "doctor --check provider-hold", "All mail is held", "credentials.oauth", "to gain time")
+	shows(t, c, "doctor --check provider-hold", "All mail for the smart host is deferred", "credentials.oauth", "to gain time")
 
 	provider.Refuse(standin.AtAuth, "")
 	c.Ctl("queue", "retry").OK(t)

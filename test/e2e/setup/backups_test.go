@@ -65,7 +65,7 @@ func TestBackupsHappenByThemselves(t *testing.T) {
 
 	h.write("/etc/postroad/etcd.env", strings.TrimSpace(h.read("/etc/postroad/etcd.env"))+" --backup-folder "+offsite+"\n")
 	h.start(line).says("already set up")
-	shows("sudo postroadctl doctor --check backup-copy-fails", "was not taken off the host")
+	shows("sudo postroadctl doctor --check backup-copy-fails", "was not copied off the host")
 	harness.Must(t, errors.Join(os.MkdirAll(h.path(offsite), 0o755), os.Chmod(h.path(offsite), 0o777)))
 	h.run("sudo postroadctl delete SMTPConnector partner").OK(t)
 	var copies []string

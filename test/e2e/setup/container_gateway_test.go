@@ -20,5 +20,5 @@ func TestContainerWarnsOfItsGateway(t *testing.T) {
 	harness.Shows(t, patience, doctor, "WARN", "The container's gateway")
 
 	f.sh(route + "delete default").OK(t)
-	harness.Shows(t, patience, doctor, "No virtual server relays for strangers.")
+	harness.Shows(t, patience, doctor, "No virtual server relays for untrusted clients.")
 }

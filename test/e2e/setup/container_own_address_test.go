@@ -25,7 +25,7 @@ func TestContainerDistrustsItsOwnAddress(t *testing.T) {
 		t.Helper()
 		harness.Shows(t, patience, func() string { return harness.OneLine(c.ctl("doctor --one --all --check " + check).Stdout) }, parts...)
 	}
-	const noOpenRelay = "No virtual server relays for strangers."
+	const noOpenRelay = "No virtual server relays for untrusted clients."
 	running := start().says(setUp)
 
 	harness.Must(t, c.world.send(c.host, "scan@mfp3.local", "pat@partner.example", "direct"))

@@ -71,7 +71,7 @@ func TestExpiredSecretShowsInEveryStatus(t *testing.T) {
 	tokens.Refuse(standin.SecretExpired)
 	harness.Must(t, c.Send("relay", mailbox, "held", "a scan", "known@token.test"))
 	harness.Eventually(t, time.Minute, func() error {
-		return c.Ctl("status", "-o", "json").Says(1, `"level": "bad"`, `"code": "provider-hold"`, "All mail is held", `"messages": "1"`)
+		return c.Ctl("status", "-o", "json").Says(1, `"level": "bad"`, `"code": "provider-hold"`, "All mail for the smart host is deferred", `"messages": "1"`)
 	})
 	harness.Eventually(t, 2*time.Minute, func() error {
 		if !slices.ContainsFunc(channel.All(), func(n harness.Notice) bool {

@@ -111,7 +111,7 @@ func TestWithdrawnNodeIsCutOffAndLosesNoMail(t *testing.T) {
 	harness.Must(w.T, w.send("paris-1", "oslo-1", "others"))
 	w.awaitMail("oslo-1", "others")
 	harness.Eventually(t, patience, func() error { return w.logs("paris-2", "identity_withdrawn") })
-	w.refuses("certificate is withdrawn", func() harness.Result {
+	w.refuses("certificate is revoked", func() harness.Result {
 		return w.Ctl("doctor", "--one", "--node", "paris-2", "--check", "cert-withdrawn")
 	})
 	if w.send("paris-2", "oslo-1", "refused") == nil {

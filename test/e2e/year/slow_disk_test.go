@@ -44,7 +44,7 @@ func (w *world) checkSlowDisks() {
 	for _, slow := range where(w.servers, func(name string) bool { return w.suffers(name, "disk-slow") }) {
 		w.eventually(func() error {
 			said := w.try("", "status").Stdout
-			if strings.Contains(said, "lost its majority") {
+			if strings.Contains(said, "lost its quorum") || strings.Contains(said, "lost its majority") { // Older nodes say majority.
 				return fmt.Errorf("the disk of %s is slow, but status blames etcd:\n%s", slow, said)
 			}
 			if len(w.faults) > 1 {
