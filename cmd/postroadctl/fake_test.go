@@ -275,7 +275,7 @@ func (f fakeTopology) Explain(ctx context.Context, r *topologyv1.ExplainRequest)
 				{Connector: "paris-oslo", Cost: 30, Path: []string{"paris", "oslo"}, Reason: "costs 30"},
 				{Connector: "paris-rome", Cost: -1, Reason: "down"},
 			},
-			Bridgeheads: []*topologyv1.RankedBridgehead{{Server: "berlin-1", Up: true, Weight: 255, Chosen: true, Reason: "highest weight"}, {Server: "berlin-2", Weight: 254, Reason: "down"}},
+			Bridgeheads: []*topologyv1.RankedBridgehead{{Server: "berlin-1", Up: true, Weight: 255, Chosen: true, Reason: "chosen by GUID hash"}, {Server: "berlin-2", Weight: 254, Reason: "down"}},
 		}},
 	}, nil
 }
@@ -316,6 +316,9 @@ func (f fakeTracking) Search(_ context.Context, r *trackingv1.SearchRequest) (*t
 		return &trackingv1.MessageSummary{
 			TimeUnixUs: all[0].GetTimeUnixUs(), OriginId: "06H0", MessageId: "hello@example.test", Sender: "alice@example.test", Subject: r.GetSubject(), Outcomes: outcomes,
 		}
+	}
+	if len(r.GetOriginIds()) > 0 {
+		return &trackingv1.SearchResponse{Messages: []*trackingv1.MessageSummary{message(delivered)}}, nil
 	}
 	return &trackingv1.SearchResponse{Filtered: r.GetText() != "", NextUntilUnixUs: int64(len(r.GetStates())) * 900_000_000_000_001, Messages: []*trackingv1.MessageSummary{
 		{TimeUnixUs: refused.GetTimeUnixUs(), Outcomes: []*trackingv1.Outcome{{State: trackingv1.State_STATE_REFUSED, Event: refused}}},

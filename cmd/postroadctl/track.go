@@ -19,14 +19,22 @@ func trackFollow(c *cli) *cobra.Command {
 	var server string
 	cmd := &cobra.Command{
 		Use:   "follow MESSAGE-ID",
-		Short: "Trace a message through all nodes",
-		Long: `Trace a message through all nodes. Name the message by its Message-ID header, its queue ID, or its
-origin ID, which is the queue ID that it got on the first node.`,
-		Args: needs("MESSAGE-ID"),
+		Short: "Show what happened to a message, for each recipient",
+		Long: `Show what happened to a message. The output begins with one line for each recipient: the state,
+the node, the connector and the full reply. Failures come first, and at most 50 recipients are
+listed. The events of the message and its bounces on all nodes follow.
+
+Name the message by its Message-ID header, its queue ID, or its origin ID, which is its queue ID on
+the first node.`,
+		Example: "  postroadctl track follow '<one@example.com>'",
+		Args:    needs("MESSAGE-ID"),
 		RunE: c.run(func(ctx context.Context, args []string) error {
 			m, err := trackingv1.NewTrackingServiceClient(c.conn).Follow(ctx, &trackingv1.FollowRequest{Message: args[0], Node: server})
 			if err != nil {
 				return err
+			}
+			if !c.structured() && c.format != "name" {
+				c.printOutcomes(ctx, m, server)
 			}
 			if !c.structured() {
 				fmt.Fprint(c.stderr, view.ClocksApart(m.GetClocksAheadUs()))
@@ -49,8 +57,8 @@ func trackFind(c *cli) *cobra.Command {
 all conditions. Without --since, only the last hour is searched. Each node logs who searched for what.
 
 With --summary, each message that has such an event gets one line, with its last state on all nodes
-and the reply of the other host, or the reason why it waits. If an address, a host, a client, an
-account or a code is given, the summary also lists the matching refusals and failed sign-ins.
+and the reply of the other host, or the reason why it is queued. If an address, a host, a client, an
+account or a code is given, the summary also lists the matching refusals and failed authentications.
 
 TEXT is the search field of the console: an address, a domain, an ID, an IP address, a network, or
 the name of a device or an account. If nothing is found under TEXT, it is completed from the known
@@ -91,7 +99,7 @@ an IP address, such as 10.9.0., is a network. TEXT, --state and --csv each imply
 	f.StringVar(&req.Message, "message", "", "show only this message: a Message-ID, a queue ID or an origin ID")
 	f.StringVar(&req.Host, "host", "", "show only this client or next hop: a host name, *.domain or an IP address")
 	f.StringVar(&req.Client, "client", "", "show only this client: an IP address, a network or the name of a device")
-	f.StringVar(&req.Account, "account", "", "show only this account, with which the client signed in or failed to")
+	f.StringVar(&req.Account, "account", "", "show only this account, with which the client authenticated or tried to")
 	f.StringVar(&states, "state", "", "show only messages with a recipient in one of these states, such as failed,deferred")
 	f.BoolVar(&asCSV, "csv", false, "print the summary as CSV for a spreadsheet (10000 messages unless --limit is given)")
 	f.StringVar(&req.Code, "code", "", "show only this reply: 550, 5xx, 5.1.1 or 5.x.x")

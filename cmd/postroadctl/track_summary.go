@@ -22,15 +22,25 @@ const maxWaitQuestions = 100
 // explainWaiting replaces the detail of each queued message in a summary. The detail of its last
 // event says why a route was chosen, and only the queue knows why the message is still there.
 func (c *connection) explainWaiting(ctx context.Context, m *trackingv1.SearchResponse) {
+	var firsts []*trackingv1.Outcome // the table explains only the first outcome
+	for _, summary := range slices.Backward(m.GetMessages()) {
+		if outcomes := summary.GetOutcomes(); len(outcomes) > 0 {
+			firsts = append(firsts, outcomes[0])
+		}
+	}
+	c.explainQueued(ctx, firsts)
+}
+
+// explainQueued replaces the detail of each outcome in the state queued by the queue's reason.
+func (c *connection) explainQueued(ctx context.Context, outcomes []*trackingv1.Outcome) {
 	asked := 0
 	failed := map[string]bool{}
-	for _, summary := range slices.Backward(m.GetMessages()) {
-		outcomes := summary.GetOutcomes()
-		if len(outcomes) == 0 || outcomes[0].GetState() != trackingv1.State_STATE_QUEUED {
-			continue // the table explains only the first outcome
+	for _, outcome := range outcomes {
+		if outcome.GetState() != trackingv1.State_STATE_QUEUED {
+			continue
 		}
-		e := outcomes[0].GetEvent()
-		e.Status, e.Detail = "", "`message show` says why it waits"
+		e := outcome.GetEvent()
+		e.Status, e.Detail = "", "`message show` says why it is queued"
 		if asked++; asked > maxWaitQuestions || failed[e.GetNode()] {
 			continue
 		}
@@ -49,13 +59,13 @@ func (c *connection) explainWaiting(ctx context.Context, m *trackingv1.SearchRes
 func reasonForWaiting(o *queuev1.Outlook) string {
 	switch {
 	case o.GetProgress() != "":
-		return "an attempt is under way, and waits for " + o.GetProgress()
+		return "delivery in progress, waiting for " + o.GetProgress()
 	case o.GetInFlight():
-		return "an attempt is under way"
+		return "delivery in progress"
 	case len(o.GetBlocks()) > 0:
 		return o.GetBlocks()[0].GetText()
 	}
-	return "it waits for its turn"
+	return "waiting for its turn"
 }
 
 // warnOfUnrecordedSubjects explains why a search by subject may find nothing. The search is made

@@ -30,9 +30,9 @@ func TestSummarySaysWhyMailWaits(t *testing.T) {
 		state                 trackingv1.State
 		node, recipient, want string
 	}{
-		{trackingv1.State_STATE_QUEUED, "paris-1", "ada@a.test", "it waits for its turn"},
+		{trackingv1.State_STATE_QUEUED, "paris-1", "ada@a.test", "waiting for its turn"},
 		{trackingv1.State_STATE_QUEUED, "paris-1", "bob@b.test", "the schedule is closed"},
-		{trackingv1.State_STATE_QUEUED, "oslo-1", "bob@b.test", "`message show` says why it waits"},
+		{trackingv1.State_STATE_QUEUED, "oslo-1", "bob@b.test", "`message show` says why it is queued"},
 		{trackingv1.State_STATE_DEFERRED, "paris-1", "bob@b.test", "as recorded"},
 	} {
 		e := &trackingv1.Event{Node: c.node, Recipients: []string{c.recipient}, Detail: "as recorded"}

@@ -51,7 +51,7 @@ func ClocksApart(ahead map[string]int64) (text string) {
 			by = -by
 			way = "behind"
 		}
-		text += fmt.Sprintf("the clock of %s is %s %s: order and LATER are without that, TIME is its own\n", node, by.Round(time.Second), way)
+		text += fmt.Sprintf("the clock of %s is %s %s: the order and LATER are corrected for that, but TIME is not\n", node, by.Round(time.Second), way)
 	}
 	return text
 }
@@ -173,7 +173,7 @@ func gapText(gap *trackingv1.Gap) string {
 	case trackingv1.GapReason_GAP_REASON_NODE_REMOVED:
 		return node + " has been removed, and its events with it"
 	case trackingv1.GapReason_GAP_REASON_NODE_TOO_OLD:
-		return node + " runs an older version, which cannot confirm that the message still waits"
+		return node + " runs an older version, which cannot confirm that the message is still queued"
 	case trackingv1.GapReason_GAP_REASON_SEARCH_INCOMPLETE:
 		return "not all events of " + node + " were searched"
 	}
