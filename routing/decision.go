@@ -86,12 +86,12 @@ type Decision struct {
 // allocate.
 const (
 	reasonSelf     = "the mailbox is on this server"
-	reasonGroup    = "same routing group: servers of a group reach each other directly"
-	reasonCross    = "first connector of the least-cost path, and this server is a bridgehead of it"
-	reasonHandOver = "a bridgehead of this group sends over the first connector of the least-cost path"
-	reasonReturn   = "every way that is open leads back through a group that the message has visited"
-	reasonOutbound = "this server is a bridgehead of the chosen connector"
-	reasonToBridge = "the chosen connector has its bridgeheads in this group"
+	reasonGroup    = "direct delivery within the routing group"
+	reasonCross    = "lowest-cost route; this server is a bridgehead of its first connector"
+	reasonHandOver = "lowest-cost route, through a bridgehead of this routing group"
+	reasonReturn   = "every available route leads back through a group that the message has visited"
+	reasonOutbound = "this server sends the connector's mail itself"
+	reasonToBridge = "another server of this routing group sends the connector's mail"
 	reasonDirect   = "no connector matches and none in scope serves \"*\": the virtual server sends by itself"
 	reasonNoMatch  = "no connector serves the address, and this server may not send external mail without one"
 )

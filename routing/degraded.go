@@ -179,11 +179,11 @@ func effectOf(c *Connector, d Degraded, avoided bool, m *Message) string {
 	case d == DegradedReported || c.OnLinkDown == Hold:
 		return "its settings keep mail on it"
 	case m.NoDetour:
-		return "a spare exit has refused this message, so it stays on this way"
+		return "a backup connector refused this message, so it stays on this route"
 	case d == DegradedOnTrial && m.Priority <= 0:
-		return "the next message tests it"
+		return "the next message probes it"
 	case avoided:
-		return "mail goes round that link"
+		return "mail fails over to a healthy route"
 	}
-	return "there is no sound way, so mail still uses it"
+	return "there is no healthy route, so mail still uses it"
 }

@@ -178,7 +178,7 @@ func (r *recorder) compare() {
 		switch {
 		case i == r.best:
 			c.Chosen = true
-			c.Reason = cmp.Or(r.won, "lowest cost of the connectors that can be used")
+			c.Reason = cmp.Or(r.won, "lowest cost of the usable connectors")
 			if r.t.conns[w.conn].state == stateHeld {
 				c.Reason += "; down, and it holds its mail"
 			}
@@ -188,7 +188,7 @@ func (r *recorder) compare() {
 		case (s.price << hopBits).drains() > (w.price << hopBits).drains():
 			c.Reason = "leads over " + r.t.sparedText()
 			if r.t.top.Connectors[s.conn].Drain != DrainNone {
-				c.Reason = "drained: only if nothing else is left"
+				c.Reason = "drained: used only as a last resort"
 			}
 		case s.price > w.price:
 			c.Reason = "costs " + strconv.Itoa(c.Cost) + ", " + name + " only " + strconv.Itoa(r.candidates[r.best].Cost)
@@ -214,7 +214,7 @@ func (r *recorder) tie(a, b int32) string {
 	if x.spreads || y.spreads {
 		return "and mail is spread over both per message"
 	}
-	return "which has the higher weight for this server"
+	return "which was chosen by GUID hash"
 }
 
 func (r *recorder) own() { r.way = []GUID{r.t.top.Groups[r.t.group].GUID} }
@@ -267,27 +267,27 @@ func (r *recorder) rank(list []Ranked, chosen GUID, self bool, of [][]GUID) {
 	for _, b := range list {
 		switch b.Chosen = b.Up && b.Server == chosen; {
 		case b.Chosen && b.damped:
-			b.Reason = "its link flaps, but nothing else is left"
+			b.Reason = "its link flaps, but no other bridgehead is available"
 		case b.Chosen && b.slowDisk && !self:
-			b.Reason = "its disk is slow, but nothing better is left"
+			b.Reason = "its disk is slow, but no better bridgehead is available"
 		case b.Chosen && self:
 			b.Reason = "this server"
 		case spreads && b.Up && !b.Drained:
 			b.Reason = r.shareText(b.Server, of)
 		case b.Chosen:
-			b.Reason = "highest weight for this server"
+			b.Reason = "chosen by GUID hash"
 		case b.damped:
-			b.Reason = "its link flaps: only if nothing else is left"
+			b.Reason = "its link flaps: used only as a last resort"
 		case b.Up && b.slowDisk:
-			b.Reason = "its disk is slow: only if nothing else is left"
+			b.Reason = "its disk is slow: used only as a last resort"
 		case b.Up && b.Drained:
-			b.Reason = "drained: only if nothing else is left"
+			b.Reason = "drained: used only as a last resort"
 		case b.Up && b.unheard:
-			b.Reason = "nothing was heard of it yet: behind those that are known to live"
+			b.Reason = "state not known yet: ranked after the servers that are up"
 		case b.Up && self:
 			b.Reason = "this server is a bridgehead itself"
 		case b.Up:
-			b.Reason = "lower weight for this server"
+			b.Reason = "standby, ranked lower by GUID hash"
 		}
 		b.Up = b.Up || b.degraded // it only counts as down for the decision
 		r.ranked = append(r.ranked, b)
@@ -363,7 +363,7 @@ func (r *recorder) ways(q *question, group int32) {
 		case avoid[e.to]:
 			c.Reason = "leads into group " + t.top.Groups[e.to].Name + ", which the message has visited"
 		case tree.dist[e.to] == noPath:
-			c.Reason = "no way from group " + t.top.Groups[e.to].Name + " to group " + t.top.Groups[group].Name
+			c.Reason = "no route from group " + t.top.Groups[e.to].Name + " to group " + t.top.Groups[group].Name
 		default:
 			d := tree.dist[e.to].plus(e.step)
 			s.price = d.price()
@@ -418,11 +418,11 @@ func (t *Table) barText(conn int32, bar barrier) string {
 	case barSize:
 		return fmt.Sprintf("larger than its limit of %d bytes", c.MaxSize)
 	case barPriority:
-		return "does not take messages of this priority"
+		return "does not accept messages of this priority"
 	case barSystem:
-		return "does not take system messages"
+		return "does not accept system messages"
 	case barUser:
-		return "takes system messages only"
+		return "accepts system messages only"
 	case barSender:
 		return "does not take mail of this sender"
 	case barDisabled:

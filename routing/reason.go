@@ -151,7 +151,7 @@ func (t *Table) down(conn int32) string {
 	locals := t.locals(c, nil)
 	if text, dead := t.dead(locals); dead {
 		if slices.ContainsFunc(locals, func(r Ranked) bool { return r.degraded }) {
-			return "only if no sound way is left: " + text
+			return "used only if no healthy route is left: " + text
 		}
 		return "down: " + text
 	}

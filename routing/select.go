@@ -169,7 +169,7 @@ func (q *question) travelled(x *spaceIndex, address string) (Decision, bool) {
 	t := q.t
 	conn, ok := t.connAt.get(q.m.Connector)
 	if !ok || t.conns[conn].group < 0 {
-		q.note("the connector chosen by an earlier server no longer exists; choosing anew")
+		q.note("the connector chosen by an earlier server no longer exists; choosing again")
 		return Decision{}, false
 	}
 	var best *space
@@ -186,15 +186,15 @@ func (q *question) travelled(x *spaceIndex, address string) (Decision, bool) {
 	}
 	switch {
 	case best == nil:
-		q.note("the connector chosen by an earlier server no longer serves the address; choosing anew")
+		q.note("the connector chosen by an earlier server no longer serves the address; choosing again")
 		return Decision{}, false
 	case q.barred(conn, false) != barNone:
-		q.note("the message may no longer use the connector chosen by an earlier server; choosing anew")
+		q.note("the message may no longer use the connector chosen by an earlier server; choosing again")
 		return Decision{}, false
 	}
 	price, ok := q.price(best)
 	if !ok {
-		q.note("the connector chosen by an earlier server cannot be reached; choosing anew")
+		q.note("the connector chosen by an earlier server cannot be reached; choosing again")
 		return Decision{}, false
 	}
 	if q.rec != nil {

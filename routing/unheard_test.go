@@ -38,7 +38,7 @@ func TestUnheardBridgeheadStandsBehind(t *testing.T) {
 		e := table.ExplainServer(id(3), nil)
 		told := false
 		for _, b := range e.Bridgeheads {
-			told = told || strings.Contains(b.Reason, "nothing was heard")
+			told = told || strings.Contains(b.Reason, "state not known yet")
 		}
 		if !told {
 			t.Errorf("explain does not say why %v stands behind: %+v", c.unheard, e.Bridgeheads)

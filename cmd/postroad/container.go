@@ -75,12 +75,12 @@ func explainBareStart(err error, path string) error {
 // and again at stopped. Docker may kill the node in between.
 func tellOfSpool(ctx context.Context, out io.Writer, n *node.Node, data string) (stopped func()) {
 	if where := container.ReadMounts().Transient(filepath.Join(data, "spool")); where != "" {
-		fmt.Fprintf(out, "\nWARNING: THE SPOOL IS %s. Waiting mail is lost when this container is removed or replaced.\n"+
+		fmt.Fprintf(out, "\nWARNING: THE SPOOL IS %s. Queued mail is lost when this container is removed or replaced.\n"+
 			"WARNING: Mount a named volume, as in -v postroad:%s\n\n", strings.ToUpper(where), data)
 	}
 	tell := func(state string) {
 		if waiting, known := n.Waiting(); known {
-			fmt.Fprintf(out, "%s Messages that wait in the spool for the next start: %d.\n", state, waiting)
+			fmt.Fprintf(out, "%s Messages queued for the next start: %d.\n", state, waiting)
 		}
 	}
 	told := make(chan struct{})

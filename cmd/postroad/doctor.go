@@ -31,7 +31,7 @@ func doctorCommand() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Find out why the node on this host does not start",
+		Short: "Diagnose why the node on this host does not start",
 		Long: `Check what the node on this host needs: its configuration file, certificates, password files,
 data folder, disk, ports and etcd. The node need not be running, and nothing is changed. For a
 node that runs, "postroadctl doctor" checks much more.

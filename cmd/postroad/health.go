@@ -27,8 +27,8 @@ func healthCommand() *cobra.Command {
 	var ready bool
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Say whether the node on this host has started, and whether it accepts mail",
-		Long: `Say whether the node on this host has started, and whether it accepts mail.
+		Short: "Check that the node on this host is running and accepts mail",
+		Long: `Check that the node on this host is running and accepts mail.
 
 The exit code is 0 if the node has started, and 1 if it has not or if its certificate is withdrawn.
 A node that is drained or short of disk space passes, because a restart would not fix it. This is

@@ -54,8 +54,8 @@ func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "postroad",
 		Short: "Run a cluster of mail servers",
-		Long: `Postroad is a mail transport for an organisation with several sites. It moves mail between the
-sites over the cheapest path that works.
+		Long: `Postroad is an SMTP relay and mail server for one host or a cluster. It sends mail by the
+lowest-cost route, and fails over when that route is down.
 
 This program runs the servers. To try Postroad on one machine, run "postroad up". To set up a
 mail host, run "postroad init". To manage servers that are running, use the program postroadctl.`,
@@ -63,8 +63,17 @@ mail host, run "postroad init". To manage servers that are running, use the prog
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.AddCommand(initCommand(), reconfigureCommand(), joinCommand(), recoverCommand(), stewardCommand(), upCommand(), nodeCommand(), doctorCommand(),
-		healthCommand(), caCommand(), importCommand(), etcdCommand(), spoolCommand(), sendmailCommand(), localDeliveryCommand())
+	section := func(title string, commands ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title})
+		for _, cmd := range commands {
+			cmd.GroupID = title
+		}
+		root.AddCommand(commands...)
+	}
+	section("Setup Commands:", initCommand(), reconfigureCommand(), joinCommand(), upCommand())
+	section("Troubleshooting Commands:", doctorCommand(), healthCommand(), recoverCommand(), spoolCommand())
+	section("Service Commands:", nodeCommand(), etcdCommand(), stewardCommand(), localDeliveryCommand())
+	root.AddCommand(caCommand(), importCommand(), sendmailCommand())
 	root.AddCommand(&cobra.Command{Use: "version", Short: "Print the version", Args: cobra.NoArgs, Run: func(cmd *cobra.Command, _ []string) {
 		fmt.Fprintln(cmd.OutOrStdout(), "postroad version", root.Version)
 	}})

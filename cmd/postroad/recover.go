@@ -12,7 +12,7 @@ func recoverCommand() *cobra.Command {
 	var root string
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Bring the organisation back after the loss of hosts, with the recovery key",
+		Short: "Restore the organisation from a backup after losing hosts",
 		Long: `Bring the organisation back after the loss of hosts. Run the command as root on a host that has
 survived, or on a new host if none has. It asks for the recovery key.
 

@@ -22,31 +22,31 @@ func initCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "init",
-		Short: "Set this host up as the first host of a new organisation",
+		Short: "Set up the first host of a new organisation",
 		Long: `Turn this host into a working mail server, the first of a new organisation. Run the command as root.
 
 With --provider, the command sets up a relay in front of Microsoft 365, Google or Amazon SES. It
-signs in to the provider, and says how to send a test message. A failed sign-in is reported with its
-cure, and does not change the exit code. A relay with neither --provider nor --smart-host keeps its
+tests authentication, and shows how to send a test message. A failed test is reported with its
+fix, and does not change the exit code. A relay with neither --provider nor --smart-host queues its
 mail until you apply a connector.
 
-The command makes the certificate authority, the certificates, the files in /etc/postroad and the
+The command creates the certificate authority, the certificates, the files in /etc/postroad and the
 first administrator's context for postroadctl, and starts the services. For an Internet host, it
-also makes a DKIM key, prints the DNS records to publish, and runs "postroadctl doctor". The findings
+also creates a DKIM key, prints the DNS records to publish, and runs "postroadctl doctor". The findings
 of doctor do not change the exit code.
 
-The command also makes the recovery key, which opens the automatic backups, and shows it once. With
---foreground, or if the output is no terminal, it writes the key to /etc/postroad/recovery.key
+The command also creates the recovery key, which decrypts the automatic backups, and shows it once. With
+--foreground, or if the output is not a terminal, it writes the key to /etc/postroad/recovery.key
 instead, so that no log gets it. "postroadctl recovery show" then shows the key and deletes the file.
 
-At a terminal, the command asks its questions, unless --domain, --hostname and --admin are all
+At a terminal, the command prompts for settings, unless --domain, --hostname and --admin are all
 given. It overwrites nothing. After a failure, run it again, and it continues where it stopped.
 
 Without systemd, as in a container, add --foreground. The command then runs etcd and the node until
 SIGTERM or SIGINT. The same command starts them again later.
 
 Each flag can also come from the environment, such as --relay-networks from POSTROAD_RELAY_NETWORKS.
-A container follows changed variables at its next start, wholly or not at all, and a changed secret
+A container applies changed variables at its next start, all or none, and a changed secret
 while it runs. A variable with a mistyped name is reported, also by doctor. Outside a container,
 "postroad reconfigure" changes a setting later.`,
 		Example: `  postroad init
@@ -90,7 +90,7 @@ Give only the flags that change. A flag that you leave out keeps its value, and 
 a setting. With another --provider, the user, tenant, client ID, region and smart host of the old
 provider are removed.
 
-The command first signs in with the new provider or secret. If that fails, it changes nothing. It then
+The command first authenticates with the new provider or secret. If that fails, it changes nothing. It then
 prints the same diff, warnings and route preview as "postroadctl patch", makes the whole change at
 once, and retries queued mail. It refuses a change that would bounce queued mail, unless you add
 --force. If the node reaches the provider through a proxy, give this command the same HTTPS_PROXY.
@@ -135,7 +135,7 @@ func refuseEmptyFlags(flags *pflag.FlagSet) (err error) {
 // changeableFlags adds the flags that init and reconfigure share.
 func changeableFlags(f *pflag.FlagSet, a *setup.Answers) {
 	f.StringVar(&a.Domain, "domain", "", "your mail domain")
-	f.StringVar(&a.SmartHost, "smart-host", "", "HOST or HOST:PORT that takes all outbound mail; with --provider, it replaces the provider's usual host")
+	f.StringVar(&a.SmartHost, "smart-host", "", "HOST or HOST:PORT of the smart host for all outbound mail; with --provider, it replaces the provider's usual host")
 	providerFlags(f, a)
 	f.StringVar(&a.RelayNetworks, "relay-networks", "", "addresses, networks and ranges that may relay without a password, separated by commas")
 	f.StringVar(&a.Admin, "admin", "", "user name of the first administrator, who also gets the postmaster's mail (default: the user who runs sudo)")
@@ -143,19 +143,19 @@ func changeableFlags(f *pflag.FlagSet, a *setup.Answers) {
 		"get a public certificate by ACME on port 80, and agree to the authority's terms of service (Let's Encrypt: https://letsencrypt.org/repository/)",
 		func(value string) error { a.ACME = value; return nil })
 	f.StringVar(&a.ACMEURL, "acme-url", "", "URL of the ACME directory of another authority than Let's Encrypt")
-	f.StringVar(&a.Channel, "channel", "", "type of the channel that tells you of trouble: slack, teams, ntfy, webhook, mail or heartbeat")
+	f.StringVar(&a.Channel, "channel", "", "type of the channel for alerts: slack, teams, ntfy, webhook, mail or heartbeat")
 	f.StringVar(&a.ChannelURLFile, "channel-url-file", "", "file with the channel's URL, which the command copies for the node")
-	f.StringVar(&a.ChannelTo, "channel-to", "", "address that gets the notices of --channel mail")
+	f.StringVar(&a.ChannelTo, "channel-to", "", "address that gets the alerts of --channel mail")
 }
 
 func providerFlags(f *pflag.FlagSet, a *setup.Answers) {
 	f.StringVar(&a.Provider, "provider", "", "make this host a relay in front of a provider: "+strings.Join(setup.Providers(), ", "))
-	f.StringVar(&a.Sender, "sender", "", "address that replaces the sender of relayed mail; clients that sign in keep theirs if the provider allows it")
-	f.StringVar(&a.ProviderUser, "provider-user", "", "mailbox or SMTP user name for the sign-in to the provider or smart host (default: the sender)")
+	f.StringVar(&a.Sender, "sender", "", "address that replaces the sender of relayed mail; authenticated clients keep theirs if the provider allows it")
+	f.StringVar(&a.ProviderUser, "provider-user", "", "mailbox or SMTP user name for authentication to the provider or smart host (default: the sender)")
 	f.StringVar(&a.ProviderSecretFile, "provider-secret-file", "", "file with the password, the client secret, Google's JSON key, "+
 		"or a certificate and its key for Microsoft 365; the command copies it for the node")
-	f.StringVar(&a.ProviderTenant, "provider-tenant", "", "ID or domain of your Microsoft 365 tenant, for a sign-in with OAuth")
-	f.StringVar(&a.ProviderClientID, "provider-client-id", "", "application (client) ID in Microsoft Entra, for a sign-in with OAuth")
+	f.StringVar(&a.ProviderTenant, "provider-tenant", "", "ID or domain of your Microsoft 365 tenant, for OAuth")
+	f.StringVar(&a.ProviderClientID, "provider-client-id", "", "application (client) ID in Microsoft Entra, for OAuth")
 	f.StringVar(&a.ProviderRegion, "provider-region", "", "AWS region of --provider amazon-ses, such as eu-west-1")
 }
 

@@ -13,8 +13,8 @@ func stewardCommand() *cobra.Command {
 	var settled bool
 	cmd := &cobra.Command{
 		Use:   "steward",
-		Short: "Make the pods of the Helm chart one organisation",
-		Long: `Make the pods of the Helm chart one organisation. The chart runs this command in the container steward
+		Short: "Manage the cluster in the pods of the Helm chart",
+		Long: `Manage the cluster in the pods of the Helm chart. The chart runs this command in the container steward
 of each pod, and it works nowhere else.
 
 The steward founds the organisation or joins it, signs the certificates of its pod, runs the pod's

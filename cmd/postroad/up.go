@@ -16,7 +16,7 @@ func upCommand() *cobra.Command {
 	o := up.Options{RestartDelay: 3 * time.Second}
 	cmd := &cobra.Command{
 		Use:   "up",
-		Short: "Run a whole organisation on this machine, as a demo or for tests",
+		Short: "Run a demo or test cluster on this machine",
 		Long: `Run a whole organisation on this machine. Each node runs as a separate process, and so does etcd,
 the database that stores the configuration.
 

@@ -83,7 +83,7 @@ normal routing.`
 func queueFreeze(c *cli) *cobra.Command {
 	return actCommand(c, queuev1.Action_ACTION_FREEZE, false, &cobra.Command{
 		Use:   "freeze [QUEUE...]",
-		Short: "Put queues on hold: mail still enters them, but none leaves",
+		Short: "Put queues on hold: mail is queued, but not sent",
 		Long: `Put queues on hold. Mail still enters a frozen queue, but none leaves until you run 'queue thaw',
 even if the node restarts. Deliveries that are in progress finish.
 

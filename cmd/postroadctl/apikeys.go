@@ -27,7 +27,7 @@ func apiKeysCommand(c *cli) *cobra.Command {
 	k := &apiKeys{c: c}
 	cmd := &cobra.Command{
 		Use:   "api-keys [ACCOUNT]",
-		Short: "List, add and withdraw the API keys of applications",
+		Short: "List, add and revoke the API keys of applications",
 		Long: `List the API keys of one account or of all, each with its last use on any node. The exit code is 6
 if a node did not answer.
 

@@ -9,7 +9,7 @@ import (
 )
 
 func caCommand(c *cli) *cobra.Command {
-	return group("ca", "List and withdraw certificates, and replace authorities",
+	return group("ca", "List and revoke certificates, and replace the CA",
 		caList(c), notInPods(caIssuer(c)), caWithdraw(c), notInPods(caReplace(c)), notInPods(caRetire(c)), caRepair(c))
 }
 

@@ -182,7 +182,7 @@ func caRetire(c *cli) *cobra.Command {
 	var w withdrawing
 	cmd := &cobra.Command{
 		Use:   "retire",
-		Short: "End the trust in the authorities that newer ones have replaced",
+		Short: "Stop trusting CAs that have been replaced",
 		Long: `Withdraw the roots and host authorities that 'ca replace' or 'ca issuer' has replaced, and with them
 every certificate that they have signed. This cannot be undone. Connections that were opened with
 such a certificate are closed and opened again.

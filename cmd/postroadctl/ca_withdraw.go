@@ -38,7 +38,7 @@ func caWithdraw(c *cli) *cobra.Command {
 	var w withdrawing
 	cmd := &cobra.Command{
 		Use:   "withdraw NAME|KEY|FILE",
-		Short: "Withdraw (revoke) certificates, so that nodes and etcd refuse them",
+		Short: "Revoke certificates, so that nodes and etcd refuse them",
 		Long: `Withdraw (revoke) certificates. Nodes and etcd members normally refuse them within ten seconds, and
 close the connections that were opened with them. That can take longer while the disk of an etcd
 member hangs, or while a node cannot reach etcd. A withdrawal cannot be undone.
@@ -187,7 +187,7 @@ func (p *printer) unconfirmed(resp *trustv1.AddResponse) error {
 func caRepair(c *cli) *cobra.Command {
 	return &cobra.Command{
 		Use:   "repair",
-		Short: "Write the authorities and withdrawals that a node knows back to etcd",
+		Short: "Restore the CAs and revocations in etcd from a node",
 		Long: `Write the authorities and withdrawals that the connected node knows back to etcd. Nodes do this
 by themselves, except where etcd takes only changes that an administrator has signed. You need the
 command if etcd was started from an old snapshot and 'doctor' reports trust-record.`,

@@ -97,7 +97,7 @@ func (p *printer) printChecked(r checked) (err error) {
 func schemaCommand(c *cli) *cobra.Command {
 	return &cobra.Command{
 		Use:   "schema [node]",
-		Short: "Print the JSON Schema with which editors complete and check configuration files",
+		Short: "Print the JSON Schema of configuration files",
 		Long: `Print the JSON Schema of the files that 'apply' reads, or with the word node that of node.yaml.
 The command needs no cluster. The packages have both schemas in /usr/share/postroad/schema.`,
 		Example:   "  postroadctl schema > postroad.schema.json",

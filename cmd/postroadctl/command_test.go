@@ -61,7 +61,7 @@ func TestCommands(t *testing.T) {
 			"directory undo 9", "directory undo 11", "directory undo 11 --force", "directory undo 10", "directory undo -- -5"}},
 		{file: "confirm", stdin: "paris-1", lines: []string{apply + " --confirm 5m", apply + " --confirm 5m --dry-run", apply + " --confirm 1s", "directory log --limit 3", "directory confirm", "directory confirm -o json", "directory confirm 7"}},
 		{file: "topology", lines: []string{"topology show", "topology show -o yaml", "topology show -o name", "topology show -o jpeg", "topology whatif", "topology whatif --down x --size 5Q"}},
-		{file: "route", lines: []string{"route explain olav@example.test", "route explain olav@example.test --from nowhere", "route explain ruled@example.test", "route explain", "route log", "route log -o name"}},
+		{file: "route", lines: []string{"route explain olav@example.test", "route explain olav@example.test --from nowhere", "route explain ruled@example.test", "route explain olav@example.test -o wide", "route explain", "route log", "route log -o name"}},
 		{file: "queue", lines: []string{"queue list", "queue list --empty", "queue list --one", "queue list --busy -o wide", "queue list -o name",
 			"queue list --filter messages=0", "queue list --limit 2 --empty", "queue list --node nowhere",
 			"queue messages", "queue messages nowhere", "queue messages q1 --queue q2", "queue messages --limit 1", "queue messages --limit 1 --page next -o wide",

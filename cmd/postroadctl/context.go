@@ -20,7 +20,7 @@ import (
 )
 
 func contextCommand(c *cli) *cobra.Command {
-	cmd := group("context", "Keep the addresses and certificates by which you reach organisations",
+	cmd := group("context", "Manage contexts (cluster addresses and client certificates)",
 		contextList(c), contextUse(c), contextImport(c), contextSet(c), contextExport(c), contextRemove(c))
 	cmd.Long = `A context holds the addresses of some nodes, the CA's certificate, and your certificate with its
 key. Commands use the current context unless --context or $POSTROAD_CONTEXT names another. They

@@ -19,7 +19,7 @@ import (
 )
 
 func deviceCommand(c *cli) *cobra.Command {
-	return group("device", "List, allow and remove the printers and applications that relay by their IP address",
+	return group("device", "Manage the printers and applications that may relay by IP address",
 		deviceList(c), deviceAllow(c), deviceRemove(c))
 }
 
@@ -143,7 +143,7 @@ virtual server, such as one for Internet mail, takes it only if --virtual-server
 func deviceRemove(c *cli) *cobra.Command {
 	return deviceEdit(c, &cobra.Command{
 		Use:   "remove NAME",
-		Short: "Take a device's right to relay away",
+		Short: "Stop a device from relaying",
 		Long: `Delete a device, and say when it last sent mail and whether relay.networks still lets it relay.
 'directory undo' brings the device back with its records.`,
 		Args: needs("NAME"),

@@ -33,7 +33,7 @@ func applyCommand(c *cli) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
-		Short: "Create or change objects of the configuration from files",
+		Short: "Create or update configuration objects from files",
 		Long: `Create or change the objects that YAML or JSON files describe. FILE may be a file, a folder (for
 all such files below it) or - for standard input. All objects are written in one transaction: if
 one is refused, nothing changes. Objects that are not in the files are left alone.
@@ -154,7 +154,7 @@ func filesFlag(cmd *cobra.Command, files *[]string) {
 func getCommand(c *cli) *cobra.Command {
 	return &cobra.Command{
 		Use:   "get [KIND [NAME]]",
-		Short: "List or show objects of the configuration",
+		Short: "List or show configuration objects",
 		Long: `List the objects of the configuration: all of them, those of one kind, or a single one. With -o
 yaml the objects are printed in full, in the form that 'apply' reads.
 
@@ -235,7 +235,7 @@ func deleteCommand(c *cli) *cobra.Command {
 	req := &directoryv1.DeleteRequest{}
 	cmd := &cobra.Command{
 		Use:   "delete KIND NAME",
-		Short: "Delete an object of the configuration",
+		Short: "Delete a configuration object",
 		Long: `Delete an object of the configuration. The command is refused while other objects refer to that
 object.`,
 		Args: func(cmd *cobra.Command, args []string) error { return needs("KIND", "NAME")(cmd, kindAndName(args)) },

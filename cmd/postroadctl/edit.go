@@ -39,7 +39,7 @@ func editCommand(c *cli) *cobra.Command {
 	e := &objectEdit{c: c}
 	cmd := &cobra.Command{
 		Use:   "edit KIND NAME",
-		Short: "Change an object of the configuration in your editor",
+		Short: "Edit a configuration object in your editor",
 		Long: `Open an object in your editor, and apply it when you save the file and leave the editor. The
 command prints the change and its effect on routes. The editor is $VISUAL, or else $EDITOR, or
 else the system's default. NAME may be left out if the kind has only one object. To change single

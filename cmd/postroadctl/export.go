@@ -18,7 +18,7 @@ import (
 func exportCommand(c *cli) *cobra.Command {
 	return &cobra.Command{
 		Use:   "export",
-		Short: "Print the configuration in a form that you can commit to git",
+		Short: "Export the configuration, for example to git",
 		Long: `Print the configuration as YAML, or with -o json as JSON, sorted by kind and name. Applying the
 output changes nothing, and the same configuration always gives the same bytes.
 

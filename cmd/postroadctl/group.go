@@ -17,7 +17,7 @@ import (
 )
 
 func groupCommand(c *cli) *cobra.Command {
-	cmd := group("group", "List, add and connect routing groups, which are the sites of an organisation",
+	cmd := group("group", "Manage routing groups (sites) and their connectors",
 		groupList(c), groupAdd(c), groupRemove(c), groupConnect(c), groupDisconnect(c), groupCost(c), groupBridgeheads(c), groupMove(c), groupRename(c))
 	cmd.Long = `A routing group is a set of servers that deliver to each other directly, usually those of one
 site. Connectors carry mail between routing groups, over the route with the lowest total cost.
@@ -239,8 +239,8 @@ A move that takes the last keeper from a server that requires second copies need
 func groupRename(c *cli) *cobra.Command {
 	return groupEdit(c, &cobra.Command{
 		Use:   "rename GROUP NEW-NAME",
-		Short: "Give a routing group another name",
-		Long: `Give a routing group another name, in one change of the group and of all objects that name it.
+		Short: "Rename a routing group",
+		Long: `Rename a routing group, in one change of the group and of all objects that name it.
 Routes, bridgeheads and keepers stay as they are, mail keeps flowing, and no node needs a restart.
 Servers, connectors and virtual servers keep their own names, such as oslo-1 and paris-oslo.
 

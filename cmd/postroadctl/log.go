@@ -122,7 +122,7 @@ func traceSMTP(c *cli) *cobra.Command {
 	var server string
 	cmd := &cobra.Command{
 		Use:   "smtp",
-		Short: "Print SMTP dialogues as they happen, until Ctrl-C",
+		Short: "Print live SMTP sessions, until Ctrl-C",
 		Long: `Print the inbound and outbound SMTP dialogues of all nodes, or of the one that --node names.
 Passwords and message content are never shown. The command needs the role admin and is logged.
 

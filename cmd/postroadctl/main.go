@@ -112,35 +112,35 @@ func addCommands(root *cobra.Command, c *cli) {
 		}
 		root.AddCommand(commands...)
 	}
-	section("Daily work:",
+	section("Basic Commands:",
 		statusCommand(c), doctorCommand(c), messageCommand(c), topCommand(c), logCommand(c), consoleCommand(c), deviceCommand(c),
 		group("queue", "List queues, and retry, freeze, redirect or delete their mail", queueList(c), queueMessages(c), queueShape(c), queueRetry(c),
 			queueFreeze(c), queueThaw(c), queueDelete(c), queueRedirect(c), queueQuarantine(c), queueLimits(c)),
 		group("track", "Find a message and show what happened to it", trackFollow(c), trackFind(c)))
-	section("Change the configuration:",
+	section("Configuration Commands:",
 		applyCommand(c), getCommand(c), editCommand(c), patchCommand(c), deleteCommand(c), diffCommand(c), explainCommand(c),
 		exportCommand(c), checkCommand(c), schemaCommand(c), apiKeysCommand(c),
 		group("directory", "Back up the configuration, list its changes and undo them", directoryBackup(c), directoryRestore(c), directoryLog(c),
 			directoryDiff(c), directoryUndo(c), directoryConfirm(c), directoryAccept(c), directoryRemoveMember(c)))
-	section("Find the cause of a problem:",
+	section("Troubleshooting Commands:",
 		probeCommand(c), notifyCommand(c),
-		group("route", "Explain which way mail takes, and why", routeExplain(c), routeResolve(c), routeLog(c)),
-		group("topology", "Show the map of routing groups and connectors, and try out changes", topologyShow(c), topologyWhatIf(c)),
-		group("linkstate", "Show and check which servers and connectors the nodes consider up",
+		group("route", "Show the route to an address, and why it was chosen", routeExplain(c), routeResolve(c), routeLog(c)),
+		group("topology", "Show the map of routing groups and connectors, and simulate changes", topologyShow(c), topologyWhatIf(c)),
+		group("linkstate", "Show which servers and connectors are up or down",
 			linkstateList(c), linkstateGet(c), linkstateWatch(c), linkstateDiff(c), linkstateValidate(c)),
-		group("trace", "Watch SMTP dialogues as they happen", traceSMTP(c)),
+		group("trace", "Watch live SMTP sessions", traceSMTP(c)),
 		alias("dsn", group("ndr", "Explain the status codes in bounces (non-delivery reports)", ndrExplain(c), ndrList(c))))
-	section("Run the cluster:",
+	section("Cluster Management Commands:",
 		groupCommand(c), virtualServerCommand(c),
 		alias("server", group("node", "List, add, drain, restart and remove nodes", nodeList(c), nodeAdd(c), nodeRemove(c), nodeLedger(c), nodeDrain(c),
 			nodeUndrain(c), nodeRestart(c), nodeOutbound(c), nodeTakeover(c), nodeReplace(c), nodeAcceptLoss(c))),
 		group("connector", "Drain a connector, or fetch its mail from a provider", connectorDrain(c), connectorUndrain(c), connectorDequeue(c)),
-		group("drill", "Rehearse a failure in a demo started with 'postroad up'", drillLoseDisk(c)))
-	section("Access, certificates and keys:",
+		group("drill", "Simulate a failure in a demo started with 'postroad up'", drillLoseDisk(c)))
+	section("Security Commands:",
 		contextCommand(c), userCommand(c), caCommand(c), recoveryCommand(c), dkimCommand(c),
 		group("tls", "Publish DANE and MTA-STS for your own domains", tlsPublish(c)),
-		group("srs", "Manage the secret for rewriting the senders of forwarded mail (see the kind SRS)", srsRotate(c)))
-	section("Import from other systems:", convertCommand(c), importCommand(c), sourceCommand(c), replayCommand(c))
+		group("srs", "Manage the secret of the Sender Rewriting Scheme (SRS)", srsRotate(c)))
+	section("Migration Commands:", convertCommand(c), importCommand(c), sourceCommand(c), replayCommand(c))
 	root.AddCommand(&cobra.Command{
 		Use:   "version",
 		Short: "Print the version of postroadctl ('node list' shows the versions of the nodes)",

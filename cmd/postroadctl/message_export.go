@@ -32,7 +32,7 @@ func messageExport(c *cli) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "export ID FILE",
-		Short: "Write a waiting or quarantined message to a file",
+		Short: "Write a queued or quarantined message to a file",
 		Long: `Write a waiting, frozen or quarantined message to a file, byte for byte as it is stored. The message
 stays in its queue. Only the owner of the file can read it, and an existing file is replaced only
 with --force. FILE may be - for standard output, unless that is a terminal.

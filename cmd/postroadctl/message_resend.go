@@ -15,8 +15,8 @@ func messageResend(c *cli) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "resend [ID...]",
-		Short: "Send mail again that has failed or expired",
-		Long: `Send mail again that has failed or expired, to the recipients that failed. 'queue messages failed'
+		Short: "Resend failed or expired mail",
+		Long: `Resend failed or expired mail, to the recipients that failed. 'queue messages failed'
 lists this mail. A node keeps it if the Organization sets failedMail.keep, by default for 7 days.
 
 The message gets a new queue ID and a new lifetime, and meets the present routes and rules. The

@@ -20,8 +20,8 @@ func messageShow(c *cli) *cobra.Command {
 	var header bool
 	cmd := &cobra.Command{
 		Use:   "show ID",
-		Short: "Show why a message is waiting and when it will leave",
-		Long: `Show why a message is waiting and when it will leave. The cause can be an administrator's action, a
+		Short: "Show why a message is queued, and its next attempt",
+		Long: `Show why a message is queued, and its next attempt. The cause can be an administrator's action, a
 mail rule, a schedule, a failed link, or the message's own retry interval.
 
 The command also shows how many messages are ahead of it, the reply to the last attempt, when the

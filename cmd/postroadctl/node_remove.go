@@ -37,8 +37,8 @@ func nodeRemove(c *cli) *cobra.Command {
 	r := &removal{cli: c}
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
-		Short: "Take a host out of the organisation for good",
-		Long: `Take a host out of the organisation for good. The command drains the node, which hands its waiting
+		Short: "Remove a host from the organisation permanently",
+		Long: `Remove a host from the organisation permanently. The command drains the node, which hands its waiting
 and failed mail to a node of its routing group that stays. Frozen and held mail stays so there.
 Without such a node, it must deliver the waiting mail itself. The command waits until the queues are
 empty and the second copies that the node keeps have moved, and asks before it gives up failed mail

@@ -17,7 +17,7 @@ import (
 const notifyTimeout = time.Minute
 
 func notifyCommand(c *cli) *cobra.Command {
-	return group("notify", "Try the channels that tell people of trouble, and silence findings",
+	return group("notify", "Test alert channels and silence alerts",
 		notifyTest(c), silenceCommand(c), silencesCommand(c), unsilenceCommand(c),
 	)
 }
@@ -30,8 +30,8 @@ func notifyTest(c *cli) *cobra.Command {
 may send to a channel tries it, so the channel gets one message from each. With --node, only that
 node tries. With Webhook/NAME in place of a channel, the nodes send a test event to that webhook.
 
-"accepted" means that the service has taken the message. Teams and mail hosts can still drop it
-afterwards, so look whether it has arrived.
+"accepted" means that the service has accepted the message. Teams and mail hosts can still drop it
+afterwards, so check that it has arrived.
 
 The command needs the role operator. The exit code is 1 if a node could not reach a channel or if
 there is no channel, and otherwise 6 if a node did not answer.`,

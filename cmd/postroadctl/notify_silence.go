@@ -20,8 +20,8 @@ func silenceCommand(c *cli) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "silence CHECK [OBJECT]",
-		Short: "Keep a finding of doctor out of the notices for a time",
-		Long: `Keep a finding and its effects out of the notices. CHECK is the code that doctor shows. OBJECT is
+		Short: "Silence the alerts about a finding for a time",
+		Long: `Silence the alerts for a finding and its effects. CHECK is the code that doctor shows. OBJECT is
 the object of the finding or the name of a node; without it, all findings of the check are silenced.
 
 Doctor and the console still show the finding, together with the silence. The command needs the
@@ -54,7 +54,7 @@ func unsilenceCommand(c *cli) *cobra.Command {
 func silencesCommand(c *cli) *cobra.Command {
 	return &cobra.Command{
 		Use:     "silences",
-		Short:   "List the silences that are in force",
+		Short:   "List the active silences",
 		Example: "  postroadctl notify silences",
 		Args:    needs(),
 		RunE: c.run(func(ctx context.Context, _ []string) error {

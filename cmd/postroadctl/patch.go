@@ -34,7 +34,7 @@ func patchCommand(c *cli) *cobra.Command {
 	p := &objectPatch{objectEdit: objectEdit{c: c}}
 	cmd := &cobra.Command{
 		Use:   "patch KIND NAME FIELD=VALUE...",
-		Short: "Change single fields of an object, without an editor",
+		Short: "Update fields of a configuration object",
 		Long: `Change the named fields of an object, and keep all its other fields. The command prints the
 change and its effect on routes. If one field is refused, nothing changes. NAME may be left out if
 the kind has only one object. FIELD is a path with dots, as 'postroadctl explain' shows it.

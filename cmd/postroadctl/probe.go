@@ -28,7 +28,7 @@ func probeCommand(c *cli) *cobra.Command {
 	wait := 20 * time.Second
 	cmd := &cobra.Command{
 		Use:   "probe",
-		Short: "Send test messages between all routing groups, and show their times and paths",
+		Short: "Send test messages between all routing groups, and show their times and routes",
 		Long: `Send test messages (probes) from every routing group to every routing group, and show their times
 and paths. Probes go through the real queues and connectors. They reach no mailbox, never leave
 the organisation and never bounce.

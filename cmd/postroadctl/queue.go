@@ -40,8 +40,8 @@ func queueList(c *cli) *cobra.Command {
 	limit := 0
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List the queues of all nodes, with their states and what they wait for",
-		Long: `List the queues of all nodes, with their states and what they wait for.
+		Short: "List the queues of all nodes, and why mail is queued",
+		Long: `List the queues of all nodes, and why mail is queued.
 
 The table leaves out empty queues unless they are frozen. --empty, -o wide and -o json include the
 empty queues. With --filter, the table shows every queue that matches, even an empty one.` + filterHelp(filter.Queues),
@@ -65,10 +65,7 @@ empty queues. With --filter, the table shows every queue that matches, even an e
 				// A frozen queue is shown even if it is empty, so that it can be thawed.
 				return q.GetMessages() == 0 && (busy || short && q.GetState() != queuev1.State_STATE_FROZEN)
 			})
-			t := view.Queues(m, time.Now())
-			if len(t.Rows) == 0 && c.format == "table" {
-				fmt.Fprintln(c.out, strings.Join(slices.Insert(t.Notes, 0, view.NoQueues(req, m)), "\n"))
-			} else if err := c.printTable(c.out, t); err != nil {
+			if err := c.printQueues(req, m); err != nil {
 				return err
 			}
 			printNextPage(c.stderr, "more queues", m.GetNextPageToken())
@@ -84,6 +81,25 @@ empty queues. With --filter, the table shows every queue that matches, even an e
 	f.IntVar(&limit, "limit", 0, "show at most this many queues (default: all)")
 	f.StringVar(&req.PageToken, "page", "", "continue a list that --limit cut short, with the token that it printed")
 	return cmd
+}
+
+// forPerson reports whether a plain table goes to a terminal. A script needs the heading first, and rows that stand alone.
+func (p *printer) forPerson() bool { return p.format == "table" && p.columns > 0 }
+
+func (p *printer) printQueues(req *queuev1.ListRequest, m *queuev1.ListResponse) error {
+	if len(m.GetQueues()) > 0 && p.forPerson() {
+		summary, t := view.QueuesByCause(req, m, time.Now())
+		return cmp.Or(printText(p.out, summary), p.printTable(p.out, t))
+	}
+	t := view.Queues(m, time.Now())
+	switch {
+	case p.format != "table":
+	case len(t.Rows) == 0:
+		return printText(p.out, strings.Join(slices.Insert(t.Notes, 0, view.NoQueues(req, m)), "\n")+"\n")
+	default:
+		t.Notes = append(view.QueueTotals(req, m), t.Notes...)
+	}
+	return p.printTable(p.out, t)
 }
 
 var errLimit = &failure{errors.New("--limit: must be 1 or more"), exitUsage}

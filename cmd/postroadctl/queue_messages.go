@@ -21,8 +21,8 @@ func queueMessages(c *cli) *cobra.Command {
 	req := &queuev1.MessagesRequest{}
 	cmd := &cobra.Command{
 		Use:   "messages [QUEUE]",
-		Short: "List waiting messages: all, those in one queue, or those that match a filter",
-		Long: `List the messages that wait on all nodes, or on the node that --node names, in the order in which
+		Short: "List queued messages: all, those in one queue, or those that match a filter",
+		Long: `List the queued messages on all nodes, or on the node that --node names, in the order in which
 they were accepted. Mail that arrives or leaves between two pages does not cause other messages to
 be skipped or repeated. QUEUE is the ID of a queue, from 'queue list'.
 
@@ -52,15 +52,11 @@ or --timeout has passed. After a timeout, the command says how far it got.` + fi
 			if done, err := c.message(c.out, m); done {
 				return cmp.Or(err, c.missing(m.GetMissing()))
 			}
-			table := view.Messages(m.GetMessages(), time.Now())
-			if req.GetQueue() == mail.QueueFailed {
-				table = view.FailedMessages(m.GetMessages())
-			}
-			if err := c.printTable(c.out, table); err != nil {
+			if err := c.printQueuedMessages(req, m); err != nil {
 				return err
 			}
 			if len(m.GetMessages()) < int(req.GetLimit()) && m.GetNextPageToken() != "" {
-				fmt.Fprintf(c.stderr, "the time is over: looked at %s, accepted up to %s\n",
+				fmt.Fprintf(c.stderr, "the search timed out after %s, accepted up to %s\n",
 					syntax.Count(m.GetLookedAt(), "message"), time.UnixMilli(m.GetLookedUntilUnixMs()).Format(time.DateTime))
 			}
 			printNextPage(c.stderr, "more messages", m.GetNextPageToken())
@@ -77,12 +73,26 @@ or --timeout has passed. After a timeout, the command says how far it got.` + fi
 	return cmd
 }
 
+func (p *printer) printQueuedMessages(req *queuev1.MessagesRequest, m *queuev1.MessagesResponse) error {
+	table := view.Messages(m.GetMessages(), time.Now())
+	if req.GetQueue() == mail.QueueFailed {
+		table = view.FailedMessages(m.GetMessages())
+	}
+	switch {
+	case !p.forPerson():
+		return p.printTable(p.out, table)
+	case len(table.Rows) == 0:
+		return printText(p.out, view.NoMessages(req, m)+"\n")
+	}
+	return p.printTable(p.out, view.WithoutRepeatedErrors(table))
+}
+
 func queueShape(c *cli) *cobra.Command {
 	req := &queuev1.ShapeRequest{}
 	cmd := &cobra.Command{
 		Use:   "shape",
-		Short: "Count waiting messages by age, for each destination or sender domain",
-		Long: `Count the waiting messages of all nodes by age, like Postfix's qshape. The rows with the most
+		Short: "Count queued messages by age, for each destination or sender domain",
+		Long: `Count the queued messages of all nodes by age, like Postfix's qshape. The rows with the most
 messages come first.
 
 By destination, a message counts once in each queue in which it has a recipient. By sender domain,

@@ -15,7 +15,7 @@ func queueRetry(c *cli) *cobra.Command {
 	var f actFlags
 	cmd := &cobra.Command{
 		Use:   "retry [QUEUE...]",
-		Short: "Flush the queues: try waiting mail now",
+		Short: "Flush the queues: retry queued mail now",
 		Long: `Flush the queues: connect now to next hops that have failed, and try deferred messages again.
 Without arguments, the command retries all mail on all nodes that waits after a failure.
 

@@ -24,7 +24,7 @@ import (
 )
 
 func recoveryCommand(c *cli) *cobra.Command {
-	return group("recovery", "Make, test and replace the recovery key, which opens the automatic backups",
+	return group("recovery", "Manage the recovery key that decrypts the automatic backups",
 		recoveryCreate(c), recoveryShow(c), recoveryCheck(c), recoveryUpdate(c))
 }
 

@@ -36,7 +36,7 @@ func replayCommand(c *cli) *cobra.Command {
 	var r replaying
 	cmd := &cobra.Command{
 		Use:   "replay LOG...",
-		Short: "Show what Postroad would have done with the mail in another server's log",
+		Short: "Test the configuration against another mail server's log",
 		Long: `Put each client, sender and recipient of a log to Postroad's checks and routing, and report the
 mail that would be refused, would go elsewhere, or would be accepted although it was refused. The
 report also lists the devices and applications that sent mail. Nothing is sent or changed.

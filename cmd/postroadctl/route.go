@@ -21,10 +21,11 @@ func routeExplain(c *cli) *cobra.Command {
 		Use:   "explain ADDRESS",
 		Short: "Show the route of mail to an address, and why it was chosen",
 		Long: `Show which route mail to an address takes, and why the other routes were not chosen.
+Among equal bridgeheads, a node chooses by GUID hash. -o wide shows the hash values.
 
 The answer says whether a virtual server refuses the message, with the setting and the reply.
 If that depends on a fact that you have not given, it names the fact. Nothing is sent, and
-neither DNS nor a milter is asked. With --client alone, the client has not signed in.
+neither DNS nor a milter is asked. With --client alone, the client is not authenticated.
 
 The answer names the mail rules that would hold, return, redirect or journal the message. If a
 rule depends on something that the flags cannot give, such as a header field, the answer says so
@@ -59,16 +60,19 @@ MiB. If you ask for an older table, the error names the oldest one available.`,
 			if err != nil {
 				return err
 			}
+			if c.format == "wide" {
+				return c.answerText(m, view.WideRoute(m))
+			}
 			return c.answerText(m, view.Route(m))
 		}),
 	}
 	f := cmd.Flags()
 	f.StringVar(&req.From, "from", "", "show the route from this server (default: the node that you are connected to)")
 	f.StringVar(&req.Sender, "sender", "", "envelope sender; \"<>\" for a bounce from another host")
-	f.BoolVar(&req.Authenticated, "authenticated", false, "assume that the sender has signed in")
+	f.BoolVar(&req.Authenticated, "authenticated", false, "assume that the sender has authenticated")
 	f.StringVar(&req.Client, "client", "", "IP address of the client that sends the message")
 	f.StringVar(&req.Helo, "helo", "", "name that the client gives in HELO or EHLO")
-	f.StringVar(&req.Account, "account", "", "account with which the client has signed in")
+	f.StringVar(&req.Account, "account", "", "account with which the client has authenticated")
 	f.StringVar(&req.VirtualServer, "virtual-server", "", "virtual server to which the client connects (default: each of the node)")
 	f.StringVar(&size, "size", "0", "size of the message in bytes, or with a unit as in 500K, 5M or 1G")
 	f.StringVar(&at, "at", "", "use the routing table of this version or time (default: the current table)")

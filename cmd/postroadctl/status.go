@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -25,19 +26,19 @@ const statusQueues = 20_000
 func statusCommand(c *cli) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Say on one screen whether all is well",
-		Long: `Say whether all is well, count the nodes, the connectors and the mail, and show the first findings
-of doctor. To be quick, the command leaves out the checks that ask DNS, smart hosts, filters and
-mailbox stores. Mail that is held because of one of them does show, and so does a smart host that
-failed when it was last tried. Each node tests its sign-ins at its start and after each change, and
+		Short: "Show the health of the cluster and its mail flow",
+		Long: `Show where mail is going, the counts of nodes, connectors and mail, and the most urgent problem with
+its fix. To be quick, the command skips the checks that query DNS, smart hosts, filters and
+mailbox stores. It still shows mail that is deferred because of them, and a smart host that
+failed when it was last tried. Each node tests authentication at its start and after each change, and
 the command says "not tested yet" until then. If the organisation has a Channel, the other failures
-show too, for as long as the notices have them as open.
+show too, while their alerts are open.
 
 The exit code is 1 if something is broken: a node or a connector is down, a node refuses mail,
-mail has no route, or a check fails. Warnings, drains and mail that waits for another attempt leave
+mail has no route, or a check fails. Warnings, drains and deferred mail leave
 it at 0. It is 5 if the node that you ask does not answer, and 6 if the queues could not all be counted.
 
-With -o json, "level" is good, warning or bad, as the first line is. Standing advice, next steps
+With -o json, "level" is good, warning or bad, as the first line is. General advice, next steps
 and drains leave it good. "findings" has all failures and warnings, and next steps count as warnings.
 If some checks could not be made, "unknown" lists them with the reasons.`,
 		Example: "  postroadctl status\n  postroadctl status --watch\n  postroadctl status -o json",
@@ -64,6 +65,7 @@ func (c *cli) showStatus(ctx context.Context, _ []string) error {
 	asked.Go(func() { // without an answer, the figures say "not known"
 		o.Hour, _ = trackingv1.NewTopServiceClient(c.conn).Top(ctx, &trackingv1.TopRequest{AllNodes: true, Seconds: 3600, Limit: 1,
 			Tables: []trackingv1.TopTableKind{trackingv1.TopTableKind_TOP_TABLE_KIND_CONNECTORS}})
+		o.Refused = c.refusedIn(ctx, o.Hour)
 	})
 	findings, err := c.quickFindings(ctx)
 	asked.Wait()
@@ -74,9 +76,9 @@ func (c *cli) showStatus(ctx context.Context, _ []string) error {
 	o.Waiting = view.WaitingOf(queues)
 	o.QueuesFailed = uncounted != nil
 	o.Complete = uncounted == nil
-	o.Failures = int64(doctor.Count(findings, doctor.Fail))
-	o.Warnings = int64(doctor.Count(findings, doctor.Warn))
-	o.Findings = findings
+	o.Findings = doctor.Condense(findings)
+	o.Failures = int64(doctor.Count(o.Findings, doctor.Fail))
+	o.Warnings = int64(doctor.Count(o.Findings, doctor.Warn))
 	o.Unknown = int64(doctor.CountUnknown(findings))
 	if err := c.printStatus(o, findings); err != nil {
 		return err
@@ -94,6 +96,15 @@ func (c *cli) showStatus(ctx context.Context, _ []string) error {
 	return nil
 }
 
+// refusedIn returns the clients that were refused in a period. It does not wait a second time for a node that does not answer.
+func (c *cli) refusedIn(ctx context.Context, period *trackingv1.TopResponse) []*trackingv1.RefusedClient {
+	if period.GetTotals().GetRefused() == 0 || len(period.GetMissing()) > 0 {
+		return nil
+	}
+	m, _ := trackingv1.NewDeviceServiceClient(c.conn).ListDevices(ctx, &trackingv1.ListDevicesRequest{}) // an older node lacks the call
+	return slices.DeleteFunc(m.GetRefused(), func(r *trackingv1.RefusedClient) bool { return r.GetLastUnix() < period.GetSinceUnixMs()/1000 })
+}
+
 // quickFindings runs the checks that need no host outside the organisation.
 func (c *cli) quickFindings(ctx context.Context) ([]*doctorv1.Finding, error) {
 	service := doctorv1.NewDoctorServiceClient(c.conn)
@@ -106,7 +117,7 @@ func (c *cli) quickFindings(ctx context.Context) ([]*doctorv1.Finding, error) {
 
 func (c *cli) printStatus(o view.Overview, findings []*doctorv1.Finding) error {
 	if !c.structured() {
-		return printText(c.out, view.Status(o, findings))
+		return printText(c.out, view.Status(o, o.Findings))
 	}
 	v := o.Verdict()
 	faults, unknown := []member{}, []member{}

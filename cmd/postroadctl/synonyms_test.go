@@ -8,7 +8,7 @@ import (
 func TestHelpBeginsWithDailyWork(t *testing.T) {
 	_, help, _ := run(t, "", "--help")
 	rest := help
-	for _, part := range []string{"Daily work:\n  status ", "  queue ", "Change the configuration:", "  apply ", "  ca ", "Flags:", "The exit codes"} {
+	for _, part := range []string{"Basic Commands:\n  status ", "  queue ", "Configuration Commands:", "  apply ", "  ca ", "Flags:", "The exit codes"} {
 		var found bool
 		if _, rest, found = strings.Cut(rest, part); !found {
 			t.Fatalf("%q is missing or out of order in\n%s", part, help)

@@ -28,8 +28,8 @@ func topCommand(c *cli) *cobra.Command {
 	var o topFlags
 	cmd := &cobra.Command{
 		Use:   "top [TABLE...]",
-		Short: "Show who sends the most mail, where it goes, and which errors it meets",
-		Long: `Show who sends the most mail, where it goes, and which errors it meets. The tables are senders,
+		Short: "Show the top senders, destinations and errors",
+		Long: `Show the top senders, destinations and errors. The tables are senders,
 accounts, clients, domains (of recipients), connectors, errors, limits (who has exceeded a rate
 limit) and devices (which of your clients need oldDevices, or were refused). Without arguments, all
 tables that have rows are shown.

@@ -24,7 +24,7 @@ import (
 )
 
 func userCommand(c *cli) *cobra.Command {
-	cmd := group("user", "Give people and scripts access with a role, and take it away",
+	cmd := group("user", "Manage users and their roles",
 		userAdd(c), userPassword(c), userList(c), userRenew(c), userRemove(c), userWhoAmI(c))
 	cmd.Long = `A user is a person or a script that runs postroadctl. Each user has a certificate with one role:
 
@@ -118,7 +118,7 @@ func userRemove(c *cli) *cobra.Command {
 	var w withdrawing
 	cmd := &cobra.Command{
 		Use:   "remove NAME",
-		Short: "Withdraw all certificates of a user, and delete the password for the web console",
+		Short: "Revoke all certificates of a user, and delete the password for the web console",
 		Long: `Withdraw all certificates that were issued for a user until now. Nodes refuse them within ten
 seconds, on open connections too. This cannot be undone, but 'user add' can give the same name a
 new certificate. You cannot remove yourself.

@@ -394,13 +394,13 @@ func TestExplain(t *testing.T) {
 	for address, want := range map[string][]string{
 		"alice@example.test":    {"alice@example.test is mailbox alice on server paris-1"},
 		"X400:C=US;a= ;S=Alice": {"alice@example.test is mailbox alice on server paris-1"},
-		"x@outside.test":        {"x@outside.test is not in the directory and its domain is not ours: it is routed by address space"},
+		"x@outside.test":        {"x@outside.test is not in the directory and its domain is external: it is routed by address space"},
 		"x@shared.test":         {"x@shared.test is not in the directory and its domain is shared with another system: it is routed by address space"},
 		"X400:c=fr":             {"X400:c=fr is an address of type X400: it is routed by address space"},
 		"nobody@example.test":   {"nobody@example.test is in a domain of this organisation, but nobody has that address"},
 		"carol@example.test":    {"mail for mailbox carol is forwarded to bob@example.test", "bob@example.test is mailbox bob on server paris-2"},
 		"ping@example.test": {"ping is a contact; its target address is pong@example.test", "mail for mailbox pong is forwarded to ping@example.test",
-			"ping was on the way already: the redirections form a loop", "mail for ping@example.test would go round in a loop"},
+			"ping was on the way already: the redirections form a loop", "mail for ping@example.test would loop"},
 	} {
 		x, err := c.Explain(address, categorize.Question{Anybody: true})
 		if err != nil || !slices.Equal(x.Lines, want) {

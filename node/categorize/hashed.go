@@ -59,7 +59,7 @@ func (r *run) withoutDetails() error {
 	}
 	for i := range r.Targets {
 		if t := &r.Targets[i]; t.Destination.Type == directory.TypeSMTP {
-			r.tell("connectors ask which groups the sender is in: the nearest server inside chooses the way to %s", t.Address)
+			r.tell("connectors ask which groups the sender is in: the nearest server inside chooses the route to %s", t.Address)
 			t.Destination = mail.Destination{Place: mail.PlaceServer}
 		}
 	}

@@ -110,7 +110,7 @@ func (r *run) describe(name string, rules *directoryv1.RecipientRestrictions) {
 	tell(len(rules.GetAcceptFrom()) > 0, "mail only from "+strings.Join(rules.GetAcceptFrom(), ", "))
 	tell(len(rules.GetRejectFrom()) > 0, "no mail from "+strings.Join(rules.GetRejectFrom(), ", "))
 	if r.anybody && r.restricted && !before {
-		r.tell("without --sender it is one who may write to all of them")
+		r.tell("without --sender, an allowed sender is assumed")
 	}
 	if most := rules.GetMaxReceiveSize(); most > 0 {
 		r.tell("%s takes messages of up to %d bytes", name, most)

@@ -227,7 +227,7 @@ func TestExplainRestrictions(t *testing.T) {
 		targets int
 		line    string
 	}{
-		{"closed", categorize.Question{Anybody: true}, 1, "without --sender it is one who may write to all of them"},
+		{"closed", categorize.Question{Anybody: true}, 1, "without --sender, an allowed sender is assumed"},
 		{"closed", categorize.Question{Envelope: mail.Envelope{From: from("bob")}}, 0, "closed takes mail only from authenticated senders"},
 		{"picky", categorize.Question{Envelope: mail.Envelope{From: from("c1")}}, 0, "the entry c1 names the sender"},
 		{"small", categorize.Question{Anybody: true, Envelope: mail.Envelope{SentSize: 1001}}, 0, "small takes messages of up to 1000 bytes"},

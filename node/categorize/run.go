@@ -128,7 +128,7 @@ func (r *run) address(a mail.Address) (reached bool, err error) {
 		return true, nil
 	}
 	if r.say != nil {
-		why := "its domain is not ours"
+		why := "its domain is external"
 		if shared {
 			why = "its domain is shared with another system"
 		}

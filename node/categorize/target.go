@@ -118,7 +118,7 @@ func (r *run) fail(index int, a mail.Address, o mail.Outcome) {
 }
 
 func (r *run) failLoop(a mail.Address) {
-	r.tell("mail for %s would go round in a loop", a)
+	r.tell("mail for %s would loop", a)
 	r.fail(r.index, a, mail.Fail(mail.StatusForwardingLoop,
 		fmt.Sprintf("Mail for %s is redirected in a loop. The administrator has to change a forwarding or target address.", a)))
 }

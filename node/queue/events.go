@@ -28,10 +28,10 @@ func events(d *delivery, p part, outcomes []mail.Outcome, hop mail.Hop) []mail.E
 			peer = hop.Name + " " + peer // operators know a node by its name, not by its address
 		}
 		if p.Held.Why != "" && o.Result == mail.Deferred && o.Status == schedule.StatusHeld {
-			o.Text += " (held, because " + p.Held.Why + ")"
+			o.Text += " (deferred, because " + p.Held.Why + ")"
 		}
 		if p.GoesBack && o.Result == mail.Deferred {
-			o.Text += " (this was a spare exit, so the message goes back to its own)"
+			o.Text += " (this was a backup connector, so the message returns to its primary connector)"
 		}
 		if kind == mail.EventSend && (schedule.FailsOver(&hop) || !hop.RefusedFrom.IsZero()) {
 			o.Text += " (" + hop.Reason + ")"

@@ -340,7 +340,7 @@ func (pl *planner) announceRoutes(env *mail.Envelope, targets []mail.Target, gro
 		e.Detail = hops[i].Reason
 		e.Table = hops[i].TableVersion
 		if wait := returnDelay(env, g.key); wait > 0 {
-			e.Detail = join(e.Detail, fmt.Sprintf("waits %s, for it has been here %d times before", wait, env.Returns))
+			e.Detail = join(e.Detail, fmt.Sprintf("deferred for %s, because it has been here %d times before", wait, env.Returns))
 		}
 		e.Recipients = make([]string, 0, len(g.targets))
 		for _, t := range g.targets {

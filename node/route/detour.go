@@ -28,7 +28,7 @@ func (s *snapshot) markDetour(hop mail.Hop, decision routing.Decision, dest mail
 		hop.Around, hop.SentBack = mail.NoDetour(), mail.SentBack(dest, visited)
 	}
 	if !decision.Around.IsZero() {
-		hop.Reason = "round connector " + s.connectorName(decision.Around) + ", whose way is degraded; " + hop.Reason
+		hop.Reason = "failed over from connector " + s.connectorName(decision.Around) + ", whose route is degraded; " + hop.Reason
 	}
 	return hop
 }

@@ -19,7 +19,7 @@ func (r *Route) Via(host string, class mail.Class) mail.Hop {
 	hop := mail.Hop{
 		Name:         string(phrase.RedirectedTo) + host,
 		Hosts:        []string{host},
-		Reason:       "an administrator sent it there",
+		Reason:       "redirected by an administrator",
 		ByHand:       true, // If the host cannot be found, the mail waits and is not returned.
 		TableVersion: s.table.Version(),
 	}

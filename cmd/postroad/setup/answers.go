@@ -151,7 +151,7 @@ func (a *Answers) laterQuestions() []question {
 		{flag: "name", value: &a.Server, usual: func() string { return firstLabel(a.Hostname) }, check: label},
 		{flag: "group", value: &a.Group, text: "The name of this host's site, such as paris", usual: func() string { return "office" },
 			asked: internet, check: label},
-		{flag: "channel", value: &a.Channel, text: "The channel that tells you of trouble: " + channelTypes, optional: true, check: checkChannel},
+		{flag: "channel", value: &a.Channel, text: "The channel for alerts: " + channelTypes, optional: true, check: checkChannel},
 		{flag: "channel-to", value: &a.ChannelTo, optional: true, check: a.checkChannelTo},
 	}
 }
@@ -356,7 +356,7 @@ func (a *Answers) checkSmartHost(s string) (string, error) {
 	case !ok:
 		return "", errors.New("must be HOST or HOST:PORT, such as smtp.example.net:587")
 	case host == a.Hostname && port == 25:
-		return "", errors.New("is this host itself; name the mail server that takes mail from this one")
+		return "", errors.New("is this host itself; name the mail server to which this host relays")
 	case port == 25 && isGraphHost(host):
 		port = 443
 	}

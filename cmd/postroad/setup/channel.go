@@ -55,7 +55,7 @@ func (p prompter) completeChannel(ctx context.Context, terminal *bufio.Scanner, 
 	case terminal == nil:
 		return errors.New("--channel-to: an address is required with --channel mail")
 	}
-	return p.ask(ctx, terminal, question{flag: "channel-to", value: &a.ChannelTo, text: "The address that gets the notices", check: a.checkChannelTo})
+	return p.ask(ctx, terminal, question{flag: "channel-to", value: &a.ChannelTo, text: "The address for alerts", check: a.checkChannelTo})
 }
 
 func (a *Answers) readChannelURL() error {
@@ -98,9 +98,9 @@ func (f *founder) writeChannel(a Answers, p progress) error {
 func (f *founder) tryChannel(ctx context.Context, a Answers) {
 	switch {
 	case a.Channel == "":
-		f.say("- Nobody is told when something goes wrong. To add a channel, see %s.", f.manual("monitoring.md"))
+		f.say("- Alerts are not set up. To add a channel, see %s.", f.manual("monitoring.md"))
 	case a.Channel == channelMail && a.AwaitsProvider():
-		f.say("- When the connector works, run 'postroadctl notify test'. Mail cannot tell you that the provider refuses mail, so add a second channel.")
+		f.say("- When the connector works, run 'postroadctl notify test'. Alerts by mail fail when the provider does, so add a second channel.")
 	default:
 		if a.Channel != channelMail && a.Channel != "heartbeat" {
 			f.say("- Copy %s, with its owner and mode, to each host that you add.", f.etc(channelFile))

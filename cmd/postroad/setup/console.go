@@ -44,6 +44,6 @@ func (c *ctlRunner) showConsole(ctx context.Context, address, user string) {
 		if sum := link.GetCertificateSha256(); sum != "" {
 			c.host.say("- Your browser will warn of the certificate. Accept it if it has this SHA-256 fingerprint:\n  %s", sum)
 		}
-		c.host.say("- To make a user who can sign in, run 'postroadctl user password %s --role admin'.", user)
+		c.host.say("- To create a console user, run 'postroadctl user password %s --role admin'.", user)
 	}
 }

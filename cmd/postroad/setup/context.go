@@ -62,7 +62,7 @@ func (s contextSaver) save(ca *trust.Authority, a Answers) (contexts.Context, st
 	if c, err = s.add(path, c); err != nil {
 		return c, "", err
 	}
-	s.host.say("Saved the certificate with which postroadctl signs in as the administrator (the context %s) in %s.", c.Name, path)
+	s.host.say("Saved the administrator's certificate for postroadctl (the context %s) in %s.", c.Name, path)
 	if caller != nil {
 		theirs := c
 		theirs.Endpoints = []string{a.At(portAdmin)} // the socket is closed to that user

@@ -124,7 +124,7 @@ func (f *follower) followFlags(ctx context.Context) bool {
 	now := *f.progress.Init
 	renewed, err := h.renewCopies(now, f.given)
 	if renewed && err == nil {
-		h.say("Took the changed secret.")
+		h.say("Loaded the new secret.")
 		if f.afterRenewal != nil {
 			f.afterRenewal(ctx)
 		}
@@ -162,9 +162,9 @@ func cureOfFlags(err error) string {
 	case errors.Is(err, errNoContext):
 		return "Put the context back, or " + earlier + " and make the change with `postroadctl patch`."
 	case errors.Is(err, directory.ErrUnavailable):
-		return "The container tries again by itself. `postroadctl doctor` says why etcd does not answer."
+		return "The container retries automatically. `postroadctl doctor` says why etcd does not answer."
 	}
-	return "Correct the variable, and make a new container on the same volume. A corrected file is followed without that."
+	return "Correct the variable, and make a new container on the same volume. A corrected file is applied automatically."
 }
 
 // followFile applies the file or folder if it has changed, or a secret that it names has.
@@ -183,7 +183,7 @@ func (f *follower) followFile(ctx context.Context, w *document.Watch) {
 	if err != nil {
 		w.RepeatAt(time.Now().Add(retryEvery))
 	}
-	f.host.noteUnapplied(f.host.File, err, fmt.Sprintf("Correct the file, which is then applied by itself. To run without a file, start with --file %s.", NoFile))
+	f.host.noteUnapplied(f.host.File, err, fmt.Sprintf("Correct the file, which is then applied automatically. To run without a file, start with --file %s.", NoFile))
 }
 
 // with connects only for one piece of work, so that a quiet host has no further connection, and a renewed certificate is used.

@@ -233,7 +233,7 @@ func (f *founder) found(ctx context.Context, l launcher, p progress) error {
 	if err != nil {
 		return err
 	}
-	step("Made the certificate authority in %s, and this host's certificates.", f.etc("ca"))
+	step("Created the certificate authority in %s, and this host's certificates.", f.etc("ca"))
 	admin, path, err := contextSaver{host: f.Host}.save(ca, a)
 	if err != nil {
 		return err
@@ -290,7 +290,7 @@ func (f *founder) advise(ctx context.Context, a Answers) error {
 	if err != nil {
 		return err
 	}
-	f.say("Made a DKIM key.")
+	f.say("Created a DKIM key.")
 	f.say("\nPublish these DNS records:\n")
 	addresses, others := a.addresses(ctx)
 	if err := a.printRecords(f.Out, addresses, others, keys, a.published(ctx)); err != nil {
@@ -303,12 +303,12 @@ func (f *founder) advise(ctx context.Context, a Answers) error {
 		f.say("- Mail is signed as soon as a node finds the DKIM record in DNS.")
 	}
 	f.say("  'postroadctl dkim list' prints that record for a provider's web form.")
-	f.say("- The mailbox %s@%s signs in on port 587 as %[1]s, with the password in %[3]s.", a.Admin, a.Domain, f.etc(passwordFile))
+	f.say("- The mailbox %s@%s authenticates on port 587 as %[1]s, with the password in %[3]s.", a.Admin, a.Domain, f.etc(passwordFile))
 	f.adviseOfACME(a)
 	if f.follows() { // the CA stays, because it renews the certificate that applies the file
 		f.say("- To change a setting, edit %s.", f.File)
 	} else {
-		f.say("- Move %s to a safe place off this host. Anybody who has it can make administrators.", f.etc("ca"))
+		f.say("- Move %s to a safe place off this host. Anyone who has it can create administrators.", f.etc("ca"))
 		f.say("- To change a setting, run 'postroadctl patch KIND NAME FIELD=VALUE'. %s only records the first configuration.", f.etc(organizationFile))
 	}
 	f.say("- To add a host, run 'postroadctl node add NAME --group GROUP'.")

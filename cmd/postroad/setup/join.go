@@ -210,6 +210,6 @@ func (j *joiner) awaitMember(ctx context.Context, l launcher) error {
 		return fmt.Errorf("%w; the members must resolve each other's names and reach each other on ports %s and %s, and the member's log is %s%s",
 			err, portEtcd, portEtcdPeers, l.log(etcdService), j.withoutMemberAdvice())
 	}
-	j.say("This host's member has joined etcd.")
+	j.say("This host has joined the etcd cluster.")
 	return nil
 }

@@ -91,7 +91,7 @@ func obstacle(members []*directoryv1.Member, server string, withMember bool) err
 	}
 	lines := []string{"this host reaches no member of etcd, so its node cannot read the configuration:"}
 	if answers {
-		lines = []string{"this host's member cannot join etcd, which takes a new member only while all others answer:"}
+		lines = []string{"this host's member cannot join etcd, which accepts a new member only while all others answer:"}
 	}
 	for _, m := range away {
 		lines = append(lines, fmt.Sprintf("  The member %s does not answer: %s.", strings.TrimSpace(m.GetName()+" at "+m.GetAddress()), m.GetError()),

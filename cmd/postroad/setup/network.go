@@ -168,7 +168,7 @@ func (a Answers) checkLeadsHere(ctx context.Context) error {
 			a.Hostname, err)
 	}
 	if !leadsHere(ctx, found) {
-		return fmt.Errorf("--hostname %s: the name leads to %s, and this host does not reach itself there; correct the name, "+
+		return fmt.Errorf("--hostname %s: the name resolves to %s, and this host cannot reach itself there; correct the name, "+
 			"add the line '127.0.1.1 %[1]s' to /etc/hosts, or give the host's IP address with --address", a.Hostname, found[0])
 	}
 	return nil

@@ -74,7 +74,7 @@ func NewAuthority(ctx context.Context, h *Host, options Recovery) error {
 		"\n- Take each lost host out with 'postroadctl node remove NAME --lost', or bring it back with 'postroadctl node add NAME'" +
 		" and then 'postroadctl node replace NAME'." +
 		"\n- Give the other people new contexts with 'sudo postroadctl user add'. Then end the trust in the lost root with 'sudo postroadctl ca retire'.")
-	h.say("- Move %s to a safe place off this host. Anybody who has it can make administrators.", h.etc("ca"))
+	h.say("- Move %s to a safe place off this host. Anyone who has it can create administrators.", h.etc("ca"))
 	return nil
 }
 

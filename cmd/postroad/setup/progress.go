@@ -120,6 +120,6 @@ func (h *Host) unfinishedRecovery() error {
 
 // anew is the cure for a host that was set up for something else.
 func (h *Host) anew() string {
-	return fmt.Sprintf("To start anew, stop the services and move away everything in the folders %s, %s (which holds the mail) and %s",
+	return fmt.Sprintf("To start again, stop the services and move away everything in the folders %s, %s (which holds the mail) and %s",
 		h.etc(), h.data(), h.etcdData())
 }

@@ -59,7 +59,7 @@ func (p prompter) takePasted(ctx context.Context, terminal *bufio.Scanner, a *An
 		var confirmed string
 		q := question{flag: secretFlag, value: &confirmed, text: "No file has that name. Was it the secret itself?", usual: func() string { return "yes" }, check: yesOrEmpty}
 		if err := p.ask(ctx, terminal, q); err != nil || confirmed == "" {
-			return errors.New("the answer was not taken"), err
+			return errors.New("the answer was not accepted"), err
 		}
 	}
 	a.SecretKind = kind

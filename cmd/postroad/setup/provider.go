@@ -49,16 +49,16 @@ func (a *Answers) providerQuestions() []question {
 	namesUser := func() bool { return a.provider().NeedsCredentials() && !a.provider().OneSender }
 	all := []question{
 		{flag: "provider", value: &a.Provider, check: a.checkProvider, asked: func() bool { return relay() && a.SmartHost == "" },
-			text: "The provider that takes your mail: Microsoft 365, Google, Amazon SES, or the name of a preset.\nFor another mail server, answer none"},
-		{flag: "smart-host", value: &a.SmartHost, text: "The smart host that takes outbound mail, as HOST or HOST:PORT", check: a.checkSmartHost,
+			text: "Your mail provider: Microsoft 365, Google, Amazon SES, or the name of a preset.\nFor another mail server, answer none"},
+		{flag: "smart-host", value: &a.SmartHost, text: "The smart host for outbound mail, as HOST or HOST:PORT", check: a.checkSmartHost,
 			asked: func() bool { return a.Provider == "" || a.lacksTenantHost() }, needed: a.lacksTenantHost,
 			lacking: "the MX host that the Microsoft 365 admin center shows, because it cannot be derived from this domain"},
 		{flag: "sender", value: &a.Sender, text: "The address from which all mail of your devices is sent", check: checkMailAddress,
 			asked: func() bool { return relay() && !a.AwaitsProvider() }, needed: func() bool { return a.provider().OneSender && a.ProviderUser == "" },
-			lacking: "the mailbox as which the relay signs in and sends"},
+			lacking: "the mailbox as which the relay authenticates and sends"},
 		{flag: "provider-region", value: &a.ProviderRegion, text: "The AWS region of your SES account, such as eu-west-1", check: a.checkRegion,
 			asked: regional, needed: func() bool { return regional() && a.SmartHost == "" }, lacking: "the region of your SES account, such as eu-west-1"},
-		{flag: "provider-user", value: &a.ProviderUser, text: "The SMTP user name with which the relay signs in", check: checkUser,
+		{flag: "provider-user", value: &a.ProviderUser, text: "The user name for SMTP AUTH", check: checkUser,
 			asked: func() bool { return namesUser() || relay() && a.Provider == "" && a.SmartHost != "" }, needed: namesUser,
 			lacking: "the user name of your SMTP credentials"},
 		{flag: "provider-tenant", value: &a.ProviderTenant, check: a.checkTenant,
@@ -84,9 +84,9 @@ func (a *Answers) checkProvider(s string) (string, error) {
 	case slices.Contains(Providers(), s):
 		return s, nil
 	case len(presetsOf(s)) > 0:
-		return "", fmt.Errorf("is no preset; did you mean %s? See providers.md in the manual", strings.Join(presetsOf(s), " or "))
+		return "", fmt.Errorf("is not a preset; did you mean %s? See providers.md in the manual", strings.Join(presetsOf(s), " or "))
 	case len(similar) > 0:
-		return "", fmt.Errorf("is no provider; did you mean %s?", strings.Join(similar, " or "))
+		return "", fmt.Errorf("is not a known provider; did you mean %s?", strings.Join(similar, " or "))
 	}
 	return "", fmt.Errorf("must be one of %s; name any other mail server with --smart-host", strings.Join(Providers(), ", "))
 }
@@ -167,7 +167,7 @@ func (a *Answers) checkProviderFlags() error {
 		return errors.New("--smart-host: Microsoft Graph has its own host; leave the flag out, or give the host of your national cloud, " +
 			"such as graph.microsoft.us; name a proxy in the node's variable HTTPS_PROXY")
 	case a.provider().RefusesCredentials() && a.ProviderUser != "":
-		return errors.New("--provider-user: Microsoft's connector recognises your IP address or certificate, and has no sign-in; leave the flag out")
+		return errors.New("--provider-user: Microsoft's connector recognises your IP address or certificate, and does not use SMTP AUTH; leave the flag out")
 	}
 	return nil
 }

@@ -75,7 +75,7 @@ func (a *Answers) readSecret(path string) (string, error) {
 	case isFolder(path):
 		return "", errors.New("is a folder; Docker makes one if the source of a mount does not exist")
 	case err != nil:
-		return "", errors.New("names no plain file; write the secret into a file, and give the path of that file")
+		return "", errors.New("is not a regular file; write the secret into a file, and give the path of that file")
 	case len(text) > maxSecret:
 		return "", errors.New("is too large for a secret; name the file that holds only the secret")
 	}

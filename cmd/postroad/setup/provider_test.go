@@ -142,7 +142,7 @@ func TestBadProviderFlags(t *testing.T) {
 		"--sender: a value is required":               {Provider: "gmail", ProviderSecretFile: password},
 		"must be one mail address":                    {Provider: "gmail", Sender: "devices"},
 		"--provider-secret-file: a value is required": {Provider: "gmail", Sender: devices},
-		"names no plain file":                         {Provider: "gmail", Sender: devices, ProviderSecretFile: "hush/hush"},
+		"is not a regular file":                       {Provider: "gmail", Sender: devices, ProviderSecretFile: "hush/hush"},
 		"is a folder":                                 {Provider: "gmail", Sender: devices, ProviderSecretFile: t.TempDir()},
 		"on one line":                                 {Provider: "gmail", Sender: devices, ProviderSecretFile: secretIn(t, "user\nhush\n")},
 		"holds a certificate or a key":                {Provider: "gmail", Sender: devices, ProviderSecretFile: secretIn(t, keyPair(t))},
@@ -269,12 +269,12 @@ func TestSameCommandTakesACorrectedSecret(t *testing.T) {
 func TestSignInIsClaimedOnlyIfSeen(t *testing.T) {
 	reached := &doctorv1.Finding{Code: doctor.SmartHost, Result: doctor.Pass}
 	for want, findings := range map[string][]*doctorv1.Finding{
-		"Signed in to gmail as " + devices: {reached, {Code: doctor.SmartHostLogin, Result: doctor.Pass}},
-		"It is not known":                  nil,
-		"Refused.\n  Write it again.":      {reached, {Code: doctor.SmartHostLogin, Result: doctor.Fail, Text: "Refused.", Cure: "Write it again."}},
+		"Authenticated to gmail as " + devices: {reached, {Code: doctor.SmartHostLogin, Result: doctor.Pass}},
+		"It is not known":                      nil,
+		"Refused.\n  Write it again.":          {reached, {Code: doctor.SmartHostLogin, Result: doctor.Fail, Text: "Refused.", Cure: "Write it again."}},
 	} {
 		text, works := newFounder(new(Host)).judgeSignIn(Answers{Provider: "gmail", Sender: devices, SecretKind: secretPassword}, findings)
-		if !strings.Contains(text, want) || works != strings.HasPrefix(want, "Signed in") {
+		if !strings.Contains(text, want) || works != strings.HasPrefix(want, "Authenticated") {
 			t.Errorf("got %q and %t, want %q", text, works, want)
 		}
 	}

@@ -160,7 +160,7 @@ func (r *reconfigurer) followFlags(ctx context.Context, given Answers) (err erro
 
 const dryRunEnd = "Nothing was changed (dry run)."
 
-var errOtherKind = errors.New("the connector signs in with another kind of secret, or with none")
+var errOtherKind = errors.New("the connector authenticates with another kind of secret, or with none")
 
 // replaceSecret writes the file that the connector reads, whoever has set the connector up. It changes no object, so it
 // needs no administrator, and works on a host that has joined.
@@ -284,9 +284,9 @@ func (r *reconfigurer) test(ctx context.Context, connector *directoryv1.Object, 
 			name, strings.ReplaceAll(err.Error(), r.etc("trial.secret"), "the file of --"+secretFlag))
 	}
 	if user := spec.GetCredentials().GetUser(); user != "" {
-		r.say("Signed in to %s as %s. Only a test message shows whether that account may send.", name, user)
+		r.say("Authenticated to %s as %s. Send a test message to check that the account may send.", name, user)
 	} else {
-		r.say("Connected to %s. Only a message to an address outside your domain shows whether it relays for this host.", name)
+		r.say("Connected to %s. Send a test message to an address outside your domain to check that it relays for this host.", name)
 	}
 	return nil
 }

@@ -95,7 +95,7 @@ func (a Answers) printRecords(out io.Writer, addresses, others []netip.Addr, key
 		fmt.Fprintf(w, "; In public DNS, %s needs the address at which the Internet reaches this host.\n", a.Hostname)
 	}
 	if a.SmartHost != "" {
-		fmt.Fprintln(w, "; Mail leaves through your smart host. Add its provider's include: to the SPF record, before its last term.")
+		fmt.Fprintln(w, "; Mail is sent through your smart host. Add its provider's include: to the SPF record, before its last term.")
 	} else {
 		fmt.Fprintf(w, "; Ask the provider of that address for a PTR record (reverse DNS) with the name %s.\n", a.Hostname)
 	}

@@ -29,7 +29,7 @@ func (r *rescue) adviseNext(steps []step) {
 	}
 	advice = append(advice, r.lostKeys(steps)...)
 	if slices.Contains(steps, restoreAuthority) {
-		advice = append(advice, fmt.Sprintf("Move %s to a safe place off this host. Anybody who has it can make administrators.", r.etc("ca")))
+		advice = append(advice, fmt.Sprintf("Move %s to a safe place off this host. Anyone who has it can create administrators.", r.etc("ca")))
 	}
 	if r.inImage && r.Foreground && !r.DryRun && slices.Contains(steps, foundEtcd) {
 		advice = append(advice, "Stop this container, and start one with the usual command, 'init' or 'join', on the same volume.")

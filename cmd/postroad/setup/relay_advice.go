@@ -32,13 +32,13 @@ func (f *founder) adviseRelay(ctx context.Context, a Answers) error {
 	f.say("\nWhat to do next:")
 	switch {
 	case a.AwaitsProvider() && f.follows():
-		f.say("- Put the SMTPConnector internet for your provider into %s, unless it is there. Mail waits without it.", f.File)
+		f.say("- Put the SMTPConnector internet for your provider into %s, unless it is there. Mail is queued until then.", f.File)
 	case a.AwaitsProvider() && f.inImage:
-		f.say("- Mail waits until the relay has a provider. Start the container with POSTROAD_PROVIDER or POSTROAD_SMART_HOST.")
+		f.say("- Mail is queued until the relay has a provider. Start the container with POSTROAD_PROVIDER or POSTROAD_SMART_HOST.")
 	case a.AwaitsProvider():
-		f.say("- Mail waits until you give the SMTPConnector internet a provider with 'postroad reconfigure'. See %s.", f.manual("providers.md"))
+		f.say("- Mail is queued until you give the SMTPConnector internet a provider with 'postroad reconfigure'. See %s.", f.manual("providers.md"))
 	case a.provider().OneSender && a.Sender == "":
-		f.say("- The provider may take only mail from %s, so give your devices that sender.", a.User())
+		f.say("- The provider may accept only mail from %s, so give your devices that sender.", a.User())
 	}
 	if a.RelayNetworks == "" {
 		f.say("- No device may relay yet. Allow each one with 'postroadctl device allow NAME ADDRESS'.")
@@ -64,7 +64,7 @@ func (f *founder) adviseRelay(ctx context.Context, a Answers) error {
 func (f *founder) finishRelay(ctx context.Context, a Answers) {
 	f.ctl.warnOfOtherMTA(ctx)
 	if a.AwaitsProvider() && !f.follows() {
-		f.say("\nThe host is set up. Mail waits in its queue until you have applied the connector to your provider.")
+		f.say("\nThe host is set up. Mail is queued until you apply a connector for your provider.")
 		return
 	}
 	works := f.trySignIn(ctx, a)
@@ -77,7 +77,7 @@ func (f *founder) finishRelay(ctx context.Context, a Answers) {
 		if a.InsideOnly() {
 			recipient = "you@" + a.Domain
 		}
-		f.say("\nTo send a test message, run this command with an address of yours:\n  echo 'Subject: Test' | %s sendmail -f %s %s",
+		f.say("\nTo send a test message, run this command with your own address:\n  echo 'Subject: Test' | %s sendmail -f %s %s",
 			command, a.postmaster(), recipient)
 	}
 	f.say("\nThe host is set up.")
@@ -150,13 +150,13 @@ func (f *founder) judgeSignIn(a Answers, findings []*doctorv1.Finding) (text str
 		if ofSecret && !f.inImage {
 			text += "  The relay reads its secret from " + f.etc(a.secretFile()) + ".\n"
 		}
-		return fmt.Sprintf("WARNING: The relay cannot send through %s yet, so mail waits in its queue.\n%s  'postroadctl doctor' tries again.", name, text), false
+		return fmt.Sprintf("WARNING: The relay cannot send through %s yet, so mail will be queued.\n%s  Run 'postroadctl doctor' to test again.", name, text), false
 	case !reached:
 		return fmt.Sprintf("It is not known whether the relay can send through %s. Run 'postroadctl doctor'.", name), false
 	case a.SecretKind == "" || a.provider().RefusesCredentials():
-		return fmt.Sprintf("Connected to %s. Only a message to an address outside your domain shows whether it relays for this host.", name), true
+		return fmt.Sprintf("Connected to %s. Send a test message to an address outside your domain to check that it relays for this host.", name), true
 	}
-	return fmt.Sprintf("Signed in to %s as %s. Only a test message shows whether that account may send.", name, a.User()), true
+	return fmt.Sprintf("Authenticated to %s as %s. Send a test message to check that the account may send.", name, a.User()), true
 }
 
 // offerTestMessage reports whether it has sent a message. A script is not asked, even at a terminal.
@@ -175,7 +175,7 @@ func (f *founder) offerTestMessage(ctx context.Context, a Answers) bool {
 	if cmd.Run() != nil {
 		return false
 	}
-	f.say("The message is on its way. If it does not arrive, 'postroadctl track find --recipient %s' shows why.", to)
+	f.say("The test message is queued. If it does not arrive, 'postroadctl track find --recipient %s' shows why.", to)
 	return true
 }
 

@@ -98,7 +98,7 @@ func (s *steward) noteVote(ctx context.Context, d *etcd.Directory) error {
 		return nil
 	}
 	if !member.HasData(memberFolder) || !votes(d.Members(ctx), s.pod(s.self)) {
-		return errors.New("the pod's member has not joined etcd yet, which takes a new member only while all others answer")
+		return errors.New("the pod's member has not joined etcd yet, which accepts a new member only while all others answer")
 	}
 	return s.update(ctx, func(r *roster) { r.setVote(s.self, voting) })
 }

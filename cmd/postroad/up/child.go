@@ -46,7 +46,7 @@ func (c *cluster) spawn(stopping context.Context, name string, started func(pid 
 		defer out.Close()
 		again := "start it again with: " + c.opt.Executable + " " + strings.Join(args, " ")
 		if err := child.Run(stopping); err != nil {
-			c.say("%s died (%v) and is left so; %s", name, err, again)
+			c.say("%s died (%v) and is not restarted; %s", name, err, again)
 		} else if stopping.Err() == nil {
 			c.say("%s stopped; %s", name, again)
 		}

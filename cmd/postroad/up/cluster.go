@@ -186,7 +186,7 @@ func (c *cluster) apply(ctx context.Context, fresh bool) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("bring the organisation into etcd: %w (etcd's log: %s)", err, c.at.log("etcd"))
+		return fmt.Errorf("load the configuration into etcd: %w (etcd's log: %s)", err, c.at.log("etcd"))
 	}
 	if c.org.objects, err = listAll(ctx, d); err != nil {
 		return err

@@ -42,9 +42,9 @@ func (c *cluster) serveProvider(ctx context.Context) {
 		return
 	}
 	if c.standIn(ctx, address, "provider.example.net", providerSession{folder: c.at.provider(), trouble: c.at.providerTrouble()}) {
-		c.say("a stand-in for the smart host listens on %s, and keeps mail for outside domains in %s", address, c.at.provider())
+		c.say("a test smart host listens on %s, and keeps mail for outside domains in %s", address, c.at.provider())
 		if exists(c.at.providerTrouble()) {
-			c.say("the stand-in defers every recipient until you remove %s", c.at.providerTrouble())
+			c.say("the test smart host defers every recipient until you remove %s", c.at.providerTrouble())
 		}
 	}
 	if address == usualAddress {
@@ -56,7 +56,7 @@ func (c *cluster) serveProvider(ctx context.Context) {
 func (c *cluster) standIn(ctx context.Context, address, hostname string, session providerSession) bool {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
-		c.say("no stand-in for the smart host: %v", err) // people run a server of their own there
+		c.say("cannot start the test smart host: %v", err) // people run a server of their own there
 		return false
 	}
 	s := smtpd.New(smtpd.Config{Hostname: hostname}, smtpd.BackendFunc(func(*smtpd.Conn) (smtpd.Session, error) {

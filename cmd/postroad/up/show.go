@@ -91,11 +91,11 @@ func (c *cluster) firstMessage(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
-	fmt.Fprintf(c.opt.Stdout, "A first message went from %s to %s:\n", from.address, to.address)
+	fmt.Fprintf(c.opt.Stdout, "Sent a test message from %s to %s:\n", from.address, to.address)
 	printTrip(c.opt.Stdout, events)
 	if err != nil {
 		c.say("first message: %v", err)
 	}
-	fmt.Fprintf(c.opt.Stdout, "\nFollow it again: %s track follow '<%s>'\nCtrl-C drains and stops everything.\n\n",
+	fmt.Fprintf(c.opt.Stdout, "\nTrack it with: %s track follow '<%s>'\nCtrl-C drains and stops everything.\n\n",
 		c.ctl(), l.id)
 }

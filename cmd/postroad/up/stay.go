@@ -28,7 +28,7 @@ func (c *cluster) stay(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil || errors.Is(err, directory.ErrConflict): // the newer change comes here, too
 		case err != nil:
-			c.say("applied addresses at which no node listens, and they stay: %v", err)
+			c.say("no node listens on the applied addresses, and they could not be reset: %v", err)
 		default:
 			c.say("applied addresses at which no node listens; put back, as in %s, for %d objects", c.at.organization(), len(astray))
 		}

@@ -22,7 +22,7 @@ hostname: ""
 # Required: the user name of the administrator, who gets the postmaster's mail.
 admin: ""
 
-# The provider that takes your mail, such as microsoft365-connector, google-relay or amazon-ses.
+# Your mail provider, such as microsoft365-connector, google-relay or amazon-ses.
 provider: ""
 # HOST or HOST:PORT of any other mail server that takes your mail.
 smartHost: ""
@@ -40,7 +40,7 @@ providerSecretFile: ""
 # because the load balancer may give such an address to any client.
 relayNetworks: []
 
-# The channel that tells you of trouble: slack, teams, ntfy, webhook, mail or heartbeat.
+# The channel for alerts: slack, teams, ntfy, webhook, mail or heartbeat.
 channel: ""
 channelTo: ""
 channelUrlFile: ""

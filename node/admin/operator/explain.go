@@ -55,7 +55,7 @@ func (tp *topology) Explain(req *topologyv1.ExplainRequest) (*topologyv1.Explain
 	}
 	x := tp.newExplainer(then, q, entrance)
 	if x.past {
-		out.Category = append(out.Category, "that is what the address means now; the ways below are of then")
+		out.Category = append(out.Category, "the address is resolved as it is now, but the routes are from the earlier table")
 		if len(tp.catalog.Config().MailRules()) > 0 {
 			out.Category = append(out.Category, "rules are left out, because the history does not keep them; `track` shows what they did")
 		}
@@ -241,7 +241,7 @@ func (x *explainer) queued(m categorize.Message, t mail.Target, p queue.Placemen
 		}
 	}
 	if r.WaitsFor = strings.Join(x.rehearsal.Obstacles(p), ", and for "); r.WaitsFor != "" {
-		r.Reasons = slices.Insert(r.Reasons, 0, "it waits for "+r.WaitsFor)
+		r.Reasons = slices.Insert(r.Reasons, 0, "mail is queued, waiting for "+r.WaitsFor)
 	}
 	return r
 }
@@ -258,9 +258,9 @@ func proofs(h mail.Hop) (lines []string) {
 		lines = append(lines, "the node presents the client certificate in "+c.CertificateFile)
 	}
 	if o.OAuth != nil {
-		lines = append(lines, fmt.Sprintf("the node signs in as %s with an OAuth token, which it gets with %s", o.Account, o.OAuth.Files()[0]))
+		lines = append(lines, fmt.Sprintf("the node authenticates as %s with an OAuth token, which it gets with %s", o.Account, o.OAuth.Files()[0]))
 	} else if o.Account != "" {
-		lines = append(lines, fmt.Sprintf("the node signs in as %s with the password in %s", o.Account, o.PasswordFile))
+		lines = append(lines, fmt.Sprintf("the node authenticates as %s with the password in %s", o.Account, o.PasswordFile))
 	}
 	if o.IPv4Only {
 		lines = append(lines, "the node connects over IPv4 only, because Microsoft 365 recognises it by that address")
@@ -289,7 +289,7 @@ func proofs(h mail.Hop) (lines []string) {
 func unresolved(recipient string, missing *categorize.Incomplete) *topologyv1.Route {
 	return &topologyv1.Route{
 		Recipient: recipient, Result: "unreachable", Status: missing.Status().String(),
-		Reasons: []string{"it waits before routing: " + missing.Error()},
+		Reasons: []string{"mail is queued before routing: " + missing.Error()},
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/mail"
@@ -21,7 +22,7 @@ import (
 const maxSettings = 6
 
 // wayForOthers joins a refusal to those for whom the route still holds. Consoles up to version 0.6.0 search for these words.
-const wayForOthers = "; the way below is for "
+const wayForOthers = string(phrase.WayForOthers)
 
 // prospect is the answer of one virtual server.
 type prospect struct {
@@ -147,7 +148,7 @@ func (d dialogue) refusedAt(p prospect) string {
 func refuses(o vserver.Obstacle) string {
 	switch {
 	case o.Drops():
-		return "drops it in silence by " + o.Setting
+		return "silently drops it by " + o.Setting
 	case o.Setting == "" || o.Setting == mail.SettingOwnAddress:
 		return "refuses it: " + o.Reply.String()
 	}
@@ -159,9 +160,9 @@ func (d dialogue) relayCure() string {
 		return "to let the client relay, add a Device with its address, or remove relay.authenticatedMayNot"
 	}
 	if d.atOwnAddress {
-		return "to let the client relay, let it sign in, or start the container so that clients keep their addresses"
+		return "to let the client relay, use SMTP AUTH, or start the container so that clients keep their addresses"
 	}
-	return "to let the client relay, add a Device with its address, or let it sign in"
+	return "to let the client relay, add a Device with its address, or use SMTP AUTH"
 }
 
 // ruleOf returns the mail rule that an obstacle names, or nil.

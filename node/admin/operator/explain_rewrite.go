@@ -287,7 +287,7 @@ func (e *entrance) describe(res rewrite.Result, m rewrite.Message, when string) 
 		if rule.Policy != nil {
 			say("%s %s", rewrite.Title(rule.Name), rule.Policy)
 		} else if e.anybody && rule.ChangesSender() {
-			say("rule %s may rewrite the sender; the question does not give it", rule.Name)
+			say("rule %s may rewrite the sender; not given: it", rule.Name)
 		}
 		for _, edit := range rule.Edits() {
 			say("rule %s %s", rule.Name, edit)
@@ -327,7 +327,7 @@ func openRule(rule *rewrite.Rule, unknown []filter.Field) string {
 	if missing == nil {
 		return fmt.Sprintf("rule %s rewrites it if that server is %s", rule.Name, strings.Join(rule.Servers, " or "))
 	}
-	return fmt.Sprintf("rule %s rewrites it if %s; the question does not give %s", rule.Name, rule.Match, strings.Join(missing, ", "))
+	return fmt.Sprintf("rule %s rewrites it if %s; not given: %s", rule.Name, rule.Match, strings.Join(missing, ", "))
 }
 
 // listenerNamed finds a virtual server as the server runs it, or else as another server does.

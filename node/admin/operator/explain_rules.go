@@ -220,9 +220,9 @@ func sentence(e mailrule.Met, open []string) string {
 	text := "rule " + e.Rule.Name + " " + does
 	switch e.State {
 	case mailrule.Depends:
-		return fmt.Sprintf("%s if %s; the question does not give %s", text, e.Rule.Filter, strings.Join(open, ", "))
+		return fmt.Sprintf("%s if %s; not given: %s", text, e.Rule.Filter, strings.Join(open, ", "))
 	case mailrule.PassedOver:
-		return fmt.Sprintf("rule %s matches, but is passed over: %v", e.Rule.Name, e.Obstacle)
+		return fmt.Sprintf("rule %s matches, but is skipped: %v", e.Rule.Name, e.Obstacle)
 	case later:
 		return fmt.Sprintf("on a later server, %s if %s", text, cmp.Or(e.Rule.Filter.String(), "it is new there"))
 	}

@@ -13,46 +13,72 @@ import (
 )
 
 // Route says which way mail to an address takes, and why the other ways lost.
-func Route(m *topologyv1.ExplainResponse) string {
+func Route(m *topologyv1.ExplainResponse) string { return explainedRoutes(m, false) }
+
+// WideRoute is [Route] with the hash values that rank the bridgeheads.
+func WideRoute(m *topologyv1.ExplainResponse) string { return explainedRoutes(m, true) }
+
+func explainedRoutes(m *topologyv1.ExplainResponse, hashes bool) string {
 	w := &strings.Builder{}
-	fmt.Fprintf(w, "%s, seen from %s (%s)\n", m.GetAddress(), m.GetNode(), tableWords(m))
+	var steps []string
 	for _, l := range m.GetCategory() {
-		fmt.Fprintf(w, "  %s\n", l)
+		// A refusal is the outcome for an SMTP client, so it stands above the routes.
+		if refusal, others, found := strings.Cut(l, string(phrase.WayForOthers)); found {
+			fmt.Fprintf(w, "%s; the route below is for %s\n\n", refusal, others)
+		} else {
+			steps = append(steps, l)
+		}
 	}
 	for _, r := range m.GetRoutes() {
-		fmt.Fprintf(w, "\n%s: %s", r.GetRecipient(), NextHop(r))
-		if len(r.GetPath()) > 1 {
-			fmt.Fprintf(w, ", cost %d: %s", r.GetCost(), strings.Join(r.GetPath(), " → "))
+		writeRoute(w, r, m.GetNode())
+		if !sendsAlone(r, m.GetNode()) {
+			writeBridgeheads(w, r.GetBridgeheads(), hashes)
 		}
 		fmt.Fprintln(w)
-		for _, other := range r.GetSpread() {
-			fmt.Fprintf(w, "  spread per message, %d%%: %s\n", other.GetPercent(), NextHop(other))
-		}
-		for _, l := range r.GetReasons() {
-			if l != "" {
-				fmt.Fprintf(w, "  %s\n", l)
-			}
-		}
-		if r.GetVirtualServer() != "" {
-			fmt.Fprintf(w, "  %s sends it by virtual server %s\n", m.GetNode(), r.GetVirtualServer())
-		}
-		for _, k := range r.GetCandidates() {
-			fmt.Fprintf(w, "  %s %-18s %s\n", chosen(k.GetChosen()), k.GetConnector(), candidate(k))
-		}
-		bridgeheads := r.GetBridgeheads()
-		if sendsAlone(r, m.GetNode()) {
-			bridgeheads = nil
-		}
-		width := 0
-		for _, b := range bridgeheads {
-			width = max(width, len(b.GetServer()))
-		}
-		for _, b := range bridgeheads {
-			fmt.Fprintf(w, "  %s bridgehead %-*s %-4s weight %016x; %s\n",
-				chosen(b.GetChosen()), width, b.GetServer(), upDown(b.GetUp()), b.GetWeight(), b.GetReason())
-		}
+	}
+	fmt.Fprintf(w, "Address lookup for %s, seen from %s (%s)\n", m.GetAddress(), m.GetNode(), tableWords(m))
+	for _, l := range steps {
+		fmt.Fprintf(w, "  %s\n", l)
 	}
 	return w.String()
+}
+
+func writeRoute(w *strings.Builder, r *topologyv1.Route, node string) {
+	fmt.Fprintf(w, "%s: %s", r.GetRecipient(), NextHop(r))
+	if len(r.GetPath()) > 1 {
+		fmt.Fprintf(w, ", cost %d: %s", r.GetCost(), strings.Join(r.GetPath(), " → "))
+	}
+	fmt.Fprintln(w)
+	for _, other := range r.GetSpread() {
+		fmt.Fprintf(w, "  spread per message, %d%%: %s\n", other.GetPercent(), NextHop(other))
+	}
+	reasons := r.GetReasons()
+	for i, l := range reasons {
+		repeated := i+1 < len(reasons) && strings.HasSuffix(reasons[i+1], "; "+l) // a failover extends the table's reason
+		if l != "" && !repeated {
+			fmt.Fprintf(w, "  %s\n", OneLine(l))
+		}
+	}
+	if r.GetVirtualServer() != "" {
+		fmt.Fprintf(w, "  %s sends it by virtual server %s\n", node, r.GetVirtualServer())
+	}
+	for _, k := range r.GetCandidates() {
+		fmt.Fprintf(w, "  %s %-18s %s\n", chosen(k.GetChosen()), k.GetConnector(), OneLine(candidate(k)))
+	}
+}
+
+func writeBridgeheads(w *strings.Builder, bridgeheads []*topologyv1.RankedBridgehead, hashes bool) {
+	width := 0
+	for _, b := range bridgeheads {
+		width = max(width, len(b.GetServer()))
+	}
+	for _, b := range bridgeheads {
+		reason := OneLine(b.GetReason())
+		if hashes {
+			reason = fmt.Sprintf("hash %016x%s", b.GetWeight(), clause("; ", reason))
+		}
+		fmt.Fprintf(w, "  %s bridgehead %-*s %-4s %s\n", chosen(b.GetChosen()), width, b.GetServer(), upDown(b.GetUp()), reason)
+	}
 }
 
 // sendsAlone reports whether the node sends the mail out by itself, and had no other server to choose from.
@@ -66,7 +92,7 @@ func tableWords(m *topologyv1.ExplainResponse) string {
 	table := fmt.Sprintf("routing table %d", m.GetTableVersion())
 	switch {
 	case m.GetFromUnixMs() == 0:
-		return fmt.Sprintf("%s, catalog %s old", table, syntax.RoundAge(m.GetCatalogAgeMs()))
+		return fmt.Sprintf("%s, configuration synced %s ago", table, syntax.RoundAge(m.GetCatalogAgeMs()))
 	case m.GetUntilUnixMs() == 0:
 		return fmt.Sprintf("%s, since %s", table, time.UnixMilli(m.GetFromUnixMs()).Format(time.DateTime))
 	}

@@ -68,3 +68,20 @@ func TestOneSenderIsNotRanked(t *testing.T) {
 		t.Errorf("two hosts:\n%s", got)
 	}
 }
+
+func TestRouteBeginsWithTheOutcome(t *testing.T) {
+	m := &topologyv1.ExplainResponse{Address: "a@x.test", Node: "paris-1", Category: []string{"a mailbox"}, Routes: []*topologyv1.Route{{
+		Recipient: "a@x.test", Result: "node", NextHop: "oslo-1", Reasons: []string{"lowest cost", "failed over; lowest cost"},
+		Bridgeheads: []*topologyv1.RankedBridgehead{{Server: "oslo-1", Up: true, Weight: 255}},
+	}}}
+	if got := Route(m); !strings.HasPrefix(got, "a@x.test: to node oslo-1\n  failed over; lowest cost\n") || strings.Contains(got, "00ff") {
+		t.Errorf("plain:\n%s", got)
+	}
+	if got := WideRoute(m); !strings.Contains(got, "hash 00000000000000ff") {
+		t.Errorf("wide:\n%s", got)
+	}
+	m.Category = append(m.Category, "every virtual server refuses it; the way below is for sendmail")
+	if got := Route(m); !strings.HasPrefix(got, "every virtual server refuses it; the route below") || strings.Count(got, "refuses") != 1 {
+		t.Errorf("refused:\n%s", got)
+	}
+}

@@ -159,7 +159,7 @@ func (g *traffic) message() {
 	}
 	if share >= 50 { // to another node
 		e.Connector = "paris-berlin"
-		g.step(&e, 5*time.Millisecond, mail.EventRoute, "ROUTING", "berlin-1", "", "this server is a bridgehead of the chosen connector")
+		g.step(&e, 5*time.Millisecond, mail.EventRoute, "ROUTING", "berlin-1", "", "this server sends the connector's mail itself")
 		g.step(&e, 50*time.Millisecond, mail.EventSend, "QUEUE", "berlin-1 [10.2.0.1]:25", "2.6.0",
 			"250 2.6.0 <"+e.MessageID+"> [InternalId="+g.id().String()+"] Queued mail for delivery")
 		return
@@ -179,7 +179,7 @@ func (g *traffic) outbound(e *mail.Event, address, domain string, site uint64, n
 	desk := hashEnd(uint64(keyOf(0, e.Sender)))
 	g.step(e, time.Millisecond, mail.EventReceive, "SMTP", fmt.Sprintf("pc%d [10.1.%d.%d]", desk%65536, desk>>8%256, desk%256), "", "")
 	e.Connector = "internet"
-	g.step(e, 5*time.Millisecond, mail.EventRoute, "ROUTING", domain, "", "this server is a bridgehead of the chosen connector")
+	g.step(e, 5*time.Millisecond, mail.EventRoute, "ROUTING", domain, "", "this server sends the connector's mail itself")
 	host := g.host(domain, site) + ":25"
 	switch share := g.IntN(100); {
 	case share < 3:

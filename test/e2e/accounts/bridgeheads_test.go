@@ -128,7 +128,7 @@ func TestHeldMailMovesToAnotherBridgehead(t *testing.T) {
 	first.Refuse(standin.AtRcpt, standin.MicrosoftNoConnector)
 	s.send("oslo-1", "unlisted")
 	changedOnce(s.accepted("oslo-2", 1), "unlisted")
-	shows(t, s.Prints("track", "follow", "<unlisted>"), "held, because no connector of the tenant", "refuses this mail from oslo-1, so another bridgehead tries")
+	shows(t, s.Prints("track", "follow", "<unlisted>"), "deferred, because no connector of the tenant", "refuses this mail from oslo-1, so another bridgehead tries")
 	shows(t, s.Prints("doctor", "--check", "provider-hold"), "WARN", "The smart host refuses mail from oslo-1", "The mail was handed to oslo-2", "5.7.64")
 	shows(t, s.Prints("route", "explain", "pat@far.test", "--from", "oslo-1"), "if it refuses this message, oslo-2 tries")
 

@@ -117,14 +117,14 @@ func TestNoScanIsLostToARefusal(t *testing.T) {
 	const why = "because several messages in a row were refused"
 	shows(t, doctor, "5 messages are deferred, "+why, "2 messages bounced on oslo-1 before Postroad began to defer the mail.", "Tomorrow's reason")
 	shows(t, r.Prints("queue", "list"), why, "Tomorrow's reason")
-	shows(t, r.Prints("track", "find", "-o", "json", "--recipient", r.sent[len(r.sent)-1]), "(held, "+why)
+	shows(t, r.Prints("track", "find", "-o", "json", "--recipient", r.sent[len(r.sent)-1]), "(deferred, "+why)
 
 	saved := filepath.Join(filepath.Dir(r.Node("oslo-1").Maildir), "providers")
 	shows(t, harness.File(saved), `"Cause":"refuses-all"`)
 	r.Kill("oslo-1")
 	r.scan(1)
 	shows(t, doctor, "held, "+why, "2 messages bounced", "1 message has failed")
-	shows(t, r.Prints("track", "find", "-o", "json", "--recipient", r.sent[len(r.sent)-1]), "(held, "+why)
+	shows(t, r.Prints("track", "find", "-o", "json", "--recipient", r.sent[len(r.sent)-1]), "(deferred, "+why)
 
 	r.provider.Follow(nil)
 	r.scan(1)

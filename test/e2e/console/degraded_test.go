@@ -100,11 +100,11 @@ func TestAViewerSeesADegradedExit(t *testing.T) {
 		args = append(args, "--endpoint", d.Node("berlin-1").Admin) // the socket would ignore the certificate
 		return func() string { return harness.OneLine(harness.Ctl(t, "", append(args, viewer...)...).Stdout) }
 	}
-	harness.Shows(t, time.Minute, asViewer("status"), "Connector internet is degraded ("+reason)
+	harness.Shows(t, time.Minute, asViewer("status"), "Mail is using the", "connector spare", "Connector internet is degraded", reason+" <(hidden)>: local error")
 	harness.Shows(t, time.Minute, asViewer("route", "explain", "pat@partner.test"),
-		"connector internet is degraded at paris-1", reason, "mail goes round that link", "over spare")
+		"connector internet is degraded at paris-1", reason, "mail fails over to a healthy route", "over spare")
 
-	// Link state has cut off the address of the reply before its "@".
+	// The route log has the reply of link state, which is cut off before the "@".
 	for _, command := range []string{"status", "linkstate list", "linkstate list -o json", "topology show", "route log", "route explain pat@partner.test"} {
 		if out := asViewer(strings.Fields(command)...)(); !strings.Contains(out, "internet") || strings.Contains(out, "private.person") {
 			t.Errorf("%s shows a viewer: %s", command, out)

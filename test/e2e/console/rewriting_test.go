@@ -17,7 +17,7 @@ func (d demo) TestRouteOfOneClient(t *testing.T) {
 	harness.Shows(t, time.Minute, d.Prints("route", "explain", "olav@example.test", "--from", consoleNode), "rule shop")
 	tab := d.admin(t)
 	tab.Open("/map?address=olav@example.test")
-	tab.See("the question does not give account, client")
+	tab.See("not given: account, client")
 	tab.Click("#map-sender summary")
 	for name, value := range map[string]string{"sender": "cart@shop.local", "client": "10.20.4.11", "account": "shop"} {
 		tab.Fill("#map-sender [name="+name+"]", value)

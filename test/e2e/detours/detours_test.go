@@ -129,11 +129,11 @@ func deferringHost(t *testing.T) {
 	w.passes(w.Spare, "first")
 	w.passes(w.Spare, "second")
 	for _, site := range w.Names() {
-		w.explains(site, within, "connector internet is degraded at paris-1", "451 4.3.0", "mail goes round that link")
+		w.explains(site, within, "connector internet is degraded at paris-1", "451 4.3.0", "mail fails over to a healthy route")
 	}
 	harness.Shows(t, within, func() string {
 		return harness.OneLine(w.Ctl("paris", "track follow "+sickhost.MessageID("second-paris")).Stdout)
-	}, "round connector internet, whose way is degraded")
+	}, "failed over from connector internet, whose route is degraded")
 	w.Usual.Change(accepts)
 	for _, site := range w.Names() {
 		w.explains(site, toReturn, "internet", "!degraded")
@@ -231,7 +231,7 @@ func heldConnector(t *testing.T) {
 func noSoundWay(t *testing.T) {
 	w := start(t)
 	w.patch("SMTPConnector spare disabled=true")
-	w.staysOnUsual("there is no sound way, so mail still uses it")
+	w.staysOnUsual("there is no healthy route, so mail still uses it")
 }
 
 // staysOnUsual lets the usual host defer all mail but two messages, which must reach it although the link is degraded.

@@ -31,7 +31,7 @@ func microsoftConnector() provider {
 
 func microsoftMailbox() provider {
 	p := provider{Provider: standin.Microsoft365Submission(), heading: "Microsoft 365 with OAuth", port: "587", secret: standin.Secret, account: devices,
-		explained: "signs in as devices@example.com with an OAuth token"}
+		explained: "authenticates as devices@example.com with an OAuth token"}
 	p.Tokens = new(standin.Tokens)
 	return p
 }
@@ -53,12 +53,12 @@ func googleRelay() provider {
 
 func gmail() provider {
 	return provider{Provider: standin.Gmail(), heading: "Gmail", port: "587", secret: "abcdefghijklmnop", account: devices,
-		explained: "signs in as devices@example.com with the password in /etc/postroad/"}
+		explained: "authenticates as devices@example.com with the password in /etc/postroad/"}
 }
 
 func amazonSES() provider {
 	return provider{Provider: standin.AmazonSES("example.com"), heading: "Amazon SES", port: "587", secret: "BOr4+stand/in", account: "AKIAEXAMPLE",
-		explained: "signs in as AKIAEXAMPLE with the password"}
+		explained: "authenticates as AKIAEXAMPLE with the password"}
 }
 
 const mustVerify = "TLS is required, and the host's certificate must be valid"

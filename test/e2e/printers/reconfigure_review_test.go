@@ -30,7 +30,7 @@ func TestReconfigureIsReviewed(t *testing.T) {
 	t.Run("an expired secret", func(t *testing.T) {
 		says(t, "postroadctl patch SMTPConnector internet credentials.expires=2020-06-30", 0)
 		says(t, "postroad reconfigure --provider-secret-file /provider.secret", 0, "2020-06-30", "credentials.expires=YYYY-MM-DD")
-		says(t, "postroad reconfigure --provider-secret-file /provider.secret --dry-run", 0, "Signed in", "!Replaced")
+		says(t, "postroad reconfigure --provider-secret-file /provider.secret --dry-run", 0, "Authenticated", "!Replaced")
 	})
 	t.Run("after an undo", func(t *testing.T) {
 		for flag, diff := range map[string]string{"--relay-networks 10.1.7.0/24": "10.1.7.0/24", "--admin grace": "grace@example.com"} {

@@ -50,7 +50,7 @@ func TestReconfigure(t *testing.T) {
 	s.run(t, "postroadctl patch SMTPConnector internet credentials.user=other@example.com").OK(t)
 	harness.Must(t, s.run(t, provider).Says(1, "credentials.user has been set to other@example.com", "ask for "+devices, "--overwrite"))
 	said := s.run(t, provider+" --overwrite").OK(t).Stdout
-	harness.Has(t, said, "Signed in to microsoft365-submission as "+devices, "Each further host needs the new /etc/postroad/microsoft365-submission-oauth-")
+	harness.Has(t, said, "Authenticated to microsoft365-submission as "+devices, "Each further host needs the new /etc/postroad/microsoft365-submission-oauth-")
 	harness.Shows(t, time.Minute, s.prints(t, explain("10.1.0.40")), microsoft.Host)
 	harness.Has(t, connector(), "2099-06-30", "reserveQuota: true", "!gmail")
 	s.run(t, scan(t, pat)).OK(t)
@@ -58,7 +58,7 @@ func TestReconfigure(t *testing.T) {
 
 	t.Log("the further host gets its secret with the same command")
 	second.write(t, "/new.secret", microsoft.secret+"\n")
-	harness.Has(t, second.run(t, secret).OK(t).Stdout, "Signed in to", "Replaced /etc/postroad/microsoft365-submission-oauth-")
+	harness.Has(t, second.run(t, secret).OK(t).Stdout, "Authenticated to", "Replaced /etc/postroad/microsoft365-submission-oauth-")
 	harness.Shows(t, time.Minute, second.prints(t, "postroadctl doctor --one --all --check smart-host-login"), "smart-host-login", "!FAIL", "!WARN")
 
 	t.Log("a supervisor still starts the host with the first command")

@@ -131,7 +131,7 @@ func (w *world) explain(t *testing.T) {
 			"removes the header field X-Originating-IP", "bounces and delay notices go to " + provided},
 		provided + " --from inner --sender scan@mfp3.local --client " + stranger:           {"may not relay", "!rewrites"},
 		"provided@example.test --from inner --sender scan@mfp3.local --client " + stranger: {"leaves sender scan@mfp3.local as it is"},
-		provided + " --from inner --sender ups@ups1.local": {"the question does not give client", "!45-reports",
+		provided + " --from inner --sender ups@ups1.local": {"not given: client", "!45-reports",
 			"at departure from a later server, rule 40-provider rewrites sender ups@ups1.local to devices@example.test"},
 		provided + " --from edge --system": {"at departure, rule 40-provider rewrites sender <> to devices@example.test", "!arrival"},
 		provided + " --from edge --sender bo@hidden.test": {"masqueradeDomain changes bo@hidden.test to bo@example.test",

@@ -22,7 +22,7 @@ func (w *world) explained(t *testing.T) {
 	}
 	says("alice", "alice@example.test: redirected to "+w.scanner.Address()+"\n  rule backend redirects it")
 	says("alice", "rule archive sends a journal report to archive@example.test")
-	says("chief", "rule lottery returns it if header.Subject ~ *lottery*; the question does not give header.Subject")
+	says("chief", "rule lottery returns it if header.Subject ~ *lottery*; not given: header.Subject")
 	says("reader", "reader@example.test: held\n  rule always holds it")
 	says("bruno", "on a later server, rule at-home holds it if")
 

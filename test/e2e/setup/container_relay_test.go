@@ -85,11 +85,11 @@ func TestContainerForEachProvider(t *testing.T) {
 		said         string
 	}{
 		{"Microsoft 365 connector", standin.Microsoft365Connector("example.com"), "25", "", "Connected to microsoft365-connector"},
-		{"Microsoft 365 with OAuth", standin.Microsoft365Submission(), "587", standin.Secret, "Signed in to microsoft365-submission"},
-		{"Microsoft's High Volume Email", standin.Microsoft365HVE("example.com"), "587", standin.Secret, "Signed in to microsoft365-hve"},
+		{"Microsoft 365 with OAuth", standin.Microsoft365Submission(), "587", standin.Secret, "Authenticated to microsoft365-submission"},
+		{"Microsoft's High Volume Email", standin.Microsoft365HVE("example.com"), "587", standin.Secret, "Authenticated to microsoft365-hve"},
 		{"Google's relay", standin.GoogleRelay("example.com"), "587", "", "Connected to google-relay"},
-		{"Gmail", standin.Gmail(), "587", appPassword, "Signed in to gmail"},
-		{"Amazon SES", standin.AmazonSES("example.com"), "587", "BOr4+stand/in", "Signed in to amazon-ses"},
+		{"Gmail", standin.Gmail(), "587", appPassword, "Authenticated to gmail"},
+		{"Amazon SES", standin.AmazonSES("example.com"), "587", "BOr4+stand/in", "Authenticated to amazon-ses"},
 	} {
 		t.Run(c.provider.Host, func(t *testing.T) {
 			e := newRelayEngine(t, 30+i)
@@ -166,7 +166,7 @@ services:
     volumes: ["%s:/etc/ssl/certs/ca-certificates.crt:ro"]
 `, e.name, *image, e.subnet, e.address(), e.authority.File))
 	e.sh(strings.Join(composeProgram(t), " ") + " -p " + e.name + " -f compose.yaml -f enclosed.yaml up -d").OK(t)
-	harness.Shows(t, patience, e.log, "Signed in to gmail", setUp)
+	harness.Shows(t, patience, e.log, "Authenticated to gmail", setUp)
 	harness.Must(t, e.send("scan"))
 	e.arrives(gmail, "scan")
 	e.isWell()

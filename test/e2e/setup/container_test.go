@@ -201,7 +201,7 @@ func TestContainerFollowsAFile(t *testing.T) {
 	tenant.Refuse(standin.AtMail, "451 4.3.2 Try again later")
 	harness.Must(t, e.send("third"))
 	r = e.sh("exec 2>&1\n" + blocks(t, "containers.md", "Stop the container", "sh")[0]).OK(t)
-	harness.Has(t, r.Stdout, "Stopped. Messages that wait in the spool for the next start: 1.")
+	harness.Has(t, r.Stdout, "Stopped. Messages queued for the next start: 1.")
 	harness.Has(t, e.sh("docker inspect -f 'exit {{.State.ExitCode}}' relay").Stdout, "exit 0")
 
 	// The same volume gets other flags, settings of the node, and a secret as Kubernetes mounts it.

@@ -45,7 +45,7 @@ func TestLocalResolvers(t *testing.T) {
 	second.resolveBy(map[string]string{"mail": "127.0.1.1", "second": "127.0.1.1"}) // It forwards to the first host.
 
 	const line = "sudo postroad init --foreground --domain example.test --hostname "
-	first.refuses(line+"second.example.test", "does not reach itself there")
+	first.refuses(line+"second.example.test", "cannot reach itself there")
 	// An address that no interface has, but that leads back here, passes, so the next check is reached.
 	hairpin := exec.Command(harness.Program(t, "ip"), "route", "add", "local", "192.0.2.9", "dev", "lo")
 	harness.Must(t, first.Start(hairpin))
@@ -57,7 +57,7 @@ func TestLocalResolvers(t *testing.T) {
 	join := first.joinLine("postroadctl node add second --etcd")
 	second.refuses(join, "mail.example.test leads to 127.0.1.1, which is this host itself")
 	second.write("/etc/hosts", second.read("/etc/hosts")+first.Addr.String()+" mail.example.test\n")
-	second.start(join).says("member has joined etcd").says(setUp)
+	second.start(join).says("has joined the etcd cluster").says(setUp)
 	harness.Must(t, first.send(second, "pat@partner.test", "ada@example.test", "resolved@partner.test"))
 	first.receives("ada@example.test", "resolved")
 }

@@ -35,7 +35,7 @@ func TestHostsBehindAProxy(t *testing.T) {
 	first.write("/chat.url", "https://"+chat+"/hush\n")
 	first.start("sudo postroad init --foreground --domain example.test --hostname mail.example.test --acme-agree-to-terms --acme-url https://" +
 		authority + " --channel ntfy --channel-url-file /chat.url").says("the proxy refuses the connection").says(setUp)
-	second.start(first.joinLine("postroadctl node add second --etcd")).says("member has joined etcd").says("WARN  channel  Channel/ntfy").says(setUp)
+	second.start(first.joinLine("postroadctl node add second --etcd")).says("has joined the etcd cluster").says("WARN  channel  Channel/ntfy").says(setUp)
 	first.run("postroadctl probe --from mail,second --to mail,second --wait 2m").OK(t)
 	harness.Shows(t, time.Minute, asked.String, authority, chat)
 	if others := strings.NewReplacer(authority+"\n", "", chat+"\n", "").Replace(asked.String()); others != "" {

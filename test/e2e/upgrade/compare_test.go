@@ -26,6 +26,14 @@ func grows(name string, value any) bool {
 
 // reworded turns the sentences of earlier releases into those of today.
 var reworded = strings.NewReplacer(" octets", " bytes", "deferred by itself", "this message was deferred",
+	" path to the destination", " route to the destination", "` lets it go", "` releases it",
+	"highest weight for this server", "chosen by GUID hash",
+	"lowest cost of the connectors that can be used", "lowest cost of the usable connectors",
+	"first connector of the least-cost path, and this server is a bridgehead of it", "lowest-cost route; this server is a bridgehead of its first connector",
+	"this server is a bridgehead of the chosen connector", "this server sends the connector's mail itself",
+	"there is no sound way, so mail still uses it", "there is no healthy route, so mail still uses it",
+	"that is what the address means now; the ways below are of then", "the address is resolved as it is now, but the routes are from the earlier table",
+	"its domain is not ours", "its domain is external",
 	"closed: down: north-1: ", "closed: down: north-1: cannot send to the next hop: ")
 
 // compare says what of want is not in got. What only got has is new, and no difference.
