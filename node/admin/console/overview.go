@@ -46,8 +46,8 @@ func loadOverview(r *request) (*content, error) {
 	readQueues := latestWaitingMail(r)
 	readHour := latestTotals(r, time.Hour)
 	readDay := latestTotals(r, 24*time.Hour)
-	readDoctor := latestDiagnosis(r, links)
-	readDevices := func() reading[[]deviceNews] { return reading[[]deviceNews]{} }
+	readDoctor := latestDiagnosis(r, links, readQueues)
+	readDevices := func() reading[relayDevices] { return reading[relayDevices]{} }
 	if isRelay(links) {
 		readDevices = latest(r, "relay devices", relayDevicesAge, askRelayDevices)
 	}
@@ -58,6 +58,7 @@ func loadOverview(r *request) (*content, error) {
 	queues := readQueues()
 	hour := readHour()
 	day := readDay()
+	devices := readDevices()
 	verify.CopyPartition(links, p.Map.shown)
 	p.Map.markFailing(queues.Value.Failing)
 	p.Doctor = readDoctor()
@@ -67,10 +68,11 @@ func loadOverview(r *request) (*content, error) {
 		Findings: p.Doctor.faults, Failures: p.Doctor.failures, Warnings: p.Doctor.warnings, Unknown: p.Doctor.unknown, DoctorFailed: p.Doctor.failed,
 		DoctorName: "the health checks"}
 	all.Findings = slices.Concat(all.Findings, p.Doctor.untested)
+	all.Refused = devices.Value.refusedIn(hour.Value)
 	all.Complete = p.Doctor.Absence == "" && !p.Doctor.outdated && !queues.At.IsZero()
 	p.Verdict, p.Figures = all.Verdict(), all.Figures()
 	if isRelay(links) {
-		p.Relay = newRelayPanel(links, relayFacts{p.Doctor, queues, hour, day}, readDevices())
+		p.Relay = newRelayPanel(links, relayFacts{p.Doctor, queues, hour, day}, devices)
 	}
 	p.Hour = newFlowChart("Last hour", hour)
 	p.Day = newFlowChart("Last 24 hours", day)

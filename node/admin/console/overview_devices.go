@@ -22,12 +22,25 @@ type deviceNews struct {
 
 type deviceNote struct {
 	Name, Link, Detail string
+	Reply              string // the last reply to a refused client
 	Allow              string // the link of the form that allows a refused client
 }
 
-func askRelayDevices(r *request) ([]deviceNews, error) {
+type relayDevices struct {
+	news    []deviceNews
+	refused []*trackingv1.RefusedClient
+}
+
+func (d relayDevices) refusedIn(period *trackingv1.TopResponse) []*trackingv1.RefusedClient {
+	if period.GetTotals().GetRefused() == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(d.refused), func(c *trackingv1.RefusedClient) bool { return c.GetLastUnix() < period.GetSinceUnixMs()/1000 })
+}
+
+func askRelayDevices(r *request) (relayDevices, error) {
 	m, err := r.devices()
-	return []deviceNews{refusedNews(m, r.now), silentNews(m, r.now)}, err
+	return relayDevices{[]deviceNews{refusedNews(m, r.now), silentNews(m, r.now)}, m.GetRefused()}, err
 }
 
 func refusedNews(m *trackingv1.ListDevicesResponse, now time.Time) deviceNews {
@@ -41,7 +54,7 @@ func refusedNews(m *trackingv1.ListDevicesResponse, now time.Time) deviceNews {
 	}
 	for _, c := range refused[:min(len(refused), refusedOnTop)] {
 		note := deviceNote{Name: cmp.Or(c.GetDevice(), c.GetAddress()), Link: link("/devices", "list", "refused", "q", c.GetAddress()),
-			Detail: view.Ago(c.GetLastUnix(), now)}
+			Detail: view.Ago(c.GetLastUnix(), now), Reply: c.GetReply()}
 		if c.GetDevice() == "" && c.GetHello() != "" {
 			note.Detail = "calls itself “" + c.GetHello() + "”, " + note.Detail
 		}

@@ -23,6 +23,8 @@ const (
 
 // diagnosis is doctor's last answer.
 type diagnosis struct {
+	// Urgent is the first finding unless that is only advice. It is shown below the headline, and is not among Findings.
+	Urgent   *doctorFinding
 	Findings []doctorFinding
 	More     int // the causes that are not listed
 	Summary  string
@@ -65,10 +67,13 @@ type examination struct {
 	endRule map[*doctorv1.Finding]string
 }
 
-func latestDiagnosis(r *request, m *topologyv1.ShowResponse) func() diagnosis {
+func latestDiagnosis(r *request, m *topologyv1.ShowResponse, readQueues func() reading[waitingMail]) func() diagnosis {
 	links := fmt.Sprint(view.LinkHealthOf(m))
 	ask := func(r *request) (examination, error) {
 		answer, err := doctorv1.NewDoctorServiceClient(r.conn).Examine(r.Context(), &doctorv1.ExamineRequest{AllNodes: true})
+		if err == nil {
+			answer.Findings = doctor.Condense(answer.GetFindings())
+		}
 		for _, f := range answer.GetFindings() {
 			dropCommands(f)
 			fitCureToRole(f, r.who.Role)
@@ -82,7 +87,7 @@ func latestDiagnosis(r *request, m *topologyv1.ShowResponse) func() diagnosis {
 		// The page does not wait for these two. A later picture has their answer.
 		if last.Err != nil || last.Value.links != links || last.Value.revision != m.GetDirectoryRevision() {
 			latest(r, "doctor", doctorAfterChange, ask)
-		} else if doctor.Failed(last.Value.GetFindings()) != nil {
+		} else if doctor.Failed(last.Value.GetFindings()) != nil || readQueues().Value.deferredByConnector() {
 			latest(r, "doctor", doctorWhenFailing, ask)
 		}
 		moved := last.Value.links != links
@@ -114,7 +119,7 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 		d.Age = view.RoughSpan(now.Sub(last.At)) + " ago"
 	}
 	ofLinks := []string{doctor.HostHidden, doctor.NetworkPartition, doctor.NodeSilent, doctor.NodeNotReached,
-		doctor.NodeRefusesMail, doctor.Drained, doctor.LinkDown, doctor.ServerDown, doctor.GroupCutOff, doctor.NoWayOut}
+		doctor.NodeRefusesMail, doctor.Drained, doctor.LinkDown, doctor.LinkDegraded, doctor.ServerDown, doctor.GroupCutOff, doctor.NoWayOut}
 	d.NoChannel = slices.ContainsFunc(m.GetFindings(), func(f *doctorv1.Finding) bool {
 		return f.GetCode() == doctor.NoChannel && f.GetText() == doctor.NoChannelInDemo
 	})
@@ -124,6 +129,9 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 		if g.Cause.GetResult() >= doctor.Warn && !outdated {
 			d.add(g, m.endRule)
 		}
+	}
+	if troubles, _ := doctor.Faults(d.faults); len(troubles) > 0 {
+		d.Urgent, d.Findings = &d.Findings[0], d.Findings[1:]
 	}
 	return d
 }

@@ -56,9 +56,9 @@ func leadsToProvider(k *topologyv1.Connector) bool {
 	return len(k.GetSmartHosts()) > 0 && !k.GetDisabled()
 }
 
-func newRelayPanel(m *topologyv1.ShowResponse, facts relayFacts, devices reading[[]deviceNews]) *relayPanel {
+func newRelayPanel(m *topologyv1.ShowResponse, facts relayFacts, devices reading[relayDevices]) *relayPanel {
 	p := &relayPanel{Limits: limitBars(facts.queues.Value.accounts), LimitsUnknown: facts.queuesUnknown(),
-		Devices: devices.Value, DevicesUnknown: devices.absence()}
+		Devices: devices.Value.news, DevicesUnknown: devices.absence()}
 	for _, k := range m.GetConnectors() {
 		if leadsToProvider(k) {
 			key := directory.Key{Kind: directory.KindSMTPConnector, Name: k.GetName()}

@@ -13,8 +13,8 @@ import (
 func TestTheOverviewShowsTheNodesOwnTestOfASignIn(t *testing.T) {
 	const object = "SMTPConnector/internet"
 	for want, found := range map[string]doctor.Finding{
-		"No fault was found, but the sign-in at a smart host is not tested yet.": doctor.Untested(object),
-		"<h1>The login as ada fails.</h1>":                                       {Code: doctor.SmartHostLogin, Result: doctor.Fail, Object: object, Text: "The login as ada fails."},
+		"No fault was found, but authentication at a smart host is not tested yet.": doctor.Untested(object),
+		"<h1>The login as ada fails.</h1>":                                          {Code: doctor.SmartHostLogin, Result: doctor.Fail, Object: object, Text: "The login as ada fails."},
 	} {
 		f := relayFake()
 		respond(f, doctorv1.DoctorService_Examine_FullMethodName, func(req *doctorv1.ExamineRequest) (*doctorv1.ExamineResponse, error) {

@@ -152,11 +152,11 @@ func TestOverviewDropsFindingsThatLinkStateHasOvertaken(t *testing.T) {
 
 func TestOverviewSentenceFollowsTheQueues(t *testing.T) {
 	for want, m := range map[string]*queuev1.ListResponse{
-		"Nothing is broken, and 2 messages wait for another attempt.": {Queues: []*queuev1.Queue{{Messages: 2, State: queuev1.State_STATE_RETRY}}},
-		"1 queue has been retrying for over an hour.":                 {Queues: []*queuev1.Queue{{Messages: 2, State: queuev1.State_STATE_RETRY, OldestAgeMs: 4e6}}},
-		"1,200 messages have no route.":                               {Queues: []*queuev1.Queue{{Messages: 1200, Kind: view.UnreachableKind}}},
-		"Nothing is broken, and 1 message is frozen.":                 {Queues: []*queuev1.Queue{{Messages: 1, State: queuev1.State_STATE_FROZEN}}},
-		"Node site-02-1 does not answer.":                             {Missing: map[string]string{"site-02-1": "timeout"}},
+		"Nothing is broken, and 2 messages are deferred.": {Queues: []*queuev1.Queue{{Messages: 2, State: queuev1.State_STATE_RETRY}}},
+		"1 queue has been retrying for over an hour.":     {Queues: []*queuev1.Queue{{Messages: 2, State: queuev1.State_STATE_RETRY, OldestAgeMs: 4e6}}},
+		"1,200 messages have no route.":                   {Queues: []*queuev1.Queue{{Messages: 1200, Kind: view.UnreachableKind}}},
+		"Nothing is broken, and 1 message is frozen.":     {Queues: []*queuev1.Queue{{Messages: 1, State: queuev1.State_STATE_FROZEN}}},
+		"Node site-02-1 does not answer.":                 {Missing: map[string]string{"site-02-1": "timeout"}},
 	} {
 		newRig(t, healthyFake(3).set(queuev1.QueueService_List_FullMethodName, m)).await(trust.RoleViewer, "/", "<h1>"+want+"</h1>")
 	}
@@ -202,8 +202,8 @@ func TestStandingAdviceIsListedApart(t *testing.T) {
 		{Code: doctor.WideNetworks, Result: doctor.Warn, Text: "A wide network may relay."},
 		{Code: doctor.MailStalled, Result: doctor.Warn, Text: "3 messages wait."}}})
 	newRig(t, f).await(trust.RoleViewer, "/", "<h1>Warning: 3 messages wait.</h1>",
-		"<p>3 messages wait.</p>\n    </article>\n    <header id=\"advice\"><h2>Standing advice</h2>",
-		"<p>A wide network may relay.</p>\n    </article>\n    <header id=\"steps\"><h2>Next steps</h2>")
+		"<p>3 messages wait.</p>\n</article></section>", "at the top of the page.</p>\n    <header id=\"advice\"><h2>Standing advice</h2>",
+		"<p>A wide network may relay.</p>\n</article>\n    <header id=\"steps\"><h2>Next steps</h2>")
 }
 
 func TestAConnectorWhoseSmartHostFailsIsNotCalledUp(t *testing.T) {
@@ -213,7 +213,7 @@ func TestAConnectorWhoseSmartHostFailsIsNotCalledUp(t *testing.T) {
 			{Connector: connector, NextHop: hop, WaitingFor: waitsFor, LastError: "connection refused", Messages: 2, State: queuev1.State_STATE_RETRY}}}))
 	}
 	r := rigWith("smtp.provider.example", "retry at 12:00")
-	r.await(trust.RoleViewer, "/", "<h1>Connector "+connector+" cannot hand over its mail.</h1>", `class="verdict warning"`, "<b>2 of 3</b>", "1 failing, mail waits",
+	r.await(trust.RoleViewer, "/", "<h1>Connector "+connector+" is failing.</h1>", `class="verdict warning"`, "<b>2 of 3</b>", "1 failing",
 		laneOf("warning ", connector))
 	r.await(trust.RoleViewer, "/map", "1 connector failing", "connection refused", laneOf("warning ", connector)).lacks("connectors are up")
 	rigWith("example.net (MX)", "retry at 12:00").await(trust.RoleViewer, "/", "Nothing is broken").lacks("failing")

@@ -42,6 +42,12 @@ func askWaitingMail(r *request) (waitingMail, error) {
 	return w, nil
 }
 
+// deferredByConnector reports whether a connector fails, or its provider's limit is reached. Link state may show neither.
+func (w waitingMail) deferredByConnector() bool {
+	limited := func(q *queuev1.Queue) bool { return slices.ContainsFunc(q.GetCauses(), isProviderLimit) }
+	return len(w.Failing) > 0 || slices.ContainsFunc(w.queues, limited)
+}
+
 func newOldQueue(q *queuev1.Queue) oldQueue {
 	s := state{queueLevel(view.QueueState(q)), view.QueueState(q)}
 	if q.GetKind() == view.UnreachableKind && q.GetState() != queuev1.State_STATE_FROZEN {

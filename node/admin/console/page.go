@@ -231,6 +231,12 @@ type scene struct {
 	address *url.URL
 }
 
+// Showing returns the dot for a part that needs its own data and the person's role.
+func (s scene) Showing(data any) scene {
+	s.Data = data
+	return s
+}
+
 // May reports whether the person has at least the given role, so that others see no button.
 func (s scene) May(role trust.Role) bool { return s.role.Includes(role) }
 

@@ -89,7 +89,7 @@ func loadProvider(r *request) (*content, error) {
 	readQueues := latestWaitingMail(r)
 	readHour := latestTotals(r, time.Hour)
 	readDay := latestTotals(r, 24*time.Hour)
-	readDoctor := latestDiagnosis(r, links)
+	readDoctor := latestDiagnosis(r, links, readQueues)
 	readLastMail := latestDepartures(r, shown)
 	facts := relayFacts{readDoctor(), readQueues(), readHour(), readDay()}
 	departures := readLastMail()

@@ -64,7 +64,7 @@ func TestViewersSeeTheProbesThatAnOperatorSent(t *testing.T) {
 		r.post(trust.RoleViewer, page, nil).is(http.StatusForbidden)
 		r.post(trust.RoleOperator, page, nil).is(http.StatusSeeOther)
 		r.post(trust.RoleOperator, page, nil).is(http.StatusSeeOther)
-		r.get(trust.RoleViewer, page).has(`role="status">Probes are on their way`)
+		r.get(trust.RoleViewer, page).has(`role="status">Probes are running`)
 		close(arrive)
 		synctest.Wait()
 		r.get(trust.RoleViewer, page).has("3 ways failed. Probes arrived on 6 of 9 ways.", ">12ms<", `<td class="state warning"`, ">waits<", "Sent by alice").isInert()
