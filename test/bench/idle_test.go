@@ -3,15 +3,11 @@
 package bench
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -19,11 +15,6 @@ import (
 )
 
 var idleFor = flag.Duration("idle", 2*time.Minute, "how long BenchmarkIdle measures the relays, after two minutes of rest")
-
-const (
-	idleName    = "relay.bench.test"
-	idleAddress = "10.0.0.1"
-)
 
 // BenchmarkIdle measures what a relay costs while no mail comes: all processes of `postroad init
 // --foreground` beside those of Postfix, at the same time. Each has a disk of its own, and has relayed one message.
@@ -61,42 +52,7 @@ func idlePostroad(b *testing.B, next string) idler {
 
 // postroadOnDisk runs init with the disk as its root folder.
 func postroadOnDisk(b testing.TB, disk *harness.Disk, next string) idler {
-	harness.Command(b, "", "ip", "address", "add", idleAddress+"/8", "dev", "lo").OK(b)
-	b.Cleanup(func() { harness.Command(b, "", "ip", "address", "delete", idleAddress+"/8", "dev", "lo").OK(b) })
-	put := func(path, text string) string {
-		path = filepath.Join(disk.Dir, path)
-		harness.Must(b, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)))
-		return path
-	}
-	mount := func(source, at string) {
-		harness.Must(b, syscall.Mount(source, at, "", syscall.MS_BIND, ""))
-		b.Cleanup(func() { _ = syscall.Unmount(at, syscall.MNT_DETACH) }) // It is gone after a power cut.
-	}
-	put("etc/passwd", "root:x:0:0::/root:\npostroad:x:6910:6910::/var/lib/postroad:\n")
-	put("etc/hosts", "127.0.0.1 localhost\n"+idleAddress+" "+idleName+"\n")
-	put("etc/resolv.conf", "nameserver 127.0.0.1\n")
-	mount("/proc", filepath.Dir(put("proc/empty", "")))
-	mount("/dev/null", put("dev/null", ""))
-	for _, program := range []string{"postroad", "postroadctl"} {
-		mount(harness.Binary(b, program), put("usr/bin/"+program, ""))
-	}
-	_, port, _ := strings.Cut(next, ":")
-	p := harness.StartOn(b, nil, put("log", ""), &exec.Cmd{
-		Path: "/usr/bin/postroad", Dir: "/", Env: []string{"HOME=/root"}, SysProcAttr: &syscall.SysProcAttr{Chroot: disk.Dir},
-		Args: []string{"postroad", "init", "--foreground", "--type", "relay", "--domain", "bench.test", "--hostname", idleName,
-			"--smart-host", "[127.0.0.1]:" + port, "--relay-networks", "10.0.0.0/24", "--admin", "ada"},
-	})
-	b.Cleanup(func() { p.Stop() })
-	pids := func() []int {
-		all := []int{p.PID}
-		for _, child := range strings.Fields(harness.Command(b, "", "pgrep", "-P", strconv.Itoa(p.PID)).OK(b).Stdout) {
-			pid, err := strconv.Atoi(child)
-			harness.Must(b, err)
-			all = append(all, pid)
-		}
-		return all
-	}
-	return idler{"postroad", idleAddress + ":25", pids, disk}
+	return idler{"postroad", hostAddress + ":25", initHost(b, disk.Dir, next).pids, disk}
 }
 
 func idlePostfix(b *testing.B, next string) idler {

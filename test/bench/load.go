@@ -30,6 +30,8 @@ type Load struct {
 	Client net.Addr
 	// Background messages have no number, so the sink does not wait for them.
 	Background bool
+	// Mix replaces Size. Its messages are sent in turn, each with a Message-ID of its own.
+	Mix []string
 }
 
 // idHeader carries the message's number to the sink.
@@ -48,8 +50,9 @@ func (l Load) Send() ([]time.Duration, error) {
 	var wg sync.WaitGroup
 	for range l.Sessions {
 		wg.Go(func() {
-			for next.Load() < int64(l.Messages) {
-				mine, err := l.session(body, began, &next)
+			// A client takes its first number before it connects, so that no handshake is made in vain.
+			for n := next.Add(1) - 1; n < int64(l.Messages); n = next.Add(1) - 1 {
+				mine, err := l.session(body, began, n, &next)
 				mu.Lock()
 				took = append(took, mine...)
 				if firstErr == nil {
@@ -66,7 +69,7 @@ func (l Load) Send() ([]time.Duration, error) {
 	return took, firstErr
 }
 
-func (l Load) session(body string, began time.Time, next *atomic.Int64) ([]time.Duration, error) {
+func (l Load) session(body string, began time.Time, n int64, next *atomic.Int64) ([]time.Duration, error) {
 	conn, err := (&net.Dialer{LocalAddr: l.Client}).Dial("tcp", l.Target)
 	if err != nil {
 		return nil, err
@@ -100,8 +103,10 @@ func (l Load) session(body string, began time.Time, next *atomic.Int64) ([]time.
 		return nil, err
 	}
 	var took []time.Duration
-	for range l.PerConn {
-		n := next.Add(1) - 1
+	for i := range l.PerConn {
+		if i > 0 {
+			n = next.Add(1) - 1
+		}
 		if n >= int64(l.Messages) {
 			break
 		}
@@ -119,6 +124,10 @@ func (l Load) session(body string, began time.Time, next *atomic.Int64) ([]time.
 		}
 		if !l.Background {
 			fmt.Fprintf(w, "%s%d\r\n", idHeader, n)
+		}
+		if len(l.Mix) > 0 {
+			fmt.Fprintf(w, "Message-ID: <%d.%d@bench.test>\r\n", began.UnixNano(), n)
+			body = l.Mix[int(n)%len(l.Mix)]
 		}
 		w.WriteString(body)
 		w.WriteString(".\r\n")
@@ -153,9 +162,11 @@ func expect(r *bufio.Reader, code string) error {
 	}
 }
 
+const commonFields = "From: <sender@bench.test>\r\nTo: <someone@sink.test>\r\nSubject: bench\r\nDate: Sun, 22 Nov 2026 12:00:00 +0000\r\n"
+
 func content(size int) string {
 	var b strings.Builder
-	b.WriteString("From: <sender@bench.test>\r\nTo: <someone@sink.test>\r\nSubject: bench\r\nDate: Sun, 22 Nov 2026 12:00:00 +0000\r\n\r\n")
+	b.WriteString(commonFields + "\r\n")
 	for i := 0; b.Len() < size; i++ {
 		fmt.Fprintf(&b, "%06d A stagecoach carries mail on the post road, change of horses included.\r\n", i)
 	}

@@ -4,6 +4,7 @@ package bench
 
 import (
 	"flag"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -13,6 +14,8 @@ import (
 )
 
 var profiles = flag.String("profiles", "", "folder for a CPU profile of the node in each row; the figures suffer a little")
+
+var profileSeconds = flag.Int("profile-seconds", 1, "length of each CPU profile, from the beginning of a round")
 
 // oneClient is why the organisations here are not strict.
 const oneClient = "all load comes from one address, whose connections a strict organisation would limit"
@@ -25,15 +28,16 @@ func upFlags() []string {
 	return []string{"--pprof"}
 }
 
-// profile asks the node for a CPU profile of the second that begins now, and
+// profile asks the node for a CPU profile that begins now, and
 // returns what waits for it. The last round's stays.
 func (r relay) profile(b testing.TB) (wait func()) {
 	if *profiles == "" || r.metrics == "" {
 		return func() {}
 	}
+	url := fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%d", r.metrics, *profileSeconds)
 	done := make(chan error, 1)
 	go func() {
-		done <- fetch("http://"+r.metrics+"/debug/pprof/profile?seconds=1", filepath.Join(*profiles, strings.ReplaceAll(b.Name(), "/", "-")+"-"+r.name+".pprof"))
+		done <- fetch(url, filepath.Join(*profiles, strings.ReplaceAll(b.Name(), "/", "-")+"-"+r.name+".pprof"))
 	}()
 	return func() {
 		if err := <-done; err != nil {

@@ -40,9 +40,7 @@ spec: {password: secret, sendAs: [sender@bench.test]}
 // tuned to keep TLS sessions and connections.
 func BenchmarkSigned(b *testing.B) {
 	s := newSigned(b)
-	relays := []relay{s.postroad(b), s.postfix(b, "postfix"), s.postfix(b, "tuned",
-		"smtp_tls_connection_reuse = yes", "smtp_connection_cache_destinations = static:all", "in_flow_delay = 0",
-		"smtp_tls_session_cache_database = btree:${data_directory}/smtp_scache")}
+	relays := []relay{s.postroad(b), s.postfix(b, "postfix"), s.postfix(b, "tuned", tunedPostfix()...)}
 	rate, cost := make(map[string][]float64), make(map[string][]float64)
 	var bare []float64
 	for b.Loop() {
@@ -66,6 +64,12 @@ func BenchmarkSigned(b *testing.B) {
 	beyond := median(cost["postroad"]) - median(bare)
 	fmt.Printf("a message costs Postroad %.0f µs beyond the bare signature of %.0f µs\n", beyond, median(bare))
 	b.ReportMetric(beyond, "beyond-signature-µs")
+}
+
+// tunedPostfix keeps its TLS sessions and connections to the next hop, and never slows its clients down.
+func tunedPostfix() []string {
+	return []string{"smtp_tls_connection_reuse = yes", "smtp_connection_cache_destinations = static:all", "in_flow_delay = 0",
+		"smtp_tls_session_cache_database = btree:${data_directory}/smtp_scache"}
 }
 
 // The row's set-up works, so that it does not rot between two runs of the benchmarks.
@@ -103,8 +107,13 @@ func newSigned(t testing.TB) *signed {
 	return s
 }
 
+// zone publishes the DKIM key.
+func (s *signed) zone() string {
+	return fmt.Sprintf("s1._domainkey.bench.test. TXT %q %q\n", s.record[:255], s.record[255:])
+}
+
 func (s *signed) postroad(t testing.TB) relay {
-	dns := harness.StartDNS(t, fmt.Sprintf("s1._domainkey.bench.test. TXT %q %q\n", s.record[:255], s.record[255:]))
+	dns := harness.StartDNS(t, s.zone())
 	_, port, _ := strings.Cut(s.sink.Address(), ":")
 	c := harness.UpNotStrict(t, oneClient, strings.Replace(fmt.Sprintf(single, port), "\n  relay: {networks: [127.0.0.0/8]}\n",
 		fmt.Sprintf(submitting, s.certFile, s.keyFile, dns.Address), 1), upFlags()...)
@@ -116,11 +125,15 @@ func (s *signed) postroad(t testing.TB) relay {
 
 // postfix has its passwords checked by Dovecot, whose CPU is not counted.
 func (s *signed) postfix(t testing.TB, name string, settings ...string) relay {
+	return s.postfixWith(t, harness.StartDovecotAuth(t, map[string]string{"sender": "secret"}), name, settings...)
+}
+
+func (s *signed) postfixWith(t testing.TB, dovecot *harness.DovecotAuth, name string, settings ...string) relay {
 	signer := harness.StartOpenDKIM(t, "bench.test", "s1", s.keyFile, "OversignHeaders From")
 	p := startPostfix(t, "unused.test", map[string]string{"sink.test": s.sink.Address()}, append(settings,
 		"smtpd_milters = "+signer.Address, "smtpd_tls_security_level = encrypt", "smtp_tls_security_level = encrypt",
 		"smtpd_sasl_auth_enable = yes", "smtpd_sasl_type = dovecot", "smtpd_relay_restrictions = permit_sasl_authenticated, reject",
-		"smtpd_sasl_path = "+harness.StartDovecotAuth(t, map[string]string{"sender": "secret"}).AuthSocket())...)
+		"smtpd_sasl_path = "+dovecot.AuthSocket())...)
 	return relay{name: name, address: p.Address(), pids: func() []int { return append(p.Processes(), signer.PID) }}
 }
 
@@ -128,6 +141,12 @@ func (s *signed) postfix(t testing.TB, name string, settings ...string) relay {
 func (s *signed) round(t testing.TB, r relay, n int) figures {
 	f := r.round(t, s.sink, Load{Messages: n, Size: 16 << 10, Sessions: min(32, n), PerConn: 50, To: "someone@sink.test", User: "sender", Password: "secret",
 		TLS: &tls.Config{ServerName: r.name, InsecureSkipVerify: true, ClientSessionCache: tls.NewLRUClientSessionCache(1)}})
+	s.verify(t, r, n)
+	return f
+}
+
+// verify checks that the sink has n messages, which came over TLS and are signed.
+func (s *signed) verify(t testing.TB, r relay, n int) {
 	kept := s.sink.Kept()
 	if len(kept) != n {
 		t.Fatalf("%s sent %d of %d messages over TLS", r.name, len(kept), n)
@@ -138,7 +157,6 @@ func (s *signed) round(t testing.TB, r relay, n int) figures {
 			t.Fatalf("%s sent a message without one valid signature (%v):\n%.2000s", r.name, err, m)
 		}
 	}
-	return f
 }
 
 // bare is what a signature costs alone, in microseconds.

@@ -24,7 +24,13 @@ type DNS struct {
 // StartDNS serves the records of a zone file until the test ends.
 func StartDNS(t testing.TB, zone string) *DNS {
 	t.Helper()
-	d := &DNS{t: t, Address: "127.0.0.1:" + strconv.Itoa(Ports(t, 1))}
+	return StartDNSAt(t, Ports(t, 1), zone)
+}
+
+// StartDNSAt serves them on a given port.
+func StartDNSAt(t testing.TB, port int, zone string) *DNS {
+	t.Helper()
+	d := &DNS{t: t, Address: "127.0.0.1:" + strconv.Itoa(port)}
 	d.Add(zone)
 	for _, network := range []string{"udp", "tcp"} {
 		started := make(chan error, 2)

@@ -157,6 +157,12 @@ func StartDovecotAuth(t testing.TB, users map[string]string) *DovecotAuth {
 	for u, password := range users {
 		passwd += u + ":{PLAIN.HEX}" + hex.EncodeToString([]byte(password)) + "\n"
 	}
+	return StartDovecotPasswd(t, passwd)
+}
+
+// StartDovecotPasswd runs the authentication service for lines of the form "user:{SCHEME}hash".
+func StartDovecotPasswd(t testing.TB, passwd string) *DovecotAuth {
+	t.Helper()
 	return startDovecotAuth(t, "plain login", "passwd-file", "scheme=PLAIN username_format=%u", passwd)
 }
 
@@ -226,6 +232,9 @@ type DovecotAuth struct{ d *Dovecot }
 
 // AuthSocket is the path of its auth-client socket.
 func (a *DovecotAuth) AuthSocket() string { return filepath.Join(a.d.dir, "run", "auth-postroad") }
+
+// PID is that of its master process.
+func (a *DovecotAuth) PID() int { return a.d.cmd.Process.Pid }
 
 // LosePasswords makes its password database unreadable. A missing file would only mean no users.
 func (a *DovecotAuth) LosePasswords() {
