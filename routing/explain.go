@@ -285,7 +285,7 @@ func (r *recorder) rank(list []Ranked, chosen GUID, self bool, of [][]GUID) {
 		case b.Up && b.unheard:
 			b.Reason = "state not known yet: ranked after the servers that are up"
 		case b.Up && self:
-			b.Reason = "this server is a bridgehead itself"
+			b.Reason = "not needed, because this server is a bridgehead"
 		case b.Up:
 			b.Reason = "standby, ranked lower by GUID hash"
 		}

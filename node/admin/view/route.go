@@ -48,6 +48,9 @@ func writeRoute(w *strings.Builder, r *topologyv1.Route, node string) {
 	if len(r.GetPath()) > 1 {
 		fmt.Fprintf(w, ", cost %d: %s", r.GetCost(), strings.Join(r.GetPath(), " → "))
 	}
+	if r.GetResult() == "unreachable" {
+		fmt.Fprint(w, ", so mail is queued until there is a route")
+	}
 	fmt.Fprintln(w)
 	for _, other := range r.GetSpread() {
 		fmt.Fprintf(w, "  spread per message, %d%%: %s\n", other.GetPercent(), NextHop(other))
@@ -55,7 +58,8 @@ func writeRoute(w *strings.Builder, r *topologyv1.Route, node string) {
 	reasons := r.GetReasons()
 	for i, l := range reasons {
 		repeated := i+1 < len(reasons) && strings.HasSuffix(reasons[i+1], "; "+l) // a failover extends the table's reason
-		if l != "" && !repeated {
+		inHeadline := len(r.GetPath()) > 1 && strings.Contains(l, strings.Join(r.GetPath(), " > "))
+		if l != "" && !repeated && !inHeadline {
 			fmt.Fprintf(w, "  %s\n", OneLine(l))
 		}
 	}

@@ -71,10 +71,11 @@ func TestOneSenderIsNotRanked(t *testing.T) {
 
 func TestRouteBeginsWithTheOutcome(t *testing.T) {
 	m := &topologyv1.ExplainResponse{Address: "a@x.test", Node: "paris-1", Category: []string{"a mailbox"}, Routes: []*topologyv1.Route{{
-		Recipient: "a@x.test", Result: "node", NextHop: "oslo-1", Reasons: []string{"lowest cost", "failed over; lowest cost"},
+		Recipient: "a@x.test", Result: "node", NextHop: "oslo-1", Path: []string{"a", "b"}, Cost: 70,
+		Reasons:     []string{"path a > b, cost 20", "lowest cost", "failed over; lowest cost"},
 		Bridgeheads: []*topologyv1.RankedBridgehead{{Server: "oslo-1", Up: true, Weight: 255}},
 	}}}
-	if got := Route(m); !strings.HasPrefix(got, "a@x.test: to node oslo-1\n  failed over; lowest cost\n") || strings.Contains(got, "00ff") {
+	if got := Route(m); !strings.HasPrefix(got, "a@x.test: to node oslo-1, cost 70: a → b\n  failed over; lowest cost\n") || strings.Contains(got, "00ff") {
 		t.Errorf("plain:\n%s", got)
 	}
 	if got := WideRoute(m); !strings.Contains(got, "hash 00000000000000ff") {

@@ -69,6 +69,8 @@ func outcomePlace(o *trackingv1.Outcome) string {
 	switch o.GetState() {
 	case trackingv1.State_STATE_UNKNOWN:
 		return state + ", last seen on " + e.GetNode()
+	case trackingv1.State_STATE_QUEUED: // the route may have changed since the event
+		return state + " on " + e.GetNode()
 	case trackingv1.State_STATE_SENT:
 		return state + " from " + e.GetNode() + clause(" to ", e.GetPeer()) + clause(" by connector ", e.GetConnector())
 	}
