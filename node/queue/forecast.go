@@ -133,7 +133,7 @@ func (rd *reader) forecastEntry(rec *record, queue string, o *Forecast) error {
 	}
 	if rec.tag.Note == nil && !o.InFlight && o.Leaves.After(o.Expires) {
 		o.Blocks = append(o.Blocks,
-			schedule.Block{Kind: schedule.BlockExpiration, Text: "it is given up before " + schedule.TimeText(p.Leaves) + ", when it could leave"})
+			schedule.Block{Kind: schedule.BlockExpiration, Text: "the message expires before its next attempt at " + schedule.TimeText(p.Leaves)})
 		o.Leaves, o.NextAttempt = time.Time{}, time.Time{}
 	}
 	mine := among(rec.tag.Targets)

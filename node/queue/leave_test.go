@@ -34,8 +34,8 @@ func TestWhenItLeaves(t *testing.T) {
 	}{
 		"shut":                                {wait: 0, state: schedule.Scheduled, when: "01:00:00", text: "opens at 2000-01-01 01:00:00Z"},
 		"a link's retry within the opening":   {wait: 61 * time.Minute, clock: 10 * time.Minute, fail: true, state: schedule.Retry, when: "01:11:00", text: "retry 1 at 2000-01-01 01:11:00Z"},
-		"a link's retry after the end":        {wait: 80 * time.Minute, clock: 15 * time.Minute, fail: true, state: schedule.Retry, when: "05:00:00", text: "; schedule night of connector out is shut then and opens at 2000-01-01 05:00:00Z"},
-		"a message's retry after the end":     {wait: 80 * time.Minute, clock: 15 * time.Minute, state: schedule.Retry, when: "05:00:00", text: "; schedule night of connector out is shut then and opens at 2000-01-01 05:00:00Z"},
+		"a link's retry after the end":        {wait: 80 * time.Minute, clock: 15 * time.Minute, fail: true, state: schedule.Retry, when: "05:00:00", text: "; schedule night of connector out is closed then and opens at 2000-01-01 05:00:00Z"},
+		"a message's retry after the end":     {wait: 80 * time.Minute, clock: 15 * time.Minute, state: schedule.Retry, when: "05:00:00", text: "; schedule night of connector out is closed then and opens at 2000-01-01 05:00:00Z"},
 		"a message's retry after the opening": {wait: 80 * time.Minute, clock: 4 * time.Hour, state: schedule.Retry, when: "05:20:00", text: "retry of deferred messages at 2000-01-01 05:20:00Z"},
 	} {
 		t.Run(name, func(t *testing.T) {

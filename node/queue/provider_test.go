@@ -124,7 +124,7 @@ func TestBridgeheadsShareTheDailyLimit(t *testing.T) {
 			t.Errorf("only %d of 1,000 recipients were used", n)
 		}
 		o.wantAlarms(schedule.CauseDailyLimit)
-		o.wantWaiting("the limit of account scan@example.com (recipients in 24 hours: 1000), which has room again at 2000-01-02 00:0")
+		o.wantWaiting("the limit of account scan@example.com (recipients in 24 hours: 1000), which allows more mail at 2000-01-02 00:0")
 		if texts := o.heads[0].Rehearse(o.heads[0].router, nil, nil).Obstacles(Placement{Hop: o.hop}); len(texts) != 1 || !strings.Contains(texts[0], "24 hours") {
 			t.Errorf("new mail would wait for %q", texts)
 		}

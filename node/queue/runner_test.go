@@ -146,7 +146,7 @@ func TestDelayNoticeAndExpiration(t *testing.T) {
 		g.start()
 		g.send(1, "b@x")
 		synctest.Wait()
-		if q := g.queue(t, schedule.KindUnreachable); q.WaitingFor != "a path to the destination: connector paris-rome is DOWN" || !q.WaitsFor(schedule.WaitRoute) || q.Messages != 1 {
+		if q := g.queue(t, schedule.KindUnreachable); q.WaitingFor != "a route to the destination: connector paris-rome is DOWN" || !q.WaitsFor(schedule.WaitRoute) || q.Messages != 1 {
 			t.Errorf("queue %+v", q)
 		}
 		pass(time.Hour + time.Second)

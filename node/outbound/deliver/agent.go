@@ -238,7 +238,7 @@ func (a *Agent) Serve(ctx context.Context, hop mail.Hop, feed mail.Feed) error {
 	case mail.HopFail:
 		return refuse(mail.Fail(hop.Status, hop.Reason))
 	}
-	return refuse(mail.Defer(mail.StatusNoAnswer, "there is no path to the next hop now: "+hop.Reason))
+	return refuse(mail.Defer(mail.StatusNoAnswer, "no route to the next hop: "+hop.Reason))
 }
 
 // serveDialog opens a connection and runs the feed over it. It opens another one for mail that is carried

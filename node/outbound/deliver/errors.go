@@ -67,7 +67,7 @@ func lost(err error, waitingFor string) mail.Outcome {
 	case errors.As(err, &p):
 		return mail.Defer(outOfStep, "the host does not keep to the protocol: "+string(p))
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return mail.Defer(mail.StatusDropped, "the host went silent; no answer to "+waitingFor+" in time")
+		return mail.Defer(mail.StatusDropped, "timed out while waiting for the answer to "+waitingFor)
 	}
 	return mail.Defer(mail.StatusDropped, fmt.Sprintf("the connection was lost while waiting for the answer to %s: %v", waitingFor, err))
 }

@@ -33,8 +33,8 @@ func (w *withoutIPv6) DialContext(ctx context.Context, network, address string) 
 
 func TestTheFailureThatExplainsMostIsReported(t *testing.T) {
 	for _, c := range []struct{ addresses, want, dialed string }{
-		{"2001:db8::1 192.0.2.9", "i/o timeout", "i/o timeout"},
-		{"192.0.2.9 2001:db8::1", "i/o timeout", "i/o timeout"},
+		{"2001:db8::1 192.0.2.9", "connection timed out after ", "i/o timeout"},
+		{"192.0.2.9 2001:db8::1", "connection timed out after ", "i/o timeout"},
 		{"2001:db8::1 192.0.2.1 2001:db8::2 192.0.2.9", "connection refused", "connection refused"},
 		{"2001:db8::1 192.0.2.2 2001:db8::2", "554 5.7.1 not you", ""},
 		{"2001:db8::1", "network is unreachable", "network is unreachable"},

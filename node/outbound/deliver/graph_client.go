@@ -141,12 +141,13 @@ func (c *graphClient) dial(ctx context.Context, _, address string) (net.Conn, er
 	hop.Hosts = []string{address}
 	list, err := c.agent.endpoints(ctx, hop)
 	for _, at := range list {
+		began := time.Now()
 		limited, cancel := context.WithTimeout(ctx, c.limits.Connect)
 		socket, failure := c.agent.dial(limited, &c.set, hop, at)
 		cancel()
 		if failure != nil {
 			c.agent.unreliable.failed(at.address, c.agent.opts.Clock())
-			err = errors.New("the host is not responding: " + dialed(failure))
+			err = errors.New(notConnected(failure, time.Since(began)))
 			continue
 		}
 		line := &graphLine{socket, at.remote()}

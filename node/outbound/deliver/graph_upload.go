@@ -114,7 +114,7 @@ func (c *graphClient) watch(ctx context.Context, t *mail.Transaction, body *grap
 			movedAt = time.Now()
 		}
 		if t.Watcher != nil && t.Watcher.Progressed(p) {
-			giveUp(errors.New("the transfer makes no progress, and the mail has a better way"))
+			giveUp(errors.New("the transfer makes no progress, and the mail has a better route"))
 		} else if time.Since(movedAt) > limit {
 			giveUp(fmt.Errorf("%s for %s", missing, limit))
 		}

@@ -8,10 +8,13 @@ import (
 	"net"
 	"os"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/postroad/postroad/internal/dialfault"
+	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/dialog"
 )
@@ -163,6 +166,7 @@ func (a *Agent) connectOnce(ctx context.Context, hop mail.Hop, at endpoint) (*pe
 	if opening != nil && hop.Kind == mail.HopNode {
 		limits.Connect += 2 * opening.Delay() // a full buffer may lose the first packet
 	}
+	began := time.Now()
 	dctx, cancel := context.WithTimeout(ctx, limits.Connect)
 	conn, err := a.dial(dctx, &set, hop, at)
 	cancel()
@@ -170,7 +174,7 @@ func (a *Agent) connectOnce(ctx context.Context, hop mail.Hop, at endpoint) (*pe
 		a.dials.note(hop, at, err, a.opts.Clock)
 	}
 	if err != nil {
-		o := mail.Defer(mail.StatusNoAnswer, "the host is not responding: "+dialed(err))
+		o := mail.Defer(mail.StatusNoAnswer, notConnected(err, time.Since(began)))
 		o.Remote = at.remote()
 		o.At = a.opts.Clock()
 		tap.Say(dialog.Close, o.Text)
@@ -188,6 +192,18 @@ func (a *Agent) connectOnce(ctx context.Context, hop mail.Hop, at endpoint) (*pe
 		return nil, a.asConnectError(p, err)
 	}
 	return p, nil
+}
+
+// notConnected describes a dial that has failed after some time, in the words of Postfix's log.
+func notConnected(err error, took time.Duration) string {
+	after := " after " + syntax.RoundAge(took.Milliseconds())
+	switch dialfault.Of(err) {
+	case dialfault.Silent:
+		return "connection timed out" + after
+	case dialfault.GivenUp:
+		return "still not connected" + after
+	}
+	return dialed(err)
 }
 
 // dialed returns the cause of a failed dial without the address. The outcome names the address already,

@@ -52,7 +52,7 @@ func (s *session) reportProgress() {
 	defer s.gauge.looks.Done()
 	s.mu.Unlock()
 	if w := f.d.t.Watcher; w != nil && w.Progressed(p) || leaves {
-		s.giveUp("the transfer makes no progress, and the mail has a better way")
+		s.giveUp("the transfer makes no progress, and the mail has a better route")
 	}
 }
 

@@ -243,7 +243,7 @@ func TestSilence(t *testing.T) {
 				feed := newFeed(t, many(3)...)
 				start := time.Now()
 				e := connectError(t, serve(t, smartHost(), feed, f.serve))
-				if e.Outcome.Status != mail.StatusDropped || !strings.Contains(e.Outcome.Text, "silent") {
+				if e.Outcome.Status != mail.StatusDropped || !strings.Contains(e.Outcome.Text, "timed out") {
 					t.Errorf("outcome %+v", e.Outcome)
 				}
 				if took := time.Since(start); took < c.after || took > c.after+c.after/4 {
@@ -295,11 +295,11 @@ func TestSlowAndLoud(t *testing.T) {
 		outcome    string // of the messages; "": none was taken
 		says       string
 	}{
-		"greeting, dripping":    {"CONNECT", "drip", time.Minute, "", "went silent"},
-		"EHLO, dripping":        {"EHLO", "drip", time.Minute, "", "went silent"},
-		"MAIL, dripping":        {"MAIL", "drip", 5 * time.Minute, "deferred 4.4.2", "went silent"},
-		"DATA, dripping":        {"DATA", "drip", 5 * time.Minute, "deferred 4.4.2", "went silent"},
-		"the end, dripping":     {"DOT", "drip", 10 * time.Minute, "deferred 4.4.2", "went silent"},
+		"greeting, dripping":    {"CONNECT", "drip", time.Minute, "", "timed out while waiting"},
+		"EHLO, dripping":        {"EHLO", "drip", time.Minute, "", "timed out while waiting"},
+		"MAIL, dripping":        {"MAIL", "drip", 5 * time.Minute, "deferred 4.4.2", "timed out while waiting"},
+		"DATA, dripping":        {"DATA", "drip", 5 * time.Minute, "deferred 4.4.2", "timed out while waiting"},
+		"the end, dripping":     {"DOT", "drip", 10 * time.Minute, "deferred 4.4.2", "timed out while waiting"},
 		"greeting without end":  {"CONNECT", flood, 0, "", "more than 128 lines"},
 		"gone within content":   {"DATA", "cut", 0, "deferred 4.4.2", "connection was lost"},
 		"gone after greeting":   {"EHLO", "drop", 0, "", "connection was lost"},

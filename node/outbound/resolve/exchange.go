@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -31,6 +32,9 @@ func (r *Resolver) ask(ctx context.Context, q question) (m *dns.Msg, server stri
 			case ctx.Err() != nil:
 				return nil, "", fmt.Errorf("DNS: %w", context.Cause(ctx))
 			case err != nil:
+				if errors.Is(err, os.ErrDeadlineExceeded) {
+					err = os.ErrDeadlineExceeded // without the source port, which would make each error look new
+				}
 				last = dialfault.Telling(fmt.Errorf("DNS server %s: %w", server, err), last)
 			case m.Rcode == dns.RcodeSuccess || m.Rcode == dns.RcodeNameError:
 				if why := lame(m); why != "" {

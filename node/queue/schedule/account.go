@@ -165,7 +165,7 @@ func (a *account) waitText(until, now int64) string {
 	if a.flying.Messages > 0 {
 		return text
 	}
-	return text + ", which has room again at " + TimeText(until)
+	return text + ", which allows more mail at " + TimeText(until)
 }
 
 func (a *account) shareText(limit int) string {

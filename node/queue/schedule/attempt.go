@@ -90,6 +90,7 @@ func (s *Scheduler) learnFrom(c *conn, a *Attempt, fates []Fate, lost bool, now 
 
 // noteDeferrals records why mail stays in the queue, and whether a backup may have it already.
 func (q *queue) noteDeferrals(l *link, outcomes []mail.Outcome, faults []fault) {
+	q.deferring = allDeferred(outcomes)
 	for i := range outcomes {
 		if o := &outcomes[i]; o.Result == mail.Deferred {
 			q.atRecipient = o.Command == mail.CommandRcpt && faults[i].culprit != codes.OurRate

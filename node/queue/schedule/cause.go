@@ -83,14 +83,14 @@ const clockStands = "; it does not expire meanwhile"
 
 // FrozenMessage returns the block of a message that is frozen by itself.
 func FrozenMessage(n ondisk.Note) Block {
-	return CauseOf(n, WaitMessage, n.Text()+"; `message thaw` lets it go").Block(BlockMessage, clockStands)
+	return CauseOf(n, WaitMessage, n.Text()+"; `message thaw` releases it").Block(BlockMessage, clockStands)
 }
 
 // FrozenQueue returns the block of a message in the frozen queue with this ID.
 func FrozenQueue(id string, n ondisk.Note) Block { return queueBlock(WaitQueue, n, id) }
 
 func queueBlock(w Wait, n ondisk.Note, arguments string) Block {
-	return CauseOf(n, w, n.Text()+"; `queue thaw "+arguments+"` lets it go").Block(BlockQueue, "")
+	return CauseOf(n, w, n.Text()+"; `queue thaw "+arguments+"` releases it").Block(BlockQueue, "")
 }
 
 // neverOpen returns the cause for mail whose schedule never opens.

@@ -85,6 +85,7 @@ func (c *conn) answered(now int64) {
 		l.backoff.succeed()
 		l.replacedAt, l.replacedAfter = 0, 0
 		l.lastErr = ""
+		l.forgetProbeError()
 	}
 }
 
@@ -103,7 +104,11 @@ func (cs *connections) markOpen(c *conn, now int64) {
 	}
 	if l.verdict == nil && l.hop.Kind != mail.HopFail {
 		l.up = true
+		l.forgetProbeError()
 		cs.report(l, true, "", now)
+		if j := cs.judges[l.hop.Connector]; j != nil && !c.handedOver && !l.hop.ByHand {
+			j.Opened(now)
+		}
 	}
 }
 

@@ -122,7 +122,7 @@ func (f *freezes) blocks(q *queue, note *ondisk.Note, p *Forecast) {
 		if c.Reason != "" {
 			c.Text += ": " + c.Reason
 		}
-		c.Text += "; `message thaw` lets it go"
+		c.Text += "; `message thaw` releases it"
 		b := c.Block(BlockRule, clockStands)
 		b.Until = f.rules[q.key.Hold]
 		p.Blocks = append(p.Blocks, b)
@@ -136,7 +136,7 @@ func (f *freezes) blocks(q *queue, note *ondisk.Note, p *Forecast) {
 		p.Blocks = append(p.Blocks, queueBlock(st.Pattern.wait(), st.Note, st.Pattern.Flags()))
 	}
 	if n := f.outbound; n != nil && remote(q.hop) {
-		c := CauseOf(*n, WaitOutbound, "outbound mail of the server is "+n.Text()+"; `node outbound enable` lets it go")
+		c := CauseOf(*n, WaitOutbound, "outbound mail of the server is "+n.Text()+"; `node outbound enable` releases it")
 		p.Blocks = append(p.Blocks, c.Block(BlockOutbound, ""))
 	}
 }
@@ -164,7 +164,7 @@ func (s *Scheduler) forecastWaits(q *queue, ref Ref, at, now int64, p *Forecast)
 		p.Blocks = append(p.Blocks, Block{Kind: BlockDeferred, Text: text, Until: at})
 	}
 	if hop.Kind == mail.HopUnreachable {
-		b := Cause{Wait: WaitRoute, Text: "no path to the destination"}.Block(BlockUnreachable, "")
+		b := Cause{Wait: WaitRoute, Text: "no route to the destination"}.Block(BlockUnreachable, "")
 		if hop.Reason != "" {
 			b.Text += ": " + hop.Reason
 		}
@@ -172,7 +172,7 @@ func (s *Scheduler) forecastWaits(q *queue, ref Ref, at, now int64, p *Forecast)
 		open = false
 	}
 	if l.nextTry > now && l.verdict == nil {
-		p.Blocks = append(p.Blocks, Block{Kind: BlockLink, Text: fmt.Sprintf("%s of the next hop: %s", l.phase(), l.lastErr), Until: l.nextTry})
+		p.Blocks = append(p.Blocks, Block{Kind: BlockLink, Text: withLastError(l.phase()+" of the next hop", l.lastErr), Until: l.nextTry})
 		from = max(from, l.nextTry)
 	}
 	if at > now && !q.key.Held {
@@ -207,6 +207,13 @@ func (s *Scheduler) forecastWaits(q *queue, ref Ref, at, now int64, p *Forecast)
 		p.Blocks = append(p.Blocks, c.Block(BlockRemote, ""))
 	default:
 		p.Blocks = append(p.Blocks, o.neverOpen().Block(BlockSchedule, ""))
+	}
+	if err := q.currentError(); err != "" && len(p.Blocks) == 0 && l.attempting() {
+		activity := ""
+		if !p.InFlight { // otherwise Progress has it
+			activity = q.heldUp(now).By
+		}
+		p.Blocks = append(p.Blocks, Block{Kind: BlockLink, Text: withLastError(activity, err)})
 	}
 	from = at
 	open = open && ok

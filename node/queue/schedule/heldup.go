@@ -25,7 +25,7 @@ type HeldUp struct {
 // activity says what a connection waits for, and since when it has not moved (Unix ms). The text is empty while that is brief.
 func (c *conn) activity(now int64) (text string, since int64) {
 	if !c.opened && !c.handedOver && now-c.dialledAt >= shownAfter {
-		return "a connection, which has been opening for " + syntax.RoundAge(now-c.dialledAt), c.dialledAt
+		return "a connection (connecting for " + syntax.RoundAge(now-c.dialledAt) + ")", c.dialledAt
 	}
 	if len(c.underway) == 0 || now-c.underway[0].takenAt < shownAfter {
 		return "", now
@@ -44,7 +44,7 @@ func (c *conn) activity(now int64) (text string, since int64) {
 	case now-since >= turnShownAfter:
 		text = ", and nothing for " + still
 	}
-	return fmt.Sprintf("the line to carry a message: %s of %s sent%s", syntax.RoundSize(p.Acked), syntax.RoundSize(p.Size), text), since
+	return fmt.Sprintf("the transfer of a message: %s of %s sent%s", syntax.RoundSize(p.Acked), syntax.RoundSize(p.Size), text), since
 }
 
 // progressOf says what the attempt of an entry in flight waits for. It is empty while the attempt is young.

@@ -26,6 +26,8 @@ type judged struct {
 	estimate *estimate
 	// confirmedAt is the second (Unix time) in which link state was last told of an accepted message.
 	confirmedAt int64
+	// lastErr is the error of the latest probe or overdue connection, until the host answers; see lasterror.go.
+	lastErr string
 }
 
 // judgeOf returns the judge for a hop, or nil if its link is not judged.
@@ -154,6 +156,14 @@ func (s *Scheduler) Tried(connector mail.GUID, r *mail.TrialResult, now int64) {
 	if was := j.Verdict().Cause; fault != nil && fault.Cause <= mail.Silent && was > mail.Silent {
 		s.effect(Effect{Kind: EffectSilent, Hop: j.hop}) // without mail, link state would never learn that the link is down
 	}
+	switch {
+	case fault == nil:
+		j.lastErr = ""
+	case r.Late:
+		j.lastErr = cmp.Or(j.lastErr, "the probe timed out")
+	default:
+		j.lastErr = replyText(r.Failure)
+	}
 	j.Tried(fault, r.Line, now)
 	if r.Failure != nil {
 		return
@@ -186,7 +196,12 @@ func (s *Scheduler) faultOfProbe(j *judged, r *mail.TrialResult) *health.Fault {
 // Probed takes the result of a probe that link state has asked for. failure is nil if it has passed.
 func (s *Scheduler) Probed(h mail.Hop, failure *mail.Outcome, now int64) {
 	s.followProbe(h, failure == nil, now)
-	if j := s.judges[h.Connector]; j != nil && failure == nil {
+	switch j := s.judges[h.Connector]; {
+	case j == nil:
+	case failure != nil:
+		j.lastErr = replyText(failure)
+	default:
+		j.lastErr = ""
 		j.Authenticated(now)
 		s.publish(j)
 	}
@@ -231,6 +246,7 @@ func (s *Scheduler) SetHosts(connector mail.GUID, hosts []string, now int64) {
 	if j == nil {
 		return
 	}
+	j.lastErr = ""
 	removed := func(host string) bool { return !slices.Contains(hosts, host) }
 	for l := range j.links {
 		if l.hop.Kind != mail.HopNode && slices.ContainsFunc(l.hop.Hosts, removed) {

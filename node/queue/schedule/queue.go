@@ -41,6 +41,7 @@ type queue struct {
 	deadline   int64 // the earliest delay notice or expiration in the window; 0: none
 	timer      timer
 	lastErr    string // the reason of the latest deferral of a message
+	deferring  bool   // the latest transaction was deferred for all recipients
 	retriedAt  int64  // entries deferred before this time are due, also those on disk (Unix ms)
 	recheckAt  int64  // entries deferred before this time are due by then, even if that deferral is still being written (Unix ms)
 	// trouble has the deferrals for a trouble of the host, and otherDeferrals the rest.

@@ -76,7 +76,7 @@ func (l *link) connectionFault(o *mail.Outcome, cure string) fault {
 	retriesFirst := f.early > 0 && l.failures == 0 && l.retriesEarly()
 	switch {
 	case (l.account != nil || l.toSmartHost()) && o.Status == statusCredentials && !retriesFirst:
-		f.refusal = Refusal{Cause: causeSignIn, Text: "this server cannot sign in", All: true,
+		f.refusal = Refusal{Cause: causeSignIn, Text: "this server cannot authenticate", All: true,
 			Cure: cmp.Or(cure, "follow what `postroadctl doctor` says under smart-host-login")}
 	case !l.toSmartHost():
 	case !l.hop.ByHand && o.Status == mail.StatusNoHost:

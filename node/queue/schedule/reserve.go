@@ -185,7 +185,7 @@ func (a *account) shareWaitText(r *restraint, now int64) string {
 	if limit == 0 || a.shareHindrance(r.who, r.next, now) == recipientsUsedUp {
 		unit, limit = "recipients", a.RecipientsPerDay
 	}
-	return fmt.Sprintf("the share of %s in the limit of %s (%s in 24 hours: %d, of which %d are kept for other clients), which has room again at %s",
+	return fmt.Sprintf("the share of %s in the limit of %s (%s in 24 hours: %d, of which %d are kept for other clients), which allows more mail at %s",
 		r.who, a.Name, unit, limit, limit-unreserved(limit), TimeText(r.until))
 }
 

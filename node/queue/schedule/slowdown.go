@@ -173,8 +173,8 @@ func (cs *connections) Throttled(id ConnID) bool {
 	return c != nil && (c.site != nil || c.account != nil)
 }
 
-// maxReason bounds the stored text of a reply, because every queue of the site shows it.
-const maxReason = 200
+// maxReason bounds the stored text of a reply, because every queue of the site shows it. The longest replies of providers fit.
+const maxReason = 1000
 
 func replyText(o *mail.Outcome) string {
 	text := o.Text

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
@@ -218,7 +219,7 @@ func (cs *connections) stalled(c *conn, what wait, since, now int64) {
 	case c.doubt != "" && !c.waitsOut(what, now): // a hung node does not close its connections
 		cs.breakOff(c, c.doubt)
 	case (what == forConnection || what == forGreeting && c.opened) && cs.mayDoBetter(c, now):
-		cs.breakOff(c, "it does not open in time, and the mail has another way")
+		cs.breakOff(c, "the connection timed out, and the mail has another route")
 	}
 }
 
@@ -238,7 +239,9 @@ func (c *conn) blame(j *judged, what wait, since, now int64) {
 	still := l.estimate.lineLimit().Milliseconds()
 	switch {
 	case what == forConnection:
-		j.Stalled(health.Verdict{Cause: mail.Silent, Reason: "takes no connection in time"}, still, now)
+		const reason = "connection timed out"
+		j.lastErr = cmp.Or(j.lastErr, reason)
+		j.Stalled(health.Verdict{Cause: mail.Silent, Reason: reason}, still, now)
 	case what == forGreeting:
 		if c.opened || l.backlog > 0 { // otherwise another connection has sent its mail
 			j.Stalled(health.Verdict{Cause: mail.Mute, Reason: "does not greet in time"}, l.hostLimit(since).Milliseconds(), now)

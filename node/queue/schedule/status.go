@@ -77,7 +77,7 @@ func (s *Scheduler) explain(q *queue, i *Info, now int64) {
 	case s.frozen(q):
 		s.explainFrozen(q, i)
 	case q.hop.Kind == mail.HopUnreachable:
-		i.WaitFor(Cause{Wait: WaitRoute, Text: "a path to the destination"}, "")
+		i.WaitFor(Cause{Wait: WaitRoute, Text: "a route to the destination"}, "")
 		if q.hop.Reason != "" {
 			i.WaitingFor += ": " + q.hop.Reason
 		}
@@ -112,9 +112,14 @@ func (s *Scheduler) explain(q *queue, i *Info, now int64) {
 		i.WaitFor(l.awaitedSite().waitCause(now), "")
 	case s.waitsForRoom(l, now):
 		i.WaitingFor = "a free connection: " + s.limitText(l)
-	case len(l.conns) > 0:
-		i.State = Active
-		i.WaitingFor = cmp.Or(l.stallText(), l.bandwidthText(now), i.HeldUp.By)
+	case l.attempting():
+		if len(l.conns) > 0 {
+			i.State = Active
+			i.WaitingFor = cmp.Or(l.stallText(), l.bandwidthText(now), i.HeldUp.By)
+		}
+		if err := q.currentError(); err != "" {
+			i.WaitingFor, i.LastError = withLastError(i.WaitingFor, err), err
+		}
 	}
 }
 
@@ -136,7 +141,7 @@ func (i *Info) retry(due int64) {
 	switch {
 	case ok && at == due:
 	case ok:
-		i.WaitingFor += fmt.Sprintf("; %s is shut then and opens at %s", i.Opening.what, TimeText(at))
+		i.WaitingFor += fmt.Sprintf("; %s is closed then and opens at %s", i.Opening.what, TimeText(at))
 	case i.Opening.remote:
 		i.WaitingFor += "; it has to be asked for again then"
 	default:
@@ -218,7 +223,7 @@ func (s *Scheduler) delayReason(q *queue, returned bool, now int64) DelayReason 
 	case l.waitsAt != nil || s.waitsForRoom(l, now):
 		t.Text = "no connection is free: " + s.limitText(l)
 	case q.lastErr != "":
-		t.Text = "messages before it were put off: " + q.lastErr
+		t.Text = "earlier messages were deferred: " + q.lastErr
 	default:
 		t.Text = "its turn has not come: other mail wants the same next hop"
 	}
@@ -234,5 +239,5 @@ func (l *link) closedText(now int64) string {
 	if !ok {
 		return l.opening(now).what + " is never open"
 	}
-	return l.opening(now).what + " is shut until " + TimeText(opens.UnixMilli())
+	return l.opening(now).what + " is closed until " + TimeText(opens.UnixMilli())
 }

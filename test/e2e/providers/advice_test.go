@@ -42,7 +42,7 @@ func TestDoctorBelievesACorrectedSecret(t *testing.T) {
 	shows(t, c, "doctor", "smart-host-login", "provider-hold", "link-down", refusal)
 
 	harness.WriteFile(t, passwordFile, "secret")
-	if said := shows(t, c, "doctor", "works again", "postroadctl queue retry"); strings.Contains(said, refusal) || strings.Contains(said, "cannot sign in") {
+	if said := shows(t, c, "doctor", "works again", "postroadctl queue retry"); strings.Contains(said, refusal) || strings.Contains(said, "cannot authenticate") {
 		t.Errorf("doctor still blames the secret: %s", said)
 	}
 	c.Ctl("queue", "retry").OK(t)

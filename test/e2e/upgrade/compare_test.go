@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -36,6 +37,16 @@ var reworded = strings.NewReplacer(" octets", " bytes", "deferred by itself", "t
 	"its domain is not ours", "its domain is external",
 	"closed: down: north-1: ", "closed: down: north-1: cannot send to the next hop: ")
 
+// dialledHost begins the whole reason of a link, which only the process that has met the failure knows.
+var dialledHost = regexp.MustCompile(`(cannot send to the next hop: )[^,]*:\d+: `)
+
+func withoutDialledHost(value any) any {
+	if text, ok := value.(string); ok {
+		return dialledHost.ReplaceAllString(text, "$1")
+	}
+	return value
+}
+
 // compare says what of want is not in got. What only got has is new, and no difference.
 func compare(at string, want, got any) (all []error) {
 	switch want := want.(type) {
@@ -64,6 +75,7 @@ func compare(at string, want, got any) (all []error) {
 			all = append(all, compare(fmt.Sprintf("%s[%d]", at, i), want[i], list[i])...)
 		}
 	default:
+		want, got = withoutDialledHost(want), withoutDialledHost(got)
 		if text, ok := want.(string); ok && reworded.Replace(text) == got {
 			break
 		}

@@ -1,0 +1,41 @@
+package schedule
+
+import "cmp"
+
+// An attempt can take minutes to fail, so listings show the previous error meanwhile. No decision depends on these texts.
+
+// lastErrorLead separates what mail waits for from the error that has caused the wait.
+const lastErrorLead = "; last error: "
+
+// currentError returns the error of the latest attempt or probe, or "" if a success has followed it.
+func (q *queue) currentError() string {
+	l := q.link
+	switch {
+	case len(q.refs) == 0:
+		return ""
+	case l.lastErr != "":
+		return l.lastErr
+	case q.deferring:
+		return q.lastErr
+	case l.judged != nil:
+		return l.judged.lastErr
+	}
+	return ""
+}
+
+// attempting reports whether the link has a connection, or waits for the one that tests its connector.
+func (l *link) attempting() bool {
+	return len(l.conns) > 0 || l.backlog > 0 && l.judged != nil && l.judged.gated
+}
+
+// withLastError describes an attempt that follows a failure. activity is what the attempt waits for, and may be empty.
+func withLastError(activity, err string) string {
+	return cmp.Or(activity, "the attempt in progress") + lastErrorLead + err
+}
+
+// forgetProbeError records that the host has answered a mail connection, which is newer than any probe.
+func (l *link) forgetProbeError() {
+	if l.judged != nil {
+		l.judged.lastErr = ""
+	}
+}
