@@ -138,7 +138,7 @@ func (f fakeQueue) Show(ctx context.Context, r *queuev1.ShowRequest) (*queuev1.S
 	switch r.GetMessage() {
 	case "retry":
 		o.LeavesUnixMs = now + 60_000
-		o.Blocks = []*queuev1.Block{{Kind: "link", Text: "retry 1 of the next hop: connection refused", UntilUnixMs: now + 60_000}}
+		o.Blocks = []*queuev1.Block{{Kind: "link", Text: "retry 1 of the next hop; last error: connection refused", UntilUnixMs: now + 60_000}}
 		o.Attempts = []*queuev1.LastAttempt{{Recipient: "olav@example.net", Attempts: 2, AtUnixMs: now - 60_000, Status: "4.2.1", Text: "450 4.2.1 later", Remote: "mx.example.net"}}
 	case "ready":
 		o.LeavesUnixMs = now - 1000
@@ -150,7 +150,7 @@ func (f fakeQueue) Show(ctx context.Context, r *queuev1.ShowRequest) (*queuev1.S
 		o.Message.Hold = "hand"
 		o.Message.State = "frozen"
 		o.AheadOpen = true
-		o.Blocks = []*queuev1.Block{{Kind: "frozen message", Text: "frozen by ada: look at it; `message thaw` lets it go"}}
+		o.Blocks = []*queuev1.Block{{Kind: "frozen message", Text: "frozen by ada: look at it; `message thaw` releases it"}}
 	case "flying":
 		o.InFlight = true
 		o.DeliverByUnixMs = now + 600_000

@@ -24,7 +24,7 @@ const (
 )
 
 // fitTable lays out a table for a terminal of the given width. The first row is the heading. Long
-// cells lose their middle. If that is not enough, the last columns move to lines below each row.
+// cells lose their middle, except replies. If that is not enough, the last columns move to lines below each row.
 // It returns "" if the table fits as it is.
 func fitTable(rows [][]string, room int) (text string, shortened bool) {
 	head := rows[0]
@@ -58,10 +58,15 @@ func fitTable(rows [][]string, room int) (text string, shortened bool) {
 			if row[i] == "" || row[i] == "-" {
 				continue
 			}
-			field := cut(strings.ToLower(head[i])+": "+row[i], foldLines*(room-len(foldIndent)))
+			field := strings.ToLower(head[i]) + ": " + row[i]
+			fitted := cut
+			if quotesReplies(head[i]) { // the terminal wraps a long URL, which can then still be copied
+				fitted = func(s string, _ int) string { return s }
+			}
+			field = fitted(field, foldLines*(room-len(foldIndent)))
 			wrap := first || textWidth(line+field) > room
 			for word := range strings.FieldsSeq(field) {
-				if word = cut(word, room-len(foldIndent)); wrap || textWidth(line+word) > room {
+				if word = fitted(word, room-len(foldIndent)); wrap || textWidth(line+word) > room {
 					out.WriteString(strings.TrimRight(line, " ") + "\n")
 					line, wrap = foldIndent, false
 				}
@@ -75,6 +80,11 @@ func fitTable(rows [][]string, room int) (text string, shortened bool) {
 	return out.String(), shortened
 }
 
+// quotesReplies reports whether a column may hold the reply of another host, any part of which can be the cause.
+func quotesReplies(heading string) bool {
+	return slices.Contains([]string{"WAITING FOR", "LAST ERROR", "REPLY", "REASON", "DETAIL"}, heading)
+}
+
 // narrowed takes from the widest columns until a line fits, or no column can give more. The first
 // column and IDs stay whole, because the user copies them into the next command.
 func narrowed(head []string, natural []int, room int) []int {
@@ -86,7 +96,7 @@ func narrowed(head []string, natural []int, room int) []int {
 			if i == len(head)-1 {
 				least = leastLastCell
 			}
-			canGive := widths[i] > least && !strings.HasSuffix(head[i], "ID")
+			canGive := widths[i] > least && !strings.HasSuffix(head[i], "ID") && !quotesReplies(head[i])
 			widestSoFar := widest == 0 || widths[i] > widths[widest]
 			if canGive && widestSoFar {
 				widest = i

@@ -55,6 +55,17 @@ func TestTablesFitTheTerminal(t *testing.T) {
 	}
 }
 
+func TestRepliesAreNeverCut(t *testing.T) {
+	reply := "550 5.7.60 " + strings.Repeat("SendAsDenied; ", 30) + "https://example.com/" + strings.Repeat("日x", 90)
+	squeeze := func(s string) string { return strings.Join(strings.Fields(s), "") }
+	for columns := 1; columns < 300; columns++ {
+		out, _ := fitTable([][]string{{"ID", "LAST ERROR"}, {"q1", reply}}, columns)
+		if !strings.Contains(squeeze(out), squeeze(reply)) {
+			t.Fatalf("the reply is cut at %d columns:\n%s", columns, out)
+		}
+	}
+}
+
 func TestPipesAndWideGetTheWholeText(t *testing.T) {
 	if whole := printedQueues(t, "table", 0); !strings.Contains(whole, longReason) || printedQueues(t, "wide", 80) != whole {
 		t.Errorf("a pipe and -o wide must get the same whole table:\n%s", whole)

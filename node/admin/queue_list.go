@@ -68,6 +68,7 @@ func (q *queueService) page(ctx context.Context, req *queuev1.ListRequest) (*que
 			}
 		}
 	}
+	q.completeQueues(ctx, resp.Queues)
 	limit := filter.PageLimit(time.Now)
 	f = f.Within(limit)
 	resp.Queues = slices.DeleteFunc(resp.Queues, func(q *queuev1.Queue) bool { return !f.Match(listed{q}) })
@@ -117,7 +118,7 @@ func (q *queueService) page(ctx context.Context, req *queuev1.ListRequest) (*que
 func kinds() []string {
 	return []string{
 		"Pre-submission", "DSN pending submission", "Messages awaiting directory lookup", "Messages waiting to be routed",
-		"Final destination currently unreachable", "Local delivery", "Deferred delivery", "Failed message retry",
+		unreachableKind, "Local delivery", "Deferred delivery", "Failed message retry",
 	}
 }
 

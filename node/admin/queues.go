@@ -110,6 +110,7 @@ func (q *queueService) Show(ctx context.Context, req *queuev1.ShowRequest) (*que
 	if err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "%v", err)
 	}
+	q.completeOutlooks(ctx, outlooks)
 	resp := &queuev1.ShowResponse{Outlooks: outlooks, Copies: q.node.KeptCopies(req.GetMessage()), Missing: map[string]string{}}
 	if req.GetFailed() {
 		resp.Failed = q.node.KeptFailed(req.GetMessage())

@@ -57,7 +57,7 @@ func KeptCopy(c *queuev1.KeptCopy) Table {
 	if after := c.GetTakeOverAfterMs(); after > c.GetSilentMs() {
 		when += ", in " + syntax.RoundAge(after-c.GetSilentMs()) + " at the earliest"
 	}
-	t.Add("leaves", fmt.Sprintf("%s; `postroadctl node takeover %s` does that now", when, c.GetOwner()))
+	t.Add("next attempt", fmt.Sprintf("%s; `postroadctl node takeover %s` does that now", when, c.GetOwner()))
 	return t
 }
 

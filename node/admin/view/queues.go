@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -31,17 +32,25 @@ func Queues(m *queuev1.ListResponse, now time.Time) Table {
 
 // NoQueues explains why a list has no queue to show.
 func NoQueues(req *queuev1.ListRequest, m *queuev1.ListResponse) string {
+	return cmp.Or(partialQueueList(req, m), nothingQueued)
+}
+
+// nothingQueued points onward, because the queues are also empty while all mail is refused or bounces.
+const nothingQueued = "No mail is queued. `postroadctl status` shows whether mail is flowing."
+
+// partialQueueList returns the words for an empty list that does not cover all queues of all nodes, or "" if it covers them.
+func partialQueueList(req *queuev1.ListRequest, m *queuev1.ListResponse) string {
 	switch {
 	case len(m.GetMissing()) > 0:
-		return "not known: mail may wait on " + Some(sortedKeys(m.GetMissing()), ", ") + "; the others have nothing to show"
+		return "Mail may be queued on " + Some(sortedKeys(m.GetMissing()), ", ") + ", which did not answer. The other nodes have no queues to show."
 	case req.GetPageToken() != "" || m.GetNextPageToken() != "":
-		return "the queues of this page are empty"
+		return "The queues on this page are empty."
 	case req.GetFilter() != "":
-		return "no queue matches the filter"
+		return "No queue matches the filter."
 	case !req.GetAllNodes():
-		return "the queues of this node are empty; 'postroadctl queue list' asks all nodes"
+		return "The queues of this node are empty. `postroadctl queue list` asks all nodes."
 	}
-	return "no mail waits; --empty shows the empty queues"
+	return ""
 }
 
 // Shape counts waiting messages by age. The first column is named after the request's field by.

@@ -38,7 +38,7 @@ func TestWhereCopiesAreIsShown(t *testing.T) {
 	}
 }
 
-// "no mail waits" is said only of all queues of all nodes.
+// "No mail is queued" is said only of all queues of all nodes.
 func TestNoMailWaits(t *testing.T) {
 	all := &queuev1.ListRequest{AllNodes: true}
 	for name, c := range map[string]struct {
@@ -52,7 +52,7 @@ func TestNoMailWaits(t *testing.T) {
 		"filter":      {&queuev1.ListRequest{AllNodes: true, Filter: "state = retry"}, nil},
 		"one node":    {nil, nil},
 	} {
-		if got := NoQueues(c.req, c.m); strings.Contains(got, "no mail waits") != (name == "all") {
+		if got := NoQueues(c.req, c.m); strings.Contains(got, "No mail is queued") != (name == "all") {
 			t.Errorf("%s: %q", name, got)
 		}
 	}

@@ -158,7 +158,7 @@ func TestSenderAuthentication(t *testing.T) {
 	})
 	t.Run("quarantine", func(t *testing.T) {
 		harness.Must(t, harness.Send(t, s.open(t, "quarantine", ""), "ada@forwarder.test", letter("bank.test", "held", 1), bob))
-		s.says(t, "authentication +spf=fail dkim=none "+failed+".*frozen.*DMARC policy of header.from=bank.test", "message", "show", "held@bank.test")
+		s.says(t, "frozen.*DMARC policy of header.from=bank.test.*authentication +spf=fail dkim=none "+failed, "message", "show", "held@bank.test")
 		s.says(t, `"authentication": *"spf=fail dkim=none `+failed, "message", "show", "held@bank.test", "-o", "json")
 		s.Ctl("message", "thaw", "held@bank.test", "--yes").OK(t)
 		s.delivered(t, "held", "spf=fail .*"+failed)
