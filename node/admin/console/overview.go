@@ -71,6 +71,7 @@ func loadOverview(r *request) (*content, error) {
 	all.Refused = devices.Value.refusedIn(hour.Value)
 	all.Complete = p.Doctor.Absence == "" && !p.Doctor.outdated && !queues.At.IsZero()
 	p.Verdict, p.Figures = all.Verdict(), all.Figures()
+	p.Verdict.Details = slices.DeleteFunc(p.Verdict.Details, p.Doctor.repeats)
 	if isRelay(links) {
 		p.Relay = newRelayPanel(links, relayFacts{p.Doctor, queues, hour, day}, devices)
 	}

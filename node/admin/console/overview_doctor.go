@@ -1,7 +1,6 @@
 package console
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -68,7 +67,7 @@ type examination struct {
 }
 
 func latestDiagnosis(r *request, m *topologyv1.ShowResponse, readQueues func() reading[waitingMail]) func() diagnosis {
-	links := fmt.Sprint(view.LinkHealthOf(m))
+	links := view.LinkHealthOf(m).ChangeKey()
 	ask := func(r *request) (examination, error) {
 		answer, err := doctorv1.NewDoctorServiceClient(r.conn).Examine(r.Context(), &doctorv1.ExamineRequest{AllNodes: true})
 		if err == nil {
@@ -134,6 +133,12 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 		d.Urgent, d.Findings = &d.Findings[0], d.Findings[1:]
 	}
 	return d
+}
+
+// repeats reports whether the urgent finding quotes the error in a detail of the verdict. On a phone, a second copy would push the fix off the screen.
+func (d diagnosis) repeats(detail string) bool {
+	_, reply, _ := strings.Cut(detail, ": ")
+	return reply != "" && d.Urgent != nil && strings.Contains(d.Urgent.GetText(), reply)
 }
 
 // add counts a cause, and lists it if the page has room.

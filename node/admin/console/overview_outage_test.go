@@ -44,6 +44,9 @@ func TestTheCauseAndTheFixOfAnOutageFollowTheHeadline(t *testing.T) {
 			t.Fatalf("%q is missing or out of order", text)
 		}
 	}
+	if top, _, _ := strings.Cut(page.body, "Fix:"); strings.Count(top, outageReply) != 1 {
+		t.Errorf("the reply is repeated above the fix:\n%s", top)
+	}
 	if n := strings.Count(page.body, `<article class="finding`); n != 1 {
 		t.Errorf("the page has %d findings, want one for both nodes", n)
 	}
