@@ -24,14 +24,14 @@ type linkStateService struct {
 // agree on every link.
 func (l *linkStateService) List(ctx context.Context, req *linkstatev1.ListRequest) (*linkstatev1.ListResponse, error) {
 	if !req.GetAllNodes() {
-		return l.node.LinkState(), nil
+		return l.s.shownTable(ctx), nil
 	}
 	return l.listAll(ctx, l.s.rollCall(ctx)), nil
 }
 
 // listAll is the own table with the digests of all nodes.
 func (l *linkStateService) listAll(ctx context.Context, statuses rollCall) *linkstatev1.ListResponse {
-	resp := l.node.LinkState()
+	resp := l.s.shownTable(ctx)
 	nodes, missing := statuses()
 	for _, n := range nodes {
 		resp.Nodes = append(resp.Nodes, &linkstatev1.NodeDigest{
@@ -59,15 +59,7 @@ func isDown(c *linkstatev1.ConnectorEntry) bool { return !c.GetUp() }
 // completeReasons asks a bridgehead why its links fail now. If it does not answer, they keep the
 // reasons of link state, which are those of the first failure and may be cut off.
 func (l *linkStateService) completeReasons(ctx context.Context, e *linkstatev1.TableEntry) {
-	table, _ := l.table(ctx, e.GetServer())
-	whole := map[string]string{}
-	for _, own := range table.GetEntries() {
-		for _, c := range own.GetConnectors() {
-			if c.WholeReason != nil {
-				whole[c.GetConnector()] = c.GetWholeReason()
-			}
-		}
-	}
+	whole := l.s.askReasons(ctx, e.GetServer())
 	for _, c := range e.GetConnectors() {
 		if isDown(c) {
 			c.Reason = cmp.Or(whole[c.GetConnector()], c.GetReason())

@@ -134,6 +134,7 @@ type Server struct {
 	inside  *insideListener // for the console; nil if that is off
 	servers []*intake.Server
 	serve   []func() error
+	reasons reasonFetches
 	// stopping is closed when Run ends: a stream that only waits ends with it.
 	stopping chan struct{}
 }

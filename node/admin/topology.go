@@ -29,6 +29,7 @@ func (t *topologyService) Show(ctx context.Context, req *topologyv1.ShowRequest)
 		return m, nil
 	}
 	m := t.node.Topology()
+	verify.ReasonsOf(t.s.withWholeReasons(ctx)).CompleteMap(m)
 	var of []*topologyv1.TrafficResponse
 	if req.GetAllNodes() {
 		of, m.Missing = t.s.traffic(ctx)
@@ -49,6 +50,9 @@ func (t *topologyService) Explain(ctx context.Context, req *topologyv1.ExplainRe
 	resp, err := t.node.Explain(req)
 	if err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
+	if req.GetAt() == nil { // Bridgeheads keep no earlier replies.
+		verify.ReasonsOf(t.s.withWholeReasons(ctx)).CompleteRoutes(resp.GetRoutes())
 	}
 	return resp, nil
 }

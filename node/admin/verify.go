@@ -15,8 +15,8 @@ import (
 )
 
 // Get shows one server's record, with the name of who accuses it.
-func (l *linkStateService) Get(_ context.Context, req *linkstatev1.GetRequest) (*linkstatev1.GetResponse, error) {
-	table := l.node.LinkState()
+func (l *linkStateService) Get(ctx context.Context, req *linkstatev1.GetRequest) (*linkstatev1.GetResponse, error) {
+	table := l.s.shownTable(ctx)
 	for _, e := range table.GetEntries() {
 		if e.GetServer() == req.GetServer() {
 			return &linkstatev1.GetResponse{Node: table.GetNode(), Entry: e, Accuser: verify.Accuser(table, e.GetRecord())}, nil

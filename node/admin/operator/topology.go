@@ -25,6 +25,10 @@ func (tp *topology) Topology() *topologyv1.ShowResponse {
 	table := tp.links.Table()
 	out := tp.table.Map(func(server mail.GUID) string { return topo.ServerState(table, server) })
 	tp.table.MarkDegraded(out, degradedIn(table))
+	hasReason := func(k linkstate.ConnectorState) bool { return k.Reason != "" }
+	if own := table.Get(linkstate.GUID(tp.self)); own != nil && slices.ContainsFunc(own.Connectors, hasReason) {
+		verify.ReasonsOf(tp.LinkState()).CompleteMap(out) // for doctor, which judges each link at its bridgehead
+	}
 	out.Node = tp.node
 	out.DirectoryRevision = tp.catalog.Revision()
 	out.CatalogAgeMs = tp.CatalogAge()

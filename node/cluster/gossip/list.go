@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/node/mail"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
@@ -46,6 +47,17 @@ func (r *Runner) List(n Names) *linkstatev1.ListResponse {
 // maxWholeReason bounds what is kept of a host's reply, in octets.
 const maxWholeReason = 1000
 
+// replyCode finds an SMTP reply, which is kept whole. Of a network error, the last clause says enough.
+var replyCode = lazyregexp.New(`(^| )[45][0-5]\d[ -]`)
+
+// wholeReason makes a reason one bounded line. It marks a cut, so that redaction hides an address that has lost its "@".
+func wholeReason(reason string) string {
+	if len(reason) > maxWholeReason {
+		reason = reason[:maxWholeReason] + "…"
+	}
+	return strings.Join(strings.Fields(strings.ToValidUTF8(reason, "?")), " ")
+}
+
 // addWholeReasons gives this server's own entry the reasons that link state has cut off or does
 // not know. Link state keeps the first reason of a link, or each retry could cost a record.
 func (r *Runner) addWholeReasons(e *linkstatev1.TableEntry, own *linkstate.Record) {
@@ -53,10 +65,13 @@ func (r *Runner) addWholeReasons(e *linkstatev1.TableEntry, own *linkstate.Recor
 	defer r.mu.Unlock()
 	for i, c := range own.Connectors {
 		latest, ok := r.failures[mail.GUID(c.Connector)]
-		if brief := linkstate.Brief(latest); !strings.HasSuffix(brief, "…") {
+		if !c.IsDown() {
+			latest, ok = r.verdicts[mail.GUID(c.Connector)]
+		}
+		if brief := linkstate.Brief(latest); !strings.HasSuffix(brief, "…") && !replyCode().MatchString(latest) {
 			latest = brief
 		}
-		if ok && c.IsDown() && latest != c.Reason {
+		if ok && (c.IsDown() || c.Degraded != linkstate.Sound) && latest != c.Reason {
 			e.Connectors[i].WholeReason = &latest
 		}
 	}

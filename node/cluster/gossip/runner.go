@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,6 +33,7 @@ type Runner struct {
 	addresses  map[mail.GUID]string
 	carriers   map[mail.GUID]Carrier
 	failures   map[mail.GUID]string // the latest failure of each own connector that is down, at full length
+	verdicts   map[mail.GUID]string // the same for the reason of each that is degraded
 	keepalive  time.Duration
 	running    context.Context // nil before Run and after it
 	// sessions counts goroutines that Run has to wait for; Add only under mu and
@@ -67,6 +67,7 @@ func New(c Config) (*Runner, error) {
 		machine:    c.machine(),
 		neighbours: make(map[linkstate.GUID]*neighbour),
 		failures:   make(map[mail.GUID]string),
+		verdicts:   make(map[mail.GUID]string),
 		keepalive:  linkstate.DefaultKeepalive,
 		changed:    make(chan struct{}, 1),
 		persist:    make(chan struct{}, 1),
@@ -230,7 +231,7 @@ func (r *Runner) report(connector mail.GUID, ok bool, reason string, as result) 
 	case !r.isDown(connector):
 		delete(r.failures, connector)
 	case !ok:
-		r.failures[connector] = strings.TrimSpace(strings.ToValidUTF8(reason[:min(len(reason), maxWholeReason)], "?"))
+		r.failures[connector] = wholeReason(reason)
 		if !before {
 			r.log.Warn("connector_failed", r.connector(linkstate.GUID(connector)), zap.String("reason", reason))
 		}
@@ -264,6 +265,10 @@ func (r *Runner) SetMaxSize(connector mail.GUID, size int64) {
 // SetDegraded publishes this server's verdict on the link of a connector.
 func (r *Runner) SetDegraded(connector mail.GUID, cause linkstate.Degradation, reason string) {
 	r.step(func(m *linkstate.Machine, now time.Time) []linkstate.Effect {
+		delete(r.verdicts, connector)
+		if cause != linkstate.Sound {
+			r.verdicts[connector] = wholeReason(reason)
+		}
 		return m.SetDegraded(linkstate.GUID(connector), cause, reason, now)
 	})
 }
