@@ -50,7 +50,8 @@ func TestAllViewsShowADegradedLink(t *testing.T) {
 	}
 
 	paris.node.stages.Links.SetDegraded(mail.GUID(connector.GUID), linkstate.Lossy, measure)
-	text := await("Connector paris-berlin is degraded ("+measure+").", "paris-1 DEGRADED ("+measure+"), paris-2 →", "paris-berlin DEGRADED "+measure+"\n")
+	text := await("Connector paris-berlin is degraded.", "Last error of paris-berlin: "+measure,
+		"paris-1 DEGRADED ("+measure+"), paris-2 →", "paris-berlin DEGRADED "+measure+"\n")
 	t.Log("\n" + text)
 	if strings.Contains(strings.ToLower(text), "down") || strings.Contains(text, "flapping") {
 		t.Error("a degraded link is shown as down or flapping")
@@ -62,6 +63,10 @@ func TestAllViewsShowADegradedLink(t *testing.T) {
 	if strings.Contains(metrics("paris-2"), "postroad_link_degraded{") {
 		t.Error("a sound bridgehead has the series too")
 	}
+
+	const reply = "451 4.3.0 Local error in processing, try again later"
+	paris.node.stages.Links.SetDegraded(mail.GUID(connector.GUID), linkstate.Deferring, reply)
+	await("paris-1 DEGRADED ("+reply+")", "paris-berlin DEGRADED "+reply+"\n")
 
 	paris.node.stages.Links.SetDegraded(mail.GUID(connector.GUID), linkstate.OnTrial, "on trial")
 	await("All nodes and connectors are up.", "paris-1 (on trial)", "paris-berlin UP on trial\n")

@@ -17,7 +17,7 @@ func makeLossy(k *topologyv1.Connector, avoided bool) {
 func TestMapShowsADegradedConnector(t *testing.T) {
 	for avoided, note := range map[bool]string{
 		true:  ">paris-1: loses 30 % of packets<",
-		false: ">paris-1: loses 30 % of packets (its settings keep mail on it)<",
+		false: ">paris-1: loses 30 % of packets (its settings prevent failover)<",
 	} {
 		m := threeSiteMap()
 		makeLossy(m.connector("paris-berlin"), avoided)
@@ -32,5 +32,5 @@ func TestARelayShowsADegradedProvider(t *testing.T) {
 	m := relayMap(true)
 	makeLossy(m.Connectors[0], true)
 	newRig(t, relayFake().set(showMethod, m)).
-		await(trust.RoleViewer, "/", "Connector out is degraded (loses 30 % of packets).", ">degraded<", "Last 24 hours").lacks(">accepting mail<")
+		await(trust.RoleViewer, "/", "Connector out is degraded.", "Last error of out: loses 30 % of packets", ">degraded<", "Last 24 hours").lacks(">accepting mail<")
 }

@@ -32,7 +32,7 @@ func TestAMessageForSeveralDestinationsCountsOnce(t *testing.T) {
 	for _, page := range []string{"/", "/nodes", "/queues"} {
 		r.await(trust.RoleViewer, page, "<b>8</b>").lacks("<b>11</b>", "<b>10</b>")
 	}
-	r.await(trust.RoleViewer, "/", "and 8 messages wait for another attempt.", "2 files wait to be picked up")
+	r.await(trust.RoleViewer, "/", "and 8 messages are deferred.", "2 files wait to be picked up")
 	r.await(trust.RoleViewer, "/queues", "11 deliveries", "2 files to pick up")
 }
 
@@ -42,13 +42,13 @@ func TestSixtyMessagesForFiftyDomains(t *testing.T) {
 		lengths[i] = 60
 	}
 	f, _ := waitingOn(60, lengths...)
-	newRig(t, f).await(trust.RoleViewer, "/", "<b>60</b>", "and 60 messages wait for another attempt.").lacks("3,000")
+	newRig(t, f).await(trust.RoleViewer, "/", "<b>60</b>", "and 60 messages are deferred.").lacks("3,000")
 }
 
 func TestACountThatIsNotKnownSaysSo(t *testing.T) {
 	f, m := waitingOn(10, 4, 4, 6)
 	m.Queues[2].State = queuev1.State_STATE_ACTIVE
-	newRig(t, f).await(trust.RoleViewer, "/", "<b>10</b>", "and up to 8 messages wait for another attempt.")
+	newRig(t, f).await(trust.RoleViewer, "/", "<b>10</b>", "and up to 8 messages are deferred.")
 }
 
 func TestNodesShowTheCertificateOfAListener(t *testing.T) {
@@ -64,7 +64,7 @@ func TestNodesShowTheCertificateOfAListener(t *testing.T) {
 }
 
 func TestTheHeadlineSaysWhatHasFailed(t *testing.T) {
-	const lost = "etcd has lost its majority, which stops changes of the configuration but not mail."
+	const lost = "etcd has lost its quorum, which stops configuration changes but not mail."
 	etcd := &doctorv1.Finding{Code: doctor.EtcdDown, Result: doctor.Fail, Text: "The node reaches no majority of etcd."}
 	disk := &doctorv1.Finding{Code: doctor.DiskFull, Result: doctor.Fail, Text: "The disk of /var/lib/postroad is full. The node refuses mail."}
 	for want, found := range map[string][]*doctorv1.Finding{

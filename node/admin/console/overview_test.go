@@ -119,7 +119,7 @@ func TestOverviewOfAHealthyOrganisation(t *testing.T) {
 	r.await(trust.RoleOperator, "/", "All is well.", "Check again")
 	f.set(doctorv1.DoctorService_Examine_FullMethodName, &doctorv1.ExamineResponse{Findings: []*doctorv1.Finding{{Code: "mx", Result: doctor.Fail}}})
 	r.post(trust.RoleOperator, "/doctor", nil).is(http.StatusSeeOther)
-	r.await(trust.RoleOperator, "/", "The check mx has failed.")
+	r.await(trust.RoleOperator, "/", "The MX records of a domain are wrong or missing.")
 }
 
 func TestOverviewFollowsLinkStateWhileOtherAnswersHang(t *testing.T) {

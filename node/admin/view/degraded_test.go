@@ -25,11 +25,11 @@ func TestStatusNamesADegradedConnector(t *testing.T) {
 		failing                 map[string]string
 		level, sentence, figure string
 	}{
-		{list{degraded("out", losses)}, nil, Warning, "Connector out is degraded (loses 30 % of packets).", "1 degraded"},
+		{list{degraded("out", losses)}, nil, Warning, "Connector out is degraded.", "1 degraded"},
 		{list{degraded("out", strings.Repeat("long ", 40))}, nil, Warning, "Connector out is degraded.", "1 degraded"},
 		{list{degraded("out", losses), degraded("far", losses)}, nil, Warning, "2 connectors are degraded.", "2 degraded"},
-		{list{degraded("out", losses), {Name: "far"}}, nil, Bad, "Connector far is down, and connector out is degraded (loses 30 % of packets).", "1 down"},
-		{list{degraded("out", losses)}, map[string]string{"out": "421"}, Warning, "Connector out cannot hand over its mail.", "1 failing, mail waits"},
+		{list{degraded("out", losses), {Name: "far"}}, nil, Bad, "Connector far is down, and connector out is degraded.", "1 down"},
+		{list{degraded("out", losses)}, map[string]string{"out": "421"}, Warning, "Connector out is failing.", "1 failing"},
 	} {
 		o := Overview{Links: LinkHealthOf(&topologyv1.ShowResponse{Connectors: c.connectors}), Waiting: Waiting{Failing: c.failing}, Complete: true}
 		if v, f := o.Verdict(), o.Links.connectorFigure(o.Waiting); v.Level != c.level || v.Sentence != c.sentence || f.Detail != c.figure {

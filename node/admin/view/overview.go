@@ -2,12 +2,10 @@ package view
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/internal/syntax"
-	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/verify"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
@@ -21,6 +19,8 @@ type Overview struct {
 	QueuesFailed bool
 	// Hour has the totals of the last hour. It is nil if they are not known.
 	Hour *trackingv1.TopResponse
+	// Refused has the clients on private networks that were refused in that hour and have not relayed since, latest first.
+	Refused []*trackingv1.RefusedClient
 	// Failures and Warnings count the causes that doctor has found.
 	Failures, Warnings int64
 	// Unknown counts the checks that lack a source, and DoctorFailed says that doctor has given no answer at all.
@@ -61,15 +61,21 @@ type Waiting struct {
 	// Failing has the last error of each connector whose next hop has failed and is tried again. Link
 	// state may still have such a connector as up.
 	Failing map[string]string `json:"-"`
+	// queued has the connectors that have mail, and deferred those whose last attempt for it has failed.
+	queued, deferred map[string]bool
 }
 
 // WaitingOf sums up a list of queues.
 func WaitingOf(m *queuev1.ListResponse) Waiting {
-	w := Waiting{Known: m != nil, Missing: m.GetMissing(), Failing: map[string]string{}}
+	w := Waiting{Known: m != nil, Missing: m.GetMissing(), Failing: map[string]string{}, queued: map[string]bool{}, deferred: map[string]bool{}}
 	w.Partial = len(w.Missing) > 0 || m.GetNextPageToken() != ""
 	byState := map[*int64][]*queuev1.Queue{}
 	for _, q := range m.GetQueues() {
 		w.OldestAgeMs = max(w.OldestAgeMs, q.GetOldestAgeMs())
+		if state := q.GetState(); q.GetMessages() > 0 && state != queuev1.State_STATE_FROZEN {
+			w.queued[q.GetConnector()] = true
+			w.deferred[q.GetConnector()] = w.deferred[q.GetConnector()] || state == queuev1.State_STATE_RETRY
+		}
 		switch {
 		case q.GetState() == queuev1.State_STATE_FROZEN:
 			byState[&w.Frozen] = append(byState[&w.Frozen], q)
@@ -114,7 +120,7 @@ func (o Overview) Figures() []Figure {
 	unknown := func(name, link string) Figure {
 		return Figure{Name: name, Value: "–", Detail: "not known", Link: link}
 	}
-	waiting := unknown("Waiting", "/queues")
+	waiting := unknown("Queued", "/queues")
 	in := unknown("In, last hour", "/traffic")
 	out := unknown("Out, last hour", "/traffic")
 	if w := o.Waiting; w.Known {
@@ -142,90 +148,4 @@ func (o Overview) Figures() []Figure {
 		out.Detail += partly
 	}
 	return []Figure{o.Links.NodeFigure(o.Waiting.Missing), o.Links.connectorFigure(o.Waiting), waiting, in, out}
-}
-
-// Status writes an overview with doctor's first findings. It fits a terminal of 24 lines of 80
-// columns, however large the organisation and its trouble are.
-func Status(o Overview, findings []*doctorv1.Finding) string {
-	const mostFindings = 3
-	v := o.Verdict()
-	text := firstLines(2, "", v.Sentence)
-	if len(v.Remarks) > 0 {
-		var also []string
-		for _, r := range v.Remarks {
-			also = append(also, r.Text)
-		}
-		text += firstLines(2, "", "Also: "+strings.Join(also, "; ")+".")
-	}
-	text += "\n"
-	for _, f := range o.Figures() {
-		text += fmt.Sprintf("%-15s %10s  %s\n", f.Name, f.Value, f.Detail)
-	}
-	text += "\n"
-	troubles, advice := doctor.Faults(findings)
-	advice, steps := doctor.SplitSteps(advice)
-	text += briefs(troubles[:min(len(troubles), mostFindings)])
-	switch room := mostFindings - len(troubles); {
-	case room > 0 && len(advice) > room:
-		text += fmt.Sprintf("%s (%d of %d):\n", adviceHeading, room, len(advice)) + briefs(advice[:room])
-	case room > 0 && len(advice) > 0:
-		text += adviceHeading + ":\n" + briefs(advice)
-	case len(advice) > room:
-		text += fmt.Sprintf("… and %d more.\n", len(advice)-room)
-	}
-	if len(troubles)+len(advice) <= 1 { // more would fill the screen
-		text += stepList(steps)
-	}
-	switch {
-	case len(troubles)+len(advice) > 0:
-		return text + "\n'postroadctl doctor' shows the cures, and also checks DNS and other hosts.\n"
-	case len(steps) > 0:
-		return text + "\n'postroadctl doctor' explains each step, and also checks DNS and other hosts.\n"
-	}
-	return text + "'postroadctl doctor' also checks DNS and other hosts.\n"
-}
-
-// stepList writes one line for each next step, however many nodes lack it.
-func stepList(steps []doctor.Group) (text string) {
-	for _, g := range steps {
-		if line := "  - " + g.NextStep() + "\n"; g.Cause.GetSilence() == nil && !strings.Contains(text, line) {
-			text += line
-		}
-	}
-	if text == "" {
-		return ""
-	}
-	return stepsHeading + ":\n" + text
-}
-
-// briefs writes at most three lines for each cause.
-func briefs(groups []doctor.Group) (text string) {
-	for _, g := range groups {
-		head := resultWord(g.Cause)
-		if g.Cause.GetSilence() != nil {
-			head += "(silenced)  "
-		}
-		text += shortened(head+findingTitle(g.Cause)) + firstLines(2, findingIndent, g.Cause.GetText())
-	}
-	return text
-}
-
-// firstLines is [Wrap] for at most n lines.
-func firstLines(n int, indent, text string) (kept string) {
-	lines := strings.Split(strings.TrimSuffix(Wrap(indent, text), "\n"), "\n")
-	if len(lines) > n {
-		lines = append(lines[:n-1], lines[n-1]+" …")
-	}
-	for _, line := range lines {
-		kept += shortened(line)
-	}
-	return kept
-}
-
-// shortened ends a line within 80 columns.
-func shortened(line string) string {
-	if r := []rune(line); len(r) > 80 {
-		line = string(r[:79]) + "…"
-	}
-	return line + "\n"
 }

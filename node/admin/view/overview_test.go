@@ -27,7 +27,7 @@ func TestStatusFitsOneScreen(t *testing.T) {
 	text := Status(Overview{Links: LinkHealthOf(&topologyv1.ShowResponse{Groups: []*topologyv1.Group{group}}), Failures: 200, Warnings: 12,
 		Findings: findings,
 		Waiting:  Waiting{Known: true, Messages: 1e7, Unreachable: 1e6, Frozen: 1e6, Retrying: 1e6, Late: 1e4}}, findings)
-	if !strings.HasPrefix(text, "67 nodes are down, and 200 checks have failed.\n") || !strings.Contains(text, "… and 197 more.") {
+	if !strings.HasPrefix(text, "Some mail is deferred. 67 nodes are down, and 200 checks have failed.\n") || !strings.Contains(text, "… and 197 more.") {
 		t.Errorf("the verdict or the count is missing:\n%s", text)
 	}
 	if n := strings.Count(text, "\n"); n > 23 { // the prompt and the error need a line too

@@ -25,6 +25,8 @@ const (
 // Verdict is the sentence that says whether all is well.
 type Verdict struct {
 	Level, Sentence string
+	// Details are sentences that name the default route, or quote the last errors of connectors in full.
+	Details []string
 	// Remarks are the facts that did not fit into the sentence.
 	Remarks []Remark
 }
@@ -48,11 +50,12 @@ type LinkHealth struct {
 	empty                                     []string // routing groups without servers, whose connectors are not counted
 	// degraded has the measure of each connector that is up, but half works.
 	degraded map[string]string
+	shown    *topologyv1.ShowResponse
 }
 
 // LinkHealthOf reads the link state of one node.
 func LinkHealthOf(m *topologyv1.ShowResponse) (h LinkHealth) {
-	h.degraded = make(map[string]string)
+	h.shown, h.degraded = m, make(map[string]string)
 	apart := verify.Apart(m)
 	for _, g := range m.GetGroups() {
 		for _, s := range g.GetServers() {
@@ -152,7 +155,7 @@ func (h LinkHealth) NodeFigure(missing map[string]string) Figure {
 		f.Detail = fmt.Sprint(len(h.slow), " with a slow disk")
 	case away > 0:
 		f.Level = Warning
-		f.Detail = fmt.Sprint(away, " silent")
+		f.Detail = fmt.Sprint(away, " not answering")
 	case len(h.drained) > 0:
 		f.Level = Idle
 		f.Detail = fmt.Sprint(len(h.drained), " drained")
@@ -178,11 +181,7 @@ func (h LinkHealth) halfWorking(w Waiting) []Remark {
 	case 0:
 		return nil
 	case 1:
-		text := "connector " + names[0] + " is degraded"
-		if reason := headline(h.degraded[names[0]]); reason != "" {
-			text += " (" + reason + ")"
-		}
-		return []Remark{{Warning, text, "/map"}}
+		return []Remark{{Warning, "connector " + names[0] + " is degraded", "/map"}}
 	}
 	return []Remark{{Warning, syntax.Count(len(names), "connector") + " are degraded", "/map"}}
 }
@@ -200,7 +199,7 @@ func (h LinkHealth) connectorFigure(w Waiting) Figure {
 		f.Detail = fmt.Sprint(len(h.broken), " down")
 	case failing > 0:
 		f.Level = Warning
-		f.Detail = fmt.Sprint(failing, " failing, mail waits")
+		f.Detail = fmt.Sprint(failing, " failing")
 	case len(h.degraded) > 0:
 		f.Level = Warning
 		f.Detail = fmt.Sprint(len(h.degraded), " degraded")
@@ -214,11 +213,25 @@ func (h LinkHealth) connectorFigure(w Waiting) Figure {
 	return f
 }
 
-// Verdict words the state of the organisation, and begins with what hurts mail now. Of that, link state
+// Verdict says what happens to mail, and then why.
+func (o Overview) Verdict() (v Verdict) {
+	v.Level, v.Sentence, v.Remarks = o.state()
+	if outcome := o.outcome(); outcome != "" && v.Level != Good {
+		v.Sentence = outcome + " " + v.Sentence
+	}
+	if flow := o.flow(); flow != "" {
+		v.Details = append(v.Details, flow)
+	}
+	for _, e := range o.lastErrors() {
+		v.Details = append(v.Details, e.String())
+	}
+	return v
+}
+
+// state words the state of the organisation, and begins with what hurts mail now. Of that, link state
 // comes first, because doctor may not have seen its last change. Standing advice is never quoted.
-func (o Overview) Verdict() Verdict {
+func (o Overview) state() (level, text string, all []Remark) {
 	h, w := o.Links, o.Waiting
-	var all []Remark
 	name := func(level, link string, names []string, noun, one, many string) {
 		if len(names) == 1 {
 			all = append(all, Remark{level, noun + " " + names[0] + " " + one, link})
@@ -263,9 +276,10 @@ func (o Overview) Verdict() Verdict {
 	if o.DoctorFailed {
 		all = append(all, Remark{Warning, "there is no answer from " + cmp.Or(o.DoctorName, "doctor"), "#doctor"})
 	}
-	name(Warning, "/map", h.failing(w), "connector", "cannot hand over its mail", "cannot hand over their mail")
+	explained := func(connector string) bool { return failureHurts && o.smartHostFails(connector) }
+	name(Warning, "/map", slices.DeleteFunc(h.failing(w), explained), "connector", "is failing", "are failing")
 	all = append(all, h.halfWorking(w)...)
-	level := Warning
+	level = Warning
 	if len(all) > 0 {
 		level = all[0].Level
 	}
@@ -281,7 +295,7 @@ func (o Overview) Verdict() Verdict {
 	name(Idle, "/map", h.resting, "connector", "is drained", "are drained")
 	name(Idle, "/map", h.empty, "routing group", "has no server", "have no server")
 	messages(Idle, w.Frozen, "is frozen", "are frozen")
-	messages(Idle, w.Retrying, "waits for another attempt", "wait for another attempt")
+	messages(Idle, w.Retrying, "is deferred", "are deferred")
 	count(Idle, "/queues", w.Files, "file waits to be picked up", "files wait to be picked up")
 	notes := len(all) - troubles
 	untested := slices.ContainsFunc(o.Findings, doctor.IsUntested)
@@ -294,28 +308,30 @@ func (o Overview) Verdict() Verdict {
 	complete := o.Complete && !w.Partial
 	switch said := min(troubles, 2); {
 	case said > 0:
-		return Verdict{level, sentence(all[:said]), all[said:]}
+		return level, sentence(all[:said]), all[said:]
 	case len(faults) > 0:
-		return Verdict{Warning, "Warning: " + warningHeadline(faults[0].Cause) + ".", all}
+		return Warning, "Warning: " + warningHeadline(faults[0].Cause) + ".", all
 	case untested:
-		return Verdict{Warning, "No fault was found, but " + notTested + ".", all}
+		return Warning, "No fault was found, but " + notTested + ".", all
 	case slices.ContainsFunc(o.Findings, doctor.IsPending):
-		return Verdict{Warning, "No fault was found, but there is no answer yet from a smart host.", all}
+		return Warning, "No fault was found, but there is no answer yet from a smart host.", all
 	case o.Unknown > 0:
-		return Verdict{Warning, "No fault was found, but " + syntax.Count(o.Unknown, "check") + " could not be made.", all}
+		return Warning, "No fault was found, but " + syntax.Count(o.Unknown, "check") + " could not be made.", all
 	case notes > 0 && complete:
-		return Verdict{Good, "Nothing is broken, and " + all[0].Text + ".", all[1:]}
+		return Good, "Nothing is broken, and " + all[0].Text + ".", all[1:]
 	case notes > 0:
-		return Verdict{Good, sentence(all[:1]), all[1:]}
+		return Good, sentence(all[:1]), all[1:]
 	case len(advice) > 0 && complete:
-		return Verdict{Good, "Nothing is broken, but there is standing advice.", all}
+		return Good, "Nothing is broken, but there is standing advice.", all
+	case complete && len(o.Refused) > 0:
+		return Good, "All is well, except that " + syntax.CountOf(len(o.Refused), "client was", "clients were") + " refused in the last hour.", all
 	case complete:
-		return Verdict{Good, "All is well.", all}
+		return Good, "All is well.", all
 	}
-	return Verdict{Good, "All nodes and connectors are up.", all}
+	return Good, "All nodes and connectors are up.", all
 }
 
-const notTested = "the sign-in at a smart host is not tested yet"
+const notTested = "authentication at a smart host is not tested yet"
 
 // longestHeadline bounds the sentence of a finding that a verdict quotes.
 const longestHeadline = 120
@@ -350,14 +366,16 @@ func (o Overview) failedChecks(faults []doctor.Group, leads bool) (all []Remark)
 	first := slices.IndexFunc(faults, func(g doctor.Group) bool { return g.Cause.GetResult() == doctor.Fail })
 	if leads && first >= 0 && faults[first].Cause.GetCode() != doctor.EtcdDown && doctor.Failover(faults[first].Cause) == "" {
 		f := faults[first].Cause
-		say(f, cmp.Or(headline(f.GetText()), "the check "+f.GetCode()+" has failed"))
+		say(f, cmp.Or(headline(f.GetText()), checkTitle(f)))
+	} else if first >= 0 && faults[first].Cause.GetCode() == doctor.DiskFull { // Link state says only that the node refuses mail.
+		say(faults[first].Cause, checkTitle(faults[first].Cause))
 	}
 	if i := slices.IndexFunc(o.Findings, func(f *doctorv1.Finding) bool { return doctor.Failover(f) != "" }); i >= 0 {
-		say(o.Findings[i], doctor.Failover(o.Findings[i]))
+		say(o.Findings[i], "the usual smart host refuses mail")
 	}
 	lostMajority := func(f *doctorv1.Finding) bool { return f.GetCode() == doctor.EtcdDown && f.GetResult() == doctor.Fail }
 	if i := slices.IndexFunc(o.Findings, lostMajority); i >= 0 {
-		say(o.Findings[i], "etcd has lost its majority, which stops changes of the configuration but not mail")
+		say(o.Findings[i], "etcd has lost its quorum, which stops configuration changes but not mail")
 	}
 	if rest == 1 {
 		return append(all, Remark{Bad, "1 " + check + " has failed", "#doctor"})
@@ -365,6 +383,11 @@ func (o Overview) failedChecks(faults []doctor.Group, leads bool) (all []Remark)
 		return append(all, Remark{Bad, Thousands(rest) + " " + check + "s have failed", "#doctor"})
 	}
 	return all
+}
+
+func checkTitle(f *doctorv1.Finding) string {
+	check, _ := doctor.Lookup(f.GetCode())
+	return cmp.Or(check.Title, "the check "+f.GetCode()+" has failed")
 }
 
 func sentence(clauses []Remark) string {

@@ -105,7 +105,7 @@ func (d withProvider) sendAgain(t *testing.T) {
 	tab := d.person(t, "helpdesk", "dana")
 	reloadUntil(t, tab, "/queues/messages?queue=failed", "pat@partner.test")
 	tab.Wait(`[...document.querySelectorAll("[name=verb]")].map(b => b.value).join() == "resend"`)
-	reloadUntil(t, tab, "/find/scan@example.test", "It is kept on edge")
+	reloadUntil(t, tab, "/find/scan@example.test", "The failed message is kept on edge")
 	tab.Press("Send again")
 	tab.See("From ann@example.test to pat@partner.test")
 	tab.Press("Resend")

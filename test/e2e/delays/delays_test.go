@@ -111,7 +111,7 @@ func withheldReply(t *testing.T) {
 	prints(t, r, "queue list", "the reply to")
 
 	time.Sleep(time.Until(host.Record().Arrivals["first"][0].Add(time.Minute)))
-	harness.Shows(t, within, func() string { return r.Ctl("status").Stdout }, "!"+well, "Waiting")
+	harness.Shows(t, within, func() string { return r.Ctl("status").Stdout }, "!"+well, "Queued")
 	release()
 	prints(t, r, "status", well)
 	if n := host.Record().Duplicates(); n > 0 {

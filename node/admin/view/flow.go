@@ -1,0 +1,140 @@
+package view
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/admin/verify"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
+)
+
+// outcome says what a fault means for mail. It is empty if the facts do not show that.
+func (o Overview) outcome() string {
+	h, w := o.Links, o.Waiting
+	if len(h.refusing) > 0 && len(h.refusing)+len(h.down) == h.nodes {
+		return "New mail is refused."
+	}
+	switch text := o.outboundOutcome(); {
+	case text != "", !w.Known, len(h.down) == 0:
+		return text
+	case w.Unreachable+w.Retrying > 0:
+		return "Some mail is deferred."
+	}
+	return "No mail is deferred on the running nodes."
+}
+
+// outboundOutcome tells of the outbound connectors that have a fault. Mail that is stuck matters more than mail that has failed over.
+func (o Overview) outboundOutcome() string {
+	var deferred []string
+	var stopped, moved string
+	for _, k := range o.Links.shown.GetConnectors() {
+		if !o.impaired(k) || slices.Contains(deferred, k.GetName()) {
+			continue
+		}
+		switch text := o.failover(k); {
+		case o.Waiting.deferred[k.GetName()], text == "" && o.Waiting.queued[k.GetName()]:
+			deferred = append(deferred, k.GetName())
+			moved = cmp.Or(moved, text)
+		case text != "":
+			moved = cmp.Or(moved, text)
+		case !k.GetUp():
+			stopped = "No mail is sent through the connector " + k.GetName() + "."
+		}
+	}
+	for _, f := range o.Findings {
+		if text := doctor.Failover(f); text != "" { // The queues have reported this one.
+			moved = sentence([]Remark{{Text: text}})
+		}
+	}
+	switch {
+	case moved != "" && (len(deferred) > 0 || o.Waiting.Unreachable > 0):
+		return strings.TrimSuffix(moved, ".") + ", but some mail is deferred."
+	case len(deferred) > 0:
+		return "Mail is queued for " + connectorsNamed(deferred) + "."
+	}
+	return cmp.Or(stopped, moved)
+}
+
+// impaired reports whether link state, the queues or doctor know a fault of an outbound connector.
+func (o Overview) impaired(k *topologyv1.Connector) bool {
+	if len(k.GetAddressSpaces()) == 0 || k.GetDisabled() {
+		return false
+	}
+	_, failing := o.Waiting.Failing[k.GetName()]
+	return failing || k.GetDegraded() || slices.Contains(o.Links.broken, k.GetName()) || o.smartHostFails(k.GetName())
+}
+
+func (o Overview) smartHostFails(connector string) bool {
+	return slices.ContainsFunc(o.Findings, func(f *doctorv1.Finding) bool {
+		fails := f.GetCode() == doctor.ProviderHold || doctor.OfSmartHost(f) && f.GetResult() == doctor.Fail
+		return fails && f.GetObject() == "SMTPConnector/"+connector
+	})
+}
+
+// failover returns doctor's sentence about the route to which the mail of a connector has moved, or "".
+func (o Overview) failover(k *topologyv1.Connector) string {
+	for _, f := range o.Findings {
+		if text := doctor.Rerouted(f); text != "" && f.GetObject() == k.GetKind()+"/"+k.GetName() {
+			return sentence([]Remark{{Text: text}})
+		}
+	}
+	return ""
+}
+
+func connectorsNamed(names []string) string {
+	switch len(names) {
+	case 1:
+		return "the connector " + names[0]
+	case 2:
+		return "the connectors " + names[0] + " and " + names[1]
+	}
+	return syntax.Count(len(names), "connector")
+}
+
+// flow names the default route, and says when mail last moved. A route alone does not prove that mail flows.
+func (o Overview) flow() string {
+	names := verify.DefaultExits(o.Links.shown)
+	if len(names) == 0 || slices.ContainsFunc(o.Links.shown.GetConnectors(), o.impaired) {
+		return ""
+	}
+	text := "Outbound mail uses " + connectorsNamed(names) + "."
+	steps := o.Hour.GetSeries()
+	for i, step := range slices.Backward(steps) {
+		if t := step.GetTotals(); t.GetSent()+t.GetDelivered() > 0 {
+			minutes := int64(len(steps)-i) * o.Hour.GetStepSeconds() / 60
+			return text + " Last delivery: under " + syntax.Count(minutes, "minute") + " ago."
+		}
+	}
+	if len(steps) > 0 && len(o.Hour.GetMissing()) == 0 {
+		text += " No deliveries in the last hour."
+	}
+	return text
+}
+
+// connectorError is the last error of a connector, in full.
+type connectorError struct{ connector, text string }
+
+func (e connectorError) String() string {
+	return "Last error of " + e.connector + ": " + OneLine(e.text)
+}
+
+// lastErrors has the errors of the first connectors that fail. It leaves out those that are down only because a node is.
+func (o Overview) lastErrors() (all []connectorError) {
+	const most = 2
+	for _, k := range o.Links.shown.GetConnectors() {
+		e := connectorError{k.GetName(), cmp.Or(o.Links.degraded[k.GetName()], o.Waiting.Failing[k.GetName()])}
+		for _, b := range k.GetBridgeheads() {
+			if !b.GetUp() && o.impaired(k) && !slices.Contains(o.Links.down, b.GetServer()) {
+				e.text = cmp.Or(e.text, b.GetReason())
+			}
+		}
+		if e.text != "" && len(all) < most && !slices.Contains(all, e) {
+			all = append(all, e)
+		}
+	}
+	return all
+}

@@ -1,0 +1,66 @@
+package view
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/postroad/postroad/node/admin/doctor"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
+	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
+	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
+)
+
+func TestStatusSaysWhereMailGoes(t *testing.T) {
+	const reply = "451 4.3.0 Local error in processing. Please try again later, or see https://status.provider.example for details"
+	const noClaim = "Connector internet is degraded. Last error of internet: " + reply
+	var usual, ses *topologyv1.Connector
+	var queues []*queuev1.Queue
+	exit := func(name, space string) *topologyv1.Connector {
+		return &topologyv1.Connector{Kind: "SMTPConnector", Name: name, Up: true, AddressSpaces: []string{space},
+			Bridgeheads: []*topologyv1.Bridgehead{{Up: true}}}
+	}
+	degrade := func(k *topologyv1.Connector) {
+		k.Degraded = true
+		k.Bridgeheads[0] = &topologyv1.Bridgehead{Up: true, Degraded: linkstatev1.Degradation_DEGRADATION_DEFERRING, Avoided: true, Reason: reply}
+	}
+	stuck := []*queuev1.Queue{{Connector: "internet", Messages: 2, State: queuev1.State_STATE_RETRY, LastError: reply}}
+	for name, c := range map[string]struct {
+		change func()
+		begins string
+	}{
+		"healthy":            {func() {}, "All is well. Outbound mail uses the connector internet."},
+		"failover":           {func() { degrade(usual) }, "Mail is using the backup connector ses. " + noClaim},
+		"the backup fails":   {func() { degrade(ses) }, "Mail is using the connector internet. Connector ses is degraded."},
+		"both fail":          {func() { degrade(usual); degrade(ses) }, "2 connectors are degraded. Last error"},
+		"hold":               {func() { degrade(usual); usual.Bridgeheads[0].Avoided = false }, noClaim},
+		"other domains":      {func() { degrade(usual); ses.AddressSpaces[0] = "SMTP:*.net;1" }, noClaim},
+		"other senders":      {func() { degrade(usual); ses.Senders = []string{"a@a.test"} }, noClaim},
+		"unreachable backup": {func() { degrade(usual); ses.SourceGroup = "island" }, noClaim},
+		"no failover yet":    {func() { queues = stuck }, "Mail is queued for the connector internet. Connector internet is failing. Last error"},
+		"some mail stays":    {func() { degrade(usual); queues = stuck }, "Mail is using the backup connector ses, but some mail is deferred."},
+		"down, no backup":    {func() { usual.Up, ses.Disabled = false, true }, "No mail is sent through the connector internet."},
+	} {
+		usual, ses, queues = exit("internet", "SMTP:*;1"), exit("ses", "SMTP:*;50"), nil
+		c.change()
+		m := &topologyv1.ShowResponse{Connectors: []*topologyv1.Connector{usual, ses}}
+		text := Status(Overview{Complete: true, Waiting: WaitingOf(&queuev1.ListResponse{Queues: queues}), Links: LinkHealthOf(m),
+			Findings: doctor.Complete([]string{doctor.LinkDegraded}, doctor.DegradedLinks("", m))}, nil)
+		if !strings.HasPrefix(strings.Join(strings.Fields(text), " "), c.begins) {
+			t.Errorf("%s: want %q at the start of:\n%s", name, c.begins, text)
+		}
+	}
+}
+
+func TestStatusGivesTheWholeReplyAndTheFix(t *testing.T) {
+	reply := "554 " + strings.Repeat("no ", 200) + strings.Repeat("x", 100)
+	findings := []*doctorv1.Finding{{Code: doctor.ProviderHold, Result: doctor.Fail, Text: "Mail is deferred. Last error: " + reply, Cure: "Ask.", Paste: "retry"}}
+	refused := []*trackingv1.RefusedClient{{Address: "10.7.3.15", Reply: "550 5.7.1 Unable to relay", Allowable: true}}
+	text := strings.Join(strings.Fields(Status(Overview{Findings: findings, Failures: 1, Refused: refused}, findings)), " ")
+	for _, want := range []string{reply + " Fix: Ask. retry", "10.7.3.15: 550 5.7.1 Unable to relay", "device allow NAME 10.7.3.15"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %q in %s", want, text)
+		}
+	}
+}
