@@ -187,7 +187,12 @@ func (j *Judge) look(at int64) {
 type Connection struct {
 	Failed   bool
 	OpenedAt int64
+	// NewAt is when one last opened. Only that proves the present password, because an open connection outlives a change.
+	NewAt int64
 }
+
+// Opened records that a new connection for mail has come as far as MAIL.
+func (j *Judge) Opened(now int64) { j.last.NewAt = now }
 
 // Connected records the result of a connection for mail. A failure does not have to be a fault of the link; see [Judge.Failed].
 func (j *Judge) Connected(ok bool, now int64) {
@@ -225,7 +230,7 @@ func (j *Judge) Took(from, to mail.Address, began, now int64) {
 		j.witnesses[1] = j.witnesses[0]
 	}
 	j.from, j.witnesses[0], j.tookAt, j.muteAt = from, to, now, 0
-	j.last = Connection{OpenedAt: now}
+	j.last.Failed, j.last.OpenedAt = false, now
 	j.Answered(now)
 	cause := j.verdict.Cause
 	silence := cause == mail.Silent || cause == mail.Mute || cause == mail.Hanging
@@ -351,7 +356,7 @@ func (j *Judge) Hurry(now int64) {
 // Shift moves all times when the clock steps.
 func (j *Judge) Shift(by int64) {
 	times := []*int64{&j.movedAt, &j.tookAt, &j.failingSince, &j.firstAt, &j.verdictAt, &j.waitsUntil, &j.since, &j.muteAt,
-		&j.restsUntil, &j.soundSince, &j.trialAt, &j.triedAt, &j.emptyLine.at, &j.last.OpenedAt}
+		&j.restsUntil, &j.soundSince, &j.trialAt, &j.triedAt, &j.emptyLine.at, &j.last.OpenedAt, &j.last.NewAt}
 	for _, at := range times {
 		if *at != 0 {
 			*at += by

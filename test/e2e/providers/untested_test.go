@@ -37,3 +37,18 @@ func TestStatusFollowsTheSecretWithoutMail(t *testing.T) {
 	harness.Must(t, c.Send("relay", mailbox, "scan@example.test", "", "maria.hansen@partner.test"))
 	shows(t, c, "track find hansen", "maria.hansen@partner.test")
 }
+
+// The connection that authenticated with the old password stays open, and still delivers.
+func TestStatusShowsAWrongNewPasswordWhileMailFlows(t *testing.T) {
+	provider, settings, passwordFile := startMicrosoft(t, 0)
+	c := harness.Up(t, oneRelay)
+	c.Apply(connector(settings)).OK(t)
+	harness.Must(t, c.Send("relay", mailbox, "before@example.test", "", pat))
+	accepts(t, provider, 1)
+
+	harness.WriteFile(t, passwordFile, "mistyped\n")
+	shows(t, c, "status", "smart-host-login SMTPConnector/internet")
+	harness.Must(t, c.Send("relay", mailbox, "after@example.test", "", pat))
+	accepts(t, provider, 2)
+	shows(t, c, "status", " 0 messages", "smart-host-login SMTPConnector/internet", "535 5.7.3", "!All is well")
+}
