@@ -19,7 +19,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'The node {{ $labels.node }} runs, but has not finished starting.'
-          description: 'The node takes no mail. Its /readyz names the last step that it reached, and its log says why it waits.'
+          description: 'The node accepts no mail. Its /readyz names the last step that it reached, and its log says why it waits.'
           manual: /usr/share/doc/postroad/troubleshooting.md#a-node-does-not-start
 
       - alert: PostroadMailStandsStill
@@ -30,8 +30,8 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: 'Mail comes in, but none was delivered or sent for 30 minutes.'
-          description: 'Run `postroadctl doctor`. `postroadctl queue list` says what the mail waits for.'
+          summary: 'No mail was delivered or sent for 30 minutes, although new mail arrives.'
+          description: 'Run `postroadctl doctor`. `postroadctl queue list` shows the last error of each queue.'
           manual: /usr/share/doc/postroad/queues.md#find-out-why-a-message-is-queued
 
       - alert: PostroadMailRefused
@@ -66,7 +66,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'The disk of {{ $labels.instance }} will be full within four hours.'
-          description: 'Free some space. `postroadctl queue shape` shows whether waiting mail fills the disk.'
+          description: 'Free some space. `postroadctl queue shape` shows whether queued mail fills the disk.'
           manual: /usr/share/doc/postroad/queues.md#see-what-is-queued
 
       - alert: PostroadLedgerOff
@@ -74,7 +74,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: 'The node {{ $labels.instance }} has more or less mail than it should.'
+          summary: 'The queued mail on {{ $labels.instance }} does not match its ledger of accepted and sent mail.'
           description: 'Run `postroadctl node ledger`, and report its output as a bug.'
           manual: /usr/share/doc/postroad/queues.md#check-that-no-mail-was-lost
 
@@ -117,8 +117,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: 'Mail for the smart host of {{ or $labels.connector $labels.instance }} is held or has failed over, with the cause {{ $labels.cause }}.'
-          description: 'Run `postroadctl doctor`, which prints the fix and names the backup connector if one carries the mail. Held mail is sent when the cause is gone.'
+          summary: 'Mail for the smart host of {{ or $labels.connector $labels.instance }} is deferred or has failed over ({{ $labels.cause }}).'
+          description: 'Run `postroadctl doctor`, which prints the fix and names the backup connector if one carries the mail. Deferred mail is sent when the cause is gone.'
           manual: /usr/share/doc/postroad/providers.md#when-the-provider-refuses-mail
 
       - alert: PostroadDoctorFails
@@ -127,7 +127,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'The check {{ $labels.check }} fails on {{ $labels.instance }}.'
-          description: 'Run `postroadctl doctor`, which prints the cause and its cure.'
+          description: 'Run `postroadctl doctor`, which prints the cause and the fix.'
           manual: /usr/share/doc/postroad/reference/doctor.md
 
       - alert: PostroadProbeLost
@@ -158,8 +158,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'Mail on {{ $labels.instance }} has waited for {{ $value | humanizeDuration }} ({{ $labels.kind }}).'
-          description: '`postroadctl queue list` says what the mail waits for.'
+          summary: 'Mail on {{ $labels.instance }} has been queued for {{ $value | humanizeDuration }} ({{ $labels.kind }}).'
+          description: '`postroadctl queue list` shows the last error of each queue.'
           manual: /usr/share/doc/postroad/queues.md#find-out-why-a-message-is-queued
 
       - alert: PostroadManyErrors
@@ -170,8 +170,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: 'More recipients are deferred or fail than get their mail.'
-          description: '`postroadctl top errors` shows which domains object. `postroadctl top accounts --sort failed` finds a stolen account.'
+          summary: 'More mail is deferred or bounced than delivered.'
+          description: '`postroadctl top errors` shows which domains refuse mail. `postroadctl top accounts --sort failed` finds a stolen account.'
           manual: /usr/share/doc/postroad/monitoring.md#find-out-who-sends-the-most-mail
 
       - alert: PostroadLinkDown
@@ -189,7 +189,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The connector {{ $labels.connector }} is degraded at {{ $labels.instance }}.'
-          description: 'Mail takes a sound way if there is one. `postroadctl doctor` prints the measure and the cure.'
+          description: 'Mail fails over if there is a healthy route. `postroadctl status` shows the connector in use, the last error and the fix.'
           manual: /usr/share/doc/postroad/reference/doctor.md#link-degraded
 
       - alert: PostroadDNSFails
@@ -201,7 +201,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Most DNS lookups of {{ $labels.instance }} fail.'
-          description: 'Check the name servers of the host. Outbound mail waits until they answer.'
+          description: 'Check the name servers of the host. Outbound mail is deferred until they answer.'
           manual: /usr/share/doc/postroad/troubleshooting.md#dns-does-not-answer
 
       - alert: PostroadEtcdAway
@@ -210,7 +210,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The node {{ $labels.instance }} cannot reach etcd.'
-          description: 'Mail still flows, but changes of the configuration do not arrive. Bring back a majority of the members of etcd.'
+          description: 'Mail still flows, but configuration changes do not arrive. Start enough etcd members to restore the quorum.'
           manual: /usr/share/doc/postroad/troubleshooting.md#etcd-is-unreachable
 
       - alert: PostroadConfigurationRefused
@@ -248,7 +248,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} cannot get or renew the public certificate of {{ $labels.name }}.'
-          description: 'Run `postroadctl doctor` to see the cause and its cure.'
+          description: 'Run `postroadctl doctor` to see the cause and the fix.'
           manual: /usr/share/doc/postroad/tls.md#when-an-order-fails
 
       - alert: PostroadOutboundDisabled
@@ -275,7 +275,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The import from the LDAP directory {{ $labels.source }} fails or waits for confirmation.'
-          description: 'New people get no mail. `postroadctl source list` gives the reason.'
+          description: 'New recipients get no mail. `postroadctl source list` gives the reason.'
           manual: /usr/share/doc/postroad/directories.md#when-an-import-fails-or-stops
 
       - alert: PostroadRateLimitExceeded
@@ -324,5 +324,5 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The check {{ $labels.check }} warns on {{ $labels.instance }}.'
-          description: 'Run `postroadctl doctor`, which prints the cause and its cure.'
+          description: 'Run `postroadctl doctor`, which prints the cause and the fix.'
           manual: /usr/share/doc/postroad/reference/doctor.md

@@ -178,7 +178,7 @@ func (n *Notifier) Relay(ctx context.Context, req *noticev1.RelayRequest) *notic
 	conf := n.cfg.Directory()
 	i := mayUse(conf, n.cfg.Server, req.GetChannel())
 	if i < 0 {
-		return &noticev1.RelayResponse{Unable: true, Error: fmt.Sprintf("the node may send no notices to a Channel called %q", req.GetChannel())}
+		return &noticev1.RelayResponse{Unable: true, Error: fmt.Sprintf("the node may not send alerts to a Channel called %q", req.GetChannel())}
 	}
 	ch := conf.ChannelsOf(n.cfg.Server)[i]
 	var notices []channel.Notice

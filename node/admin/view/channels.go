@@ -25,7 +25,7 @@ func ChannelOutcome(r *channelv1.ChannelResult) string {
 	case channelv1.Outcome_OUTCOME_FAILED:
 		return "failed"
 	case channelv1.Outcome_OUTCOME_ELSEWHERE:
-		return "left to the node where this mail leaves"
+		return "skipped: another node sends this mail"
 	}
 	return "not tried yet"
 }
@@ -42,7 +42,7 @@ func ChannelRemarks(results []*channelv1.ChannelResult, complete bool) (remarks 
 		}
 	}
 	if connector := verify.SoleConnector(results); complete && connector != "" {
-		remarks = append(remarks, "Every channel is mail through "+connector+", so nobody is told when that connector fails. Add a channel of another type.")
+		remarks = append(remarks, "Every channel is mail through "+connector+", so no alert arrives when that connector fails. Add a channel of another type.")
 	}
 	return slices.Compact(remarks)
 }

@@ -103,7 +103,7 @@ func (m message) first(n int) message {
 }
 
 func (m message) footer() string {
-	text := "Sent by " + line(m.Server, 60) + ". For the present state, run: postroadctl doctor"
+	text := "Sent by " + line(m.Server, 60) + ". For the current state, run: postroadctl doctor"
 	if m.Omitted > 0 {
 		return fmt.Sprintf("%d more did not fit. %s", m.Omitted, text)
 	}
@@ -168,7 +168,7 @@ func (n Notice) heading() string {
 
 // details returns the lines below the heading.
 func (n Notice) details() []string {
-	lines := []string{"Found: " + n.Text}
+	lines := []string{"Status: " + n.Text}
 	add := func(wanted bool, text string) {
 		if wanted {
 			lines = append(lines, text)
@@ -179,8 +179,8 @@ func (n Notice) details() []string {
 		return []string{n.Text}
 	}
 	if n.Ended {
-		lines[0] = "This is over: " + n.Text
-		since = "It began: "
+		lines[0] = "Resolved. The problem was: " + n.Text
+		since = "Started: "
 	}
 	add(len(n.Nodes) > 0, "Nodes: "+line(strings.Join(n.Nodes, ", "), 200))
 	add(n.Title != "", "Check: "+n.Code)

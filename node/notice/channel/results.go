@@ -31,7 +31,7 @@ func (s *Sender) Test(ctx context.Context, name string) []*channelv1.ChannelResu
 				_ = s.Beat(ctx, ch)
 			} else {
 				_ = s.Send(ctx, ch, []Notice{{Code: "channel", Object: directory.KindChannel + "/" + ch.Name, Result: Test,
-					Text: "This is a test. Notices of trouble will arrive here."}})
+					Text: "This is a test. Alerts will arrive here."}})
 			}
 			all[i] = s.result(ch)
 		})

@@ -145,7 +145,7 @@ func (s *Sender) send(ctx context.Context, ch directory.Channel, m message) erro
 	case directoryv1.ChannelType_CHANNEL_TYPE_NTFY:
 		return s.post(ctx, ch, ntfyHeader(m), ntfy(m))
 	}
-	return &post.Error{Text: "this node cannot send notices to a channel of the type " + directory.ChannelTypeName(ch.Spec), Cure: "upgrade the node"}
+	return &post.Error{Text: "this node cannot send alerts to a channel of the type " + directory.ChannelTypeName(ch.Spec), Cure: "upgrade the node"}
 }
 
 // ntfyHeader lets only a failure ring through. ntfy decodes a title as RFC 2047 says.

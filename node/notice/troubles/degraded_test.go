@@ -2,10 +2,12 @@ package troubles
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/postroad/postroad/node/admin/doctor"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
@@ -36,5 +38,21 @@ func TestADegradedLinkIsToldIfItLasts(t *testing.T) {
 		if !slices.Equal(told, c.want) {
 			t.Errorf("%s: told %q, want %q", name, told, c.want)
 		}
+	}
+}
+
+func TestAFaultOfSeveralNodesIsOneAlert(t *testing.T) {
+	on := func(node, object, text string) *doctorv1.Finding {
+		return &doctorv1.Finding{Code: doctor.LinkDegraded, Result: doctor.Warn, Object: object, Nodes: []string{node}, Text: text}
+	}
+	w, now := NewWatch(NewLog(), 1), time.Now()
+	for range 2 {
+		now = now.Add(holdWarning)
+		w.Observe(Survey{Checks: []string{doctor.LinkDegraded}, Findings: []*doctorv1.Finding{
+			on("a", "out", "It fails. 451 id 1."), on("b", "out", "It fails. 451 id 2."), on("c", "spare", "It fails. 451 id 3.")}}, []string{"chat"}, now)
+	}
+	items := w.Owed("chat", now)
+	if len(items) != 2 || !slices.Equal(items[0].Finding.GetNodes(), []string{"a", "b"}) || !strings.Contains(items[0].Finding.GetText(), "id 2") {
+		t.Errorf("got %v", items)
 	}
 }

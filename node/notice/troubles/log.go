@@ -107,7 +107,7 @@ func (l *Log) Failures() (all []*doctorv1.Finding) {
 	for _, t := range l.troubles {
 		if isOpen(t) && t.GetFinding().GetResult() == doctor.Fail {
 			f := proto.CloneOf(t.GetFinding())
-			f.Text += " The notices have found this earlier, so it may be mended by now. `postroadctl doctor` checks it again."
+			f.Text += " This is from an open alert, and may be fixed by now. `postroadctl doctor` checks it again."
 			all = append(all, f)
 		}
 	}
@@ -123,6 +123,12 @@ type Item struct {
 	Ended   bool
 	effects []*doctorv1.Finding
 	keys    []string
+	parts   []*doctorv1.Finding // the finding of each node
+}
+
+// hasFaultOf reports whether another node's finding tells of the same fault, perhaps with other times or counts.
+func (it Item) hasFaultOf(f *doctorv1.Finding) bool {
+	return it.Finding.GetText() == f.GetText() || len(doctor.Condense([]*doctorv1.Finding{it.Finding, f})) == 1
 }
 
 // Group returns the cause with its effects, of which only the codes and results are known.
@@ -164,7 +170,7 @@ func (w *Watch) untold(channel string, now time.Time) (items []Item) {
 		}
 		i := slices.IndexFunc(items, func(it Item) bool {
 			return it.Ended != isOpen(t) && it.Finding.GetCode() == f.GetCode() && it.Finding.GetObject() == f.GetObject() &&
-				(it.Ended || it.Finding.GetResult() == f.GetResult() && it.Finding.GetText() == f.GetText())
+				(it.Ended || it.Finding.GetResult() == f.GetResult() && it.hasFaultOf(f))
 		})
 		if i < 0 {
 			i = len(items)
@@ -172,11 +178,17 @@ func (w *Watch) untold(channel string, now time.Time) (items []Item) {
 		}
 		it := &items[i]
 		it.Finding.Nodes = union(it.Finding.Nodes, f.GetNodes())
+		it.parts = append(it.parts, f)
 		it.Affects = union(it.Affects, t.GetAffects())
 		it.keys = append(it.keys, key)
 		it.effects = kindsOf(slices.Concat(it.effects, t.GetEffects()))
 		if since.Before(it.Since) {
 			it.Since = since
+		}
+	}
+	for _, it := range items {
+		if joined := doctor.Condense(it.parts); len(joined) == 1 {
+			it.Finding.Text, it.Finding.Paste = joined[0].GetText(), joined[0].GetPaste()
 		}
 	}
 	return items

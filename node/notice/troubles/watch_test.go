@@ -104,7 +104,7 @@ func TestNodeThatReturnsLateRevivesNoFailure(t *testing.T) {
 	})
 	w := NewWatch(NewLog(), 1)
 	w.log.Merge(away.Snapshot(), epoch.Add(8*day))
-	if open := w.log.Failures(); len(open) != 1 || !strings.Contains(open[0].GetText(), "have found this earlier") {
+	if open := w.log.Failures(); len(open) != 1 || !strings.Contains(open[0].GetText(), "from an open alert") {
 		t.Fatalf("the log is %v", w.log.Snapshot())
 	}
 	told, _ := watchFor(w, 8*day, 8*day+time.Hour, func(time.Duration) []doctor.Finding { return nil })
