@@ -21,6 +21,7 @@ import (
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/console"
 	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/admin/manual"
 	"github.com/postroad/postroad/node/authority/consoleusers"
 	"github.com/postroad/postroad/node/authority/grants"
 	"github.com/postroad/postroad/node/authority/trust"
@@ -102,7 +103,7 @@ func (w *webConsole) open(n *Node, p *parts, v view) error {
 	host, _, _ := net.SplitHostPort(address)
 	w.console, err = console.New(console.Config{
 		Node: n.cfg.Name, Organization: n.cfg.Organization, Version: n.deps.Version, Names: append([]string{fqdn, host}, cfg.Names...),
-		Verify: n.identity.Verify, Logger: n.log.Named("console"),
+		Verify: n.identity.Verify, Logger: n.log.Named("console"), Manual: manual.Manual{Files: n.deps.Manual},
 		Certificate: n.identity.Certificate, Roots: n.identity.Roots, Place: container.Here, SendTest: v.stages.SendTest,
 		Guard: smtpd.NewAuthGuard().Try, Sessions: w.sessions, Memory: n.memory,
 		Connect: func(u console.User) (console.Conn, error) { return w.api.ConnectAs(admin.Person(u)) },

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"os"
 	"sync"
@@ -45,6 +46,8 @@ import (
 type Deps struct {
 	// Version of the software, shown to everyone.
 	Version string
+	// Manual has the pages that the console shows; nil: none.
+	Manual fs.FS
 	// Logger; nil: to standard error, as the configuration says.
 	Logger *zap.Logger
 	// Disk is the file system of the spool; nil: the operating system's.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/postroad/postroad/cmd/buildinfo"
 	"github.com/postroad/postroad/cmd/postroad/systemd"
+	"github.com/postroad/postroad/docs"
 	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node"
 )
@@ -62,7 +63,7 @@ func serveNode(ctx context.Context, path string, check bool) error {
 }
 
 func runNode(ctx context.Context, c node.Config, path string, manager *systemd.Manager, restart func()) (err error) {
-	deps := node.Deps{Version: buildinfo.Version(version)}
+	deps := node.Deps{Version: buildinfo.Version(version), Manual: docs.Manual()}
 	deps.Restart = func(dryRun bool) error {
 		_, err := node.LoadConfig(path)
 		if err == nil && !dryRun {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/internal/container"
+	"github.com/postroad/postroad/node/admin/manual"
 	"github.com/postroad/postroad/node/authority/grants"
 	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/mail"
@@ -30,6 +31,8 @@ type Config struct {
 	Roots       func() []*x509.Certificate
 	// Place says how the node is installed.
 	Place func() container.Place
+	// Manual is shown to every role. It may be empty.
+	Manual manual.Manual
 	// SendTest queues a test message on this node. The console checks the role.
 	SendTest func(ctx context.Context, to mail.Address) (mail.ID, error)
 	// Sessions signs people in who have no certificate, and Guard limits their wrong passwords. Both are nil, or neither.
@@ -79,7 +82,7 @@ func New(cfg Config) (*Console, error) {
 	if c.assets, err = loadAssets(); err != nil {
 		return nil, err
 	}
-	if c.templates, err = loadTemplates(c.assets); err != nil {
+	if c.templates, err = loadTemplates(c.assets, cfg.Manual); err != nil {
 		return nil, err
 	}
 	c.handler = http.NewCrossOriginProtection().Handler(c.routes())
@@ -89,6 +92,7 @@ func New(cfg Config) (*Console, error) {
 func (c *Console) routes() *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.Handle("GET /assets/{name}", c.assets)
+	mux.Handle("GET "+manual.Root+"pictures/{name}", c.signedIn(c.manualPicture))
 	c.routeSessions(mux)
 	for _, s := range sections() {
 		for _, p := range s.pages {
@@ -102,7 +106,7 @@ func (c *Console) routes() *http.ServeMux {
 // sections lists the parts of the console in the order of its menu.
 func sections() []section {
 	return []section{overviewSection(), mapSection(), queuesSection(), findSection(), peopleSection(), devicesSection(), providerSection(),
-		nodesSection(), trafficSection(), tasksSection(), configurationSection()}
+		nodesSection(), trafficSection(), tasksSection(), configurationSection(), manualSection()}
 }
 
 // policy allows nothing but the console's own files, so markup that slipped into a page could

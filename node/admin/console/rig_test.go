@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
@@ -18,6 +19,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/postroad/postroad/internal/container"
+	"github.com/postroad/postroad/node/admin/manual"
 	"github.com/postroad/postroad/node/authority/trust"
 )
 
@@ -50,6 +52,7 @@ func rigUser(role trust.Role) User {
 func rigConfig(t testing.TB, conn Conn) Config {
 	return Config{
 		Node: "london-1", Organization: "example", Version: "test",
+		Manual: manual.Manual{Files: fstest.MapFS{"README.md": {Data: []byte("# Contents")}, "guide.md": {Data: []byte("# A guide")}, "pictures/a.png": {}}},
 		Verify: func(chain []*x509.Certificate) (trust.Name, error) {
 			subject := chain[0].Subject
 			return trust.Name{Organization: "example", Role: trust.Role(subject.SerialNumber), Name: subject.CommonName}, nil

@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/manual"
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/authority/trust"
 )
@@ -19,8 +20,9 @@ type templates struct {
 	pages map[string]*template.Template
 }
 
-func loadTemplates(a assets) (t templates, err error) {
-	functions := template.FuncMap{"asset": a.address, "link": link, "state": newState, "heading": heading, "table": plainTable}
+func loadTemplates(a assets, m manual.Manual) (t templates, err error) {
+	functions := template.FuncMap{"asset": a.address, "link": link, "state": newState, "heading": heading, "table": plainTable,
+		"manual": m.Linked, "explanation": manual.CheckAddress}
 	if t.frame, err = template.New("").Funcs(functions).ParseFS(files, "templates/parts/*.html"); err != nil {
 		return t, err
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/internal/container"
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/mail/cure"
 )
 
@@ -51,8 +52,8 @@ func ReplaceSecret(at Place, file string) string { return instruction(cure.Repla
 
 // Where the manual is, as the beginning of a page's name.
 const (
-	manualOnHost  = "/usr/share/doc/postroad/"
-	manualInImage = "the manual's page "
+	manualOnHost  = string(phrase.ManualOnHost)
+	manualInImage = string(phrase.ManualInImage)
 )
 
 // adding returns the finding with the cure that adds a new object, after the words of its own cure.
