@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,10 +49,8 @@ type findings struct {
 	NoSubjects           bool // the organisation is known to record none
 	Messages             []foundMessage
 	Completion           client.Completion
-	// Text is the text that was searched for, which the links to further pages keep.
-	Text            string
-	Count, Download string
-	// Older is the setting "before" of the next page, and Reached is the same time in words.
+	Count, Download      string
+	// Older is the address of the next page, and Reached is the time at which that page begins.
 	Older, Reached string
 }
 
@@ -109,23 +108,32 @@ func findPage(r *request) (*content, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	f.Text = r.FormValue("q")
+	if !f.Searched {
+		c.missing = f.addRecentMail(r, kept)
+		return c, nil
+	}
+	search := r.URL.Query()
 	if shown := f.Completion.Shown; shown != nil {
-		f.Text = shown.Text
+		search.Set("q", shown.Text)
 	} else if len(m.GetMessages()) > 0 {
 		f.Completion = client.PeopleNamed(r.Context(), r.conn, req.GetText())
 	}
-	f.Download = address("/find.csv", r.URL.Query(), []string{"before", "", "q", f.Text})
-	c.missing = searchGaps(m.GetMissing(), m.GetIncomplete())
+	c.missing = f.addResults(m, search)
+	return c, nil
+}
+
+// addResults adds one page of results, with the links that continue its search, and returns the gaps in it.
+func (f *findings) addResults(m *trackingv1.SearchResponse, search url.Values) (gaps []string) {
+	f.Download = address("/find.csv", search, []string{"before", "", "q", search.Get("q")})
 	f.Count = syntax.Count(len(m.GetMessages()), "result")
 	if next := m.GetNextUntilUnixUs(); next != 0 {
-		f.Older = strconv.FormatInt(next, 10)
+		f.Older = address("/find", search, []string{"before", strconv.FormatInt(next, 10)})
 		f.Reached = time.UnixMicro(next).Format(zonedTime)
 	}
 	for _, s := range m.GetMessages() {
 		f.Messages = append(f.Messages, newFoundMessage(s))
 	}
-	return c, nil
+	return searchGaps(m.GetMissing(), m.GetIncomplete())
 }
 
 func newFoundMessage(s *trackingv1.MessageSummary) foundMessage {

@@ -25,7 +25,7 @@ type searchChoice struct{ Value, Label string }
 
 func searchStates() []searchChoice {
 	return []searchChoice{{"", "Any"}, {"refused", "Refused"}, {"failed", "Not delivered"}, {"held", "Frozen"},
-		{"deferred,queued", "Waiting or delayed"}, {"deferred", "Delayed"}, {"sent,delivered", "Sent or delivered"}, {"unknown", "Unknown"}}
+		{"deferred,queued", "Queued or deferred"}, {"deferred", "Deferred"}, {"sent,delivered", "Sent or delivered"}, {"unknown", "Unknown"}}
 }
 
 // withAddresses returns the settings of a search, with the primary address for a sender or recipient that is given by name.

@@ -55,7 +55,7 @@ func TestRefusalsGetOurOwnAdvice(t *testing.T) {
 			refuse("CONNECT", "", "554 5.7.1 Connections from your address are not allowed")}, journey.Sources{})}))
 	const allow = `href="/tasks/device?address=10.20.4.11"`
 	r.get(trust.RoleViewer, "/find?q=10.20.4.11").isInert().lacks("recipient&#39;s organization", allow).
-		has("not allowed to relay", "Sign-in failed", "could not sign in as shop", `href="/find?before=77&amp;q=10.20.4.11"`, `href="/find.csv?q=10.20.4.11"`)
+		has("not allowed to relay", "Authentication failed", "could not authenticate as shop", `href="/find?before=77&amp;q=10.20.4.11"`, `href="/find.csv?q=10.20.4.11"`)
 	r.get(trust.RoleAdmin, "/find?q=10.20.4.11").has(allow, `href="/map?address=pat%40b.test&amp;client=10.20.4.11&amp;from=paris-1"`)
 	file := r.get(trust.RoleViewer, "/find.csv?q=10.20.4.11").is(http.StatusOK).has(",refused,535 5.7.8 Invalid,", ",incomplete,", "10,000 results")
 	if !strings.HasPrefix(file.header.Get("Content-Type"), "text/csv") || !strings.HasPrefix(file.header.Get("Content-Disposition"), "attachment") {
@@ -70,8 +70,8 @@ func TestSearchWithoutResults(t *testing.T) {
 	r := newRig(t, f)
 	r.get(trust.RoleAdmin, "/find").has(`name="subject"`, "What you can type")
 	r.get(trust.RoleViewer, "/find?q=one@a.test").has("list all refusals").lacks(`name="subject"`)
-	if asked := f.asked(searchMethod); len(asked) != 2 || asked[1].(*trackingv1.SearchRequest).GetSinceUnixUs() != 0 {
-		t.Errorf("the searches are %v, want a second one for a Message-ID of any age", asked)
+	if asked := f.asked(searchMethod); len(asked) != 3 || asked[2].(*trackingv1.SearchRequest).GetSinceUnixUs() != 0 {
+		t.Errorf("the searches are %v, want the recent mail, the text, and then a Message-ID of any age", asked)
 	}
 	f.set(searchMethod, &trackingv1.SearchResponse{Filtered: true, Limited: true, NextUntilUnixUs: 77})
 	r.get(trust.RoleViewer, "/find?state=failed").has("Search the older records", "before=77")

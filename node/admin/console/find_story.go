@@ -101,7 +101,7 @@ func storyPage(r *request) (*content, error) {
 		err = s.addWaits(r, &queuev1.ShowRequest{Message: id, AllNodes: true}, missing)
 		if err == nil && len(s.Waits)+len(missing)+len(trace.GetIncomplete()) == 0 {
 			err = status.Errorf(codes.NotFound,
-				"No node knows the message %s. Its record may have expired. Search for its sender or its recipient instead.", id)
+				"No node has a record of the message %s. The record may have expired. Search for its sender or its recipient instead.", id)
 		}
 		if err != nil {
 			return nil, err
@@ -117,7 +117,7 @@ func storyPage(r *request) (*content, error) {
 		s.addHops(own, waiting, trace.GetClocksAheadUs(), r.now)
 		s.addSteps(own, trace.GetClocksAheadUs())
 	}
-	return &content{title: "The story of a message", template: "find_story", data: s, missing: searchGaps(missing, trace.GetIncomplete())}, nil
+	return &content{title: "Message history", template: "find_story", data: s, missing: searchGaps(missing, trace.GetIncomplete())}, nil
 }
 
 func eventsOf(events []*trackingv1.Event, origin string) []*trackingv1.Event {
@@ -196,7 +196,7 @@ func (s *story) addWaits(r *request, req *queuev1.ShowRequest, missing map[strin
 		w := storyWait{ID: msg.GetQueueId(), Node: msg.GetNode(), Queue: msg.GetQueue(), Target: queueTarget{msg.GetNode(), msg.GetQueue(), msg.GetQueueId()}.String(),
 			Recipients: view.Few(msg.GetRecipients()), Frozen: msg.GetHold() != ""}
 		if p := o.GetProgress(); p != "" {
-			w.Reasons = append(w.Reasons, "it is being sent, and waits for "+p)
+			w.Reasons = append(w.Reasons, "it is being sent, and is waiting for "+p)
 		}
 		for _, b := range o.GetBlocks() {
 			w.Reasons = append(w.Reasons, reasonOf(b))
@@ -204,7 +204,7 @@ func (s *story) addWaits(r *request, req *queuev1.ShowRequest, missing map[strin
 			w.Limited = w.Limited || isProviderLimit(b.GetCause())
 		}
 		// The page says in its own words why the message waits, and until when.
-		w.Details = slices.DeleteFunc(view.Outlook(o, r.now).Rows, func(row []string) bool { return row[0] == "leaves" || row[0] == "waits for" })
+		w.Details = view.OutlookDetails(o, r.now).Rows
 		if o.GetLeavesUnixMs() > r.now.UnixMilli() {
 			w.Leaves = view.When(o.GetLeavesUnixMs(), r.now)
 		}
@@ -249,7 +249,7 @@ func (s *story) addHops(events, waiting []*trackingv1.Event, ahead map[string]in
 		if slices.ContainsFunc(waiting, sameStay(last)) {
 			to = end
 			hop.Level = warning
-			hop.End = "Still here"
+			hop.End = "Still queued"
 		}
 		hop.X = percent(from - start)
 		hop.Width = percent(to - from)

@@ -49,7 +49,7 @@ func fakeStory() *fake {
 
 func TestFindListsEachMessageOnce(t *testing.T) {
 	r := newRig(t, fakeStory())
-	p := r.get(trust.RoleViewer, "/find?q=ada@example.com").is(http.StatusOK).isInert().has("Not delivered", "Delayed", "oslo-1 did not answer")
+	p := r.get(trust.RoleViewer, "/find?q=ada@example.com").is(http.StatusOK).isInert().has("Not delivered", ">Deferred</span>", "oslo-1 did not answer")
 	if n := strings.Count(p.body, `href="/find/A"`); n != 1 {
 		t.Errorf("the message is listed %d times", n)
 	}
@@ -60,7 +60,7 @@ func TestFindListsEachMessageOnce(t *testing.T) {
 func TestTheStoryOfAMessage(t *testing.T) {
 	r := newRig(t, fakeStory())
 	r.get(trust.RoleViewer, "/find/B").is(http.StatusOK).isInert().lacks(`name="verb"`).has("oslo-1 did not answer", `href="/find/C"`,
-		"put into the mailbox on london-1", "tries again by itself", "will not be tried again", "452 mailbox full", "Why it waits on london-1", "Still here", `<rect x="0.00%" width="2`)
+		"put into the mailbox on london-1", "retries automatically", "will not be tried again", "452 mailbox full", "Why it is queued on london-1", "Still queued", `<rect x="0.00%" width="2`)
 	r.get(trust.RoleOperator, "/find/A").has(`value="london-1/q/B"`)
 }
 
@@ -68,9 +68,9 @@ func TestAStoryWithoutTracking(t *testing.T) {
 	unknown := status.Error(codes.NotFound, "unknown")
 	f := fakeStory().fail(trackingv1.TrackingService_Follow_FullMethodName, unknown)
 	r := newRig(t, f)
-	r.get(trust.RoleViewer, "/find/B").is(http.StatusOK).has("The message is waiting", "Why it waits")
+	r.get(trust.RoleViewer, "/find/B").is(http.StatusOK).has("The message is queued.", "Why it is queued")
 	f.fail(queuev1.QueueService_Show_FullMethodName, unknown)
-	r.get(trust.RoleViewer, "/find/B").is(http.StatusNotFound).has("No node knows the message B")
+	r.get(trust.RoleViewer, "/find/B").is(http.StatusNotFound).has("No node has a record of the message B")
 }
 
 func TestFindExplainsTheRefusalOfACheck(t *testing.T) {

@@ -42,8 +42,8 @@ func refusal(e *trackingv1.Event, at string) Whereabouts {
 	server := "virtual server " + e.GetVirtualServer()
 	switch {
 	case e.GetCommand() == "AUTH":
-		w.Word = "Sign-in failed"
-		w.Sentence = fmt.Sprintf("The client %s could not sign in%s at our server %s on %s.", e.GetPeer(), clause(" as ", e.GetAccount()), e.GetNode(), at)
+		w.Word = "Authentication failed"
+		w.Sentence = fmt.Sprintf("The client %s could not authenticate%s at our server %s on %s.", e.GetPeer(), clause(" as ", e.GetAccount()), e.GetNode(), at)
 		if e.GetStatus() == "5.7.8" {
 			w.Meaning = "The name or the password was wrong, or the account is locked. Check the password that is stored in the device or the mail program."
 		}
@@ -51,12 +51,12 @@ func refusal(e *trackingv1.Event, at string) Whereabouts {
 		w.Meaning = "The client came from the address of our own container, which all forwarded clients share, so it was not allowed to relay. " +
 			"Give the reply to your own administrator."
 	case relayRefused(e) && e.GetAccount() != "":
-		w.Meaning = fmt.Sprintf("The client had signed in as %s, but the %s does not let accounts relay (relay.authenticatedMayNot).", e.GetAccount(), server)
+		w.Meaning = fmt.Sprintf("The client had authenticated as %s, but the %s does not let accounts relay (relay.authenticatedMayNot).", e.GetAccount(), server)
 	case relayRefused(e) && e.GetDevice() != "":
 		w.Meaning = fmt.Sprintf("The client was not allowed to relay. Its address now belongs to the device %s. "+
 			"If the device is still refused, an administrator has to allow it at the %s.", e.GetDevice(), server)
 	case relayRefused(e):
-		w.Meaning = "The client is not allowed to relay: it did not sign in, and it is neither an allowed device nor in a relay network. " +
+		w.Meaning = "The client is not allowed to relay: it did not authenticate, and it is neither an allowed device nor in a relay network. " +
 			"If it is one of your printers or applications, your own administrator can allow it."
 	case check != "":
 		w.Meaning = fmt.Sprintf("Our %s has refused it by its setting %s, which is a check against unwanted mail.", server, check)

@@ -32,21 +32,21 @@ func WhereIs(o *trackingv1.Outcome) Whereabouts {
 	case trackingv1.State_STATE_DELIVERED:
 		say("Delivered", "On %s, the message was put into the mailbox on %s.", at, node)
 	case trackingv1.State_STATE_SENT:
-		say("Sent", "The mail server %s accepted the message on %s. If the recipient cannot find it, check the spam folder, "+
-			"and then ask the administrator of that server.", e.GetPeer(), at)
+		say("Sent", "The mail server %s accepted the message on %s.", e.GetPeer(), at)
+		w.Meaning = "If the recipient cannot find it, check the spam folder, and then ask the administrator of that server."
 	case trackingv1.State_STATE_QUEUED:
-		say("Waiting", "The message waits on %s. You do not need to send it again.", node)
+		say("Queued", "The message is queued on %s. You do not need to send it again.", node)
 		w.Reply = "" // the detail explains the choice of a route, and not the wait
 	case trackingv1.State_STATE_DEFERRED:
-		say("Delayed",
-			"The message waits on %s, because an attempt to deliver it failed on %s. The server tries again by itself, so you do not need to send it again.",
+		say("Deferred",
+			"The message is queued on %s, because an attempt to deliver it failed on %s. The server retries automatically, so you do not need to send it again.",
 			node, at)
 	case trackingv1.State_STATE_HELD:
 		say("Frozen", "The message has been frozen on %s since %s. It stays there until an operator or an administrator thaws it, or its cause ends.", node, at)
 	case trackingv1.State_STATE_FAILED:
-		say("Not delivered", "On %s, the server %s gave the message up. It will not be tried again.", at, node)
+		say("Not delivered", "On %s, the server %s gave up on the message. It will not be tried again.", at, node)
 		if e.GetSource() == mail.SourceRule {
-			say("Discarded", "On %s, a mail rule discarded the message on %s. The sender was not told.", at, node)
+			say("Discarded", "On %s, a mail rule discarded the message on %s. The sender was not notified.", at, node)
 			return w
 		}
 		if e.GetSource() == "ADMIN" {
@@ -87,11 +87,11 @@ func Step(e *trackingv1.Event) string {
 		trackingv1.EventKind_EVENT_KIND_EXPAND:    "Group expanded",
 		trackingv1.EventKind_EVENT_KIND_REDIRECT:  "Redirected",
 		trackingv1.EventKind_EVENT_KIND_ROUTE:     "Route chosen",
-		trackingv1.EventKind_EVENT_KIND_DEFER:     "Delayed",
-		trackingv1.EventKind_EVENT_KIND_SEND:      "Passed on",
+		trackingv1.EventKind_EVENT_KIND_DEFER:     "Deferred",
+		trackingv1.EventKind_EVENT_KIND_SEND:      "Sent",
 		trackingv1.EventKind_EVENT_KIND_DELIVER:   "Delivered",
-		trackingv1.EventKind_EVENT_KIND_FAIL:      "Given up",
-		trackingv1.EventKind_EVENT_KIND_DSN:       "Report written",
+		trackingv1.EventKind_EVENT_KIND_FAIL:      "Failed",
+		trackingv1.EventKind_EVENT_KIND_DSN:       "Delivery report created",
 		trackingv1.EventKind_EVENT_KIND_DUPLICATE: "Duplicate dropped",
 		trackingv1.EventKind_EVENT_KIND_FREEZE:    "Frozen",
 		trackingv1.EventKind_EVENT_KIND_THAW:      "Thawed",

@@ -150,7 +150,7 @@ func (d demo) TestFindARefusedPrinter(t *testing.T) {
 	s.Press("May it relay now?")
 	s.See("No. The client 127.0.8.12 may not relay", "127.0.8.12 may not relay at virtual server paris-1-smtp")
 	s.picture("route")
-	d.searcher(t, viewer).finds([]string{"q", "=payroll"}, "Sign-in failed", "could not sign in as =payroll")
+	d.searcher(t, viewer).finds([]string{"q", "=payroll"}, "Authentication failed", "could not authenticate as =payroll")
 	if csv := d.Ctl("track", "find", "=payroll", "--csv").OK(t).Stdout; !strings.Contains(csv, ",'=payroll,") {
 		t.Errorf("the name is not text in %s", csv)
 	}

@@ -74,7 +74,7 @@ func (d demo) TestFreezeAndThawByFilter(t *testing.T) {
 	tab.Press("Back to the list")
 	tab.See("frozen by night-shift", "looks like spam")
 	tab.Press("shop@example.net")
-	tab.See("frozen on oslo-1", "Why it waits on oslo-1")
+	tab.See("frozen on oslo-1", "Why it is queued on oslo-1")
 
 	d.Ctl("queue", "thaw", "local", "--node", "oslo-1", "--yes").OK(t)
 	d.WaitMail(time.Minute, "oslo-1", "olav@example.test", "Subject: letter")

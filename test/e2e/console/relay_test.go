@@ -109,6 +109,7 @@ func TestTheOverviewAndTheSearchOfARelay(t *testing.T) {
 		"hp-m479": "the device hall-hp-m479", "mfp3": "the sender scan@mfp3.local", "Berg": "Oda Berg (ob@example.test)", "127.0.9.": "the network 127.0.9.0/24",
 	} {
 		s.Open("/find")
+		s.See("Recent mail", "scan@mfp3.local")
 		s.Fill("main [name=q]", typed)
 		s.Press("Search")
 		s.See("Searched for "+want, "scan@mfp3.local")
@@ -117,6 +118,8 @@ func TestTheOverviewAndTheSearchOfARelay(t *testing.T) {
 		harness.Has(t, r.Stderr, "Searched for "+want)
 		harness.Has(t, r.Stdout, "scan@mfp3.local")
 	}
+	s.Open("/find")
+	s.picture("recent")
 	s.Open("/find?q=mfp3")
 	s.picture("completed")
 }
