@@ -47,12 +47,12 @@ func loadMap(r *request) (*content, error) {
 	var err error
 	if at := r.Form.Get("at"); at != "" && len(out) == 0 {
 		if version, err = strconv.ParseUint(at, 10, 64); err != nil {
-			d.Problems = append(d.Problems, "The setting \"at\" must be the number of a routing table. The map shows the present.")
+			d.Problems = append(d.Problems, "The setting \"at\" must be the number of a routing table. The map shows the current state.")
 			version = 0
 		}
 	}
 	if version != 0 {
-		if d.Picture, err = pastPicture(r, version); d.failed("The map shows the present", err) {
+		if d.Picture, err = pastPicture(r, version); d.failed("The map shows the current state", err) {
 			version = 0
 		}
 	}
@@ -75,7 +75,7 @@ func loadMap(r *request) (*content, error) {
 
 	var missing map[string]string
 	if len(out) > 0 {
-		if d.WhatIf, err = askWhatIf(r, p, out); !d.failed("The what-if has no answer", err) {
+		if d.WhatIf, err = askWhatIf(r, p, out); !d.failed("The simulation failed", err) {
 			missing = d.WhatIf.missing
 		}
 	} else if r.Form.Get("address") != "" {

@@ -243,7 +243,7 @@ func (l *line) Tag() tag {
 	if gain != 0 && t.Level == "" {
 		words = append(words, fmt.Sprintf("%+d a day", gain))
 	} else if waiting > 0 {
-		words = append(words, roundCount(waiting)+" waiting")
+		words = append(words, roundCount(waiting)+" queued")
 	}
 	if len(words) == 0 {
 		t.Text = strings.Join(slices.Compact(costs), " / ")

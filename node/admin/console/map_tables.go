@@ -65,13 +65,13 @@ func (k connectorFacts) Queues() string {
 // Why says why the connector is down, or which of its bridgeheads are down or degraded.
 func (k connectorFacts) Why() string {
 	if k.GetBeyondPartition() {
-		return "No news arrives from beyond the network partition."
+		return "The state is unknown because of a network partition."
 	}
 	var reasons []string
 	for _, b := range k.GetBridgeheads() {
 		switch {
 		case verify.IsDegraded(b.GetDegraded()) && !b.GetAvoided():
-			reasons = append(reasons, b.GetServer()+": "+b.GetReason()+" (its settings keep mail on it)")
+			reasons = append(reasons, b.GetServer()+": "+b.GetReason()+" (its settings prevent failover)")
 		case !b.GetUp(), verify.DegradationWord(b.GetDegraded()) != "":
 			reasons = append(reasons, b.GetServer()+": "+b.GetReason())
 		}

@@ -87,7 +87,7 @@ func TestMapShowsStatesAndKeepsItsPlaces(t *testing.T) {
 	k.Reason = "connection refused"
 	m.Groups[1].Servers[0].State = "down"
 	ill := newRig(t, mapFake(m)).get(trust.RoleViewer, "/map").is(200).
-		has("1 server down, 1 connector down", laneOf("bad ", "paris-berlin"), laneOf("good ", "berlin-paris"), ">1234 waiting<", "berlin: 1 of 2 up", "connection refused")
+		has("1 server down, 1 connector down", laneOf("bad ", "paris-berlin"), laneOf("good ", "berlin-paris"), ">1234 queued<", "berlin: 1 of 2 up", "connection refused")
 	if a, b := places(well), places(ill); len(a) < 14 || !slices.Equal(a, b) {
 		t.Errorf("the picture has moved:\n%q\n%q", a, b)
 	}
@@ -153,7 +153,7 @@ func TestMapShowsWhatWouldMove(t *testing.T) {
 	})
 	newRig(t, f).get(trust.RoleViewer, "/map?out=link/paris-berlin&out=server/berlin-2&at=4").is(200).has(
 		"1 route would change", laneOf("bad lost", "paris-berlin"), laneOf("good lit", "paris-oslo"), laneOf("good lost", "berlin-oslo"),
-		"400 a day", "berlin: 1 out", "50: paris → oslo", `href="/map?out=server%2Fberlin-2" aria-label="Put back berlin ↔ paris"`, "oslo-1 did not answer")
+		"400 a day", "berlin: 1 out", "50: paris → oslo", `href="/map?out=server%2Fberlin-2" aria-label="Restore berlin ↔ paris"`, "oslo-1 did not answer")
 	want := &topologyv1.WhatIfRequest{Down: []string{"berlin-paris", "paris-berlin"}, Drains: []*topologyv1.NewDrain{{Name: "berlin-2"}}}
 	if got := f.asked(topologyv1.TopologyService_WhatIf_FullMethodName)[0]; !proto.Equal(got, want) {
 		t.Errorf("the node was asked %v", got)
@@ -174,8 +174,8 @@ func TestMapGoesBackInTime(t *testing.T) {
 	})
 	r := newRig(t, f)
 	r.get(trust.RoleViewer, "/map").has(`id="map-earlier" href="/map?at=7"`).lacks("map-later")
-	r.get(trust.RoleViewer, "/map?at=8").has(laneOf("bad ", "paris-oslo"), `id="map-earlier" href="/map?at=4"`, `id="map-later" href="/map?at=9"`).lacks("Waiting")
-	r.get(trust.RoleViewer, "/map?at=1").is(200).has("The map shows the present: the oldest table is 4", laneOf("good ", "paris-oslo"))
+	r.get(trust.RoleViewer, "/map?at=8").has(laneOf("bad ", "paris-oslo"), `id="map-earlier" href="/map?at=4"`, `id="map-later" href="/map?at=9"`).lacks("Queued")
+	r.get(trust.RoleViewer, "/map?at=1").is(200).has("The map shows the current state: the oldest table is 4", laneOf("good ", "paris-oslo"))
 	r.get(trust.RoleViewer, "/map?at=7&address=a@b&from=paris-1")
 	r.get(trust.RoleViewer, "/map?at=7&address=a@b&from=oslo-1")
 	asked := f.asked(topologyv1.TopologyService_Explain_FullMethodName)
@@ -224,7 +224,7 @@ func TestMapOfSixtySites(t *testing.T) {
 	m.connector("sydney-syd-shop4").Queued = 1_000_000
 	m.Groups[34].Servers[0].State = "down"
 	r := newRig(t, mapFake(m))
-	r.get(trust.RoleViewer, "/map").is(200).has("map compact", "1–25 of 133", ">1.0M waiting<", `id="connector/sydney-syd-shop4/`)
+	r.get(trust.RoleViewer, "/map").is(200).has("map compact", "1–25 of 133", ">1.0M queued<", `id="connector/sydney-syd-shop4/`)
 	r.get(trust.RoleViewer, "/map?connectors=99").has("126–133 of 133")
 	r.get(trust.RoleViewer, "/map?site=syd-shop4").has(laneOf("good kept", "syd-shop4-sydney"), `id="server/syd-shop4-1"`).lacks(`id="server/london-1"`)
 }
@@ -251,7 +251,7 @@ func TestTheQuestionWhetherAClientMayRelayGetsAPlainAnswer(t *testing.T) {
 		"<b>Yes.</b> The client 10.0.0.7 may send to pat@b.test":      {Category: []string{"10.0.0.7 is the device mfp"}, NoVirtualServer: new(false)},
 		"<b>See below:</b> oslo-1 runs an older version":              {Node: "oslo-1", Category: []string{"it needs a sign-in"}},
 
-		"<b>Not in every case:</b> virtual server mx may stop the mail by blockLists, which depends on DNS.": {
+		"<b>Not always:</b> virtual server mx may stop the mail by blockLists, which depends on DNS.": {
 			Refusals: []*topologyv1.Refusal{{VirtualServer: "mx", Setting: "blockLists", DependsOn: []string{"DNS"}}}},
 		"<b>Yes.</b> The client 10.0.0.7 may send": {Refusals: []*topologyv1.Refusal{{VirtualServer: "submission", Setting: "authentication.required"}}},
 	} {
@@ -278,5 +278,5 @@ func TestMapSupposesADegradedLink(t *testing.T) {
 		t.Errorf("the node was asked %v", got)
 	}
 	older := mapFake(threeSiteMap()).set(topologyv1.TopologyService_WhatIf_FullMethodName, &topologyv1.WhatIfResponse{})
-	newRig(t, older).get(trust.RoleViewer, page).has("The what-if has no answer")
+	newRig(t, older).get(trust.RoleViewer, page).has("The simulation failed")
 }

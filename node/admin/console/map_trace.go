@@ -34,16 +34,16 @@ func newRelayAnswer(client string, m *topologyv1.ExplainResponse) *relayAnswer {
 		return &relayAnswer{bad, "No.", fmt.Sprintf("%s is refused when it sends to %s (%s). The route below says why.", client, m.GetAddress(), m.GetRefusal())}
 	}
 	if doubts := doubtsOf(m.GetRefusals()); doubts != "" {
-		return &relayAnswer{warning, "Not in every case:", doubts + " The route below says more."}
+		return &relayAnswer{warning, "Not always:", doubts + " The route below says more."}
 	}
 	switch {
 	case m.GetNoVirtualServer():
-		return &relayAnswer{warning, "Not in every case:", m.GetNode() + " has no virtual server."}
+		return &relayAnswer{warning, "Not always:", m.GetNode() + " has no virtual server."}
 	case m.NoVirtualServer == nil && len(m.GetRefusals()) == 0:
 		return &relayAnswer{warning, "See below:", m.GetNode() + " runs an older version, so only the text of the route says whether the client may send."}
 	}
 	return &relayAnswer{good, "Yes.",
-		fmt.Sprintf("%s may send to %s through %s. The route below shows what becomes of the mail.", client, m.GetAddress(), m.GetNode())}
+		fmt.Sprintf("%s may send to %s through %s. The route below shows where the mail goes.", client, m.GetAddress(), m.GetNode())}
 }
 
 // doubtsOf names the first setting that may stop the client's mail, or returns "". A virtual server

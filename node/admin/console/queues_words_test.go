@@ -84,7 +84,7 @@ func TestHeldMailLeadsToItsRelease(t *testing.T) {
 	n.send("pause@shut.test")
 	r := n.answers(n.send("audit@shut.test")).rig(t)
 	const end, endOther, thaw = `href="/tasks/end-rule?rule=audit"`, `href="/tasks/end-rule?rule=pause"`, "verb=thaw"
-	r.get(trust.RoleAdmin, "/find/B").has("the rule audit holds the mail", end, thaw).lacks(endOther, "nothing says when")
+	r.get(trust.RoleAdmin, "/find/B").has("the rule audit holds the mail", end, thaw).lacks(endOther, "not scheduled")
 	r.get(trust.RoleOperator, "/find/B").has(thaw).lacks(end)
 	r.get(trust.RoleViewer, "/find/B").has("Ask an operator").lacks(end, thaw)
 
@@ -136,7 +136,7 @@ func TestTheStoryNeedsOnlyTheValuesOfACause(t *testing.T) {
 func TestTheAnswerOnRelayingKnowsWhetherANodeHasAVirtualServer(t *testing.T) {
 	for organization, want := range map[string]string{
 		withEntrance:    "Yes. The client may send to bob@shut.test",
-		withoutEntrance: "Not in every case: paris-1 has no virtual server.",
+		withoutEntrance: "Not always: paris-1 has no virtual server.",
 	} {
 		n := startRealNode(t, organization)
 		m, err := n.Explain(&topologyv1.ExplainRequest{Address: "bob@shut.test", Sender: "ada@example.test", Client: "127.0.0.1"})
