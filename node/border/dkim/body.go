@@ -36,7 +36,7 @@ func NewSimpleHasher() *Hasher {
 
 // Write implements io.Writer, and never fails.
 func (h *Hasher) Write(p []byte) (int, error) {
-	for rest := p; len(rest) > 0; {
+	for rest := h.putBlock(p); len(rest) > 0; {
 		line := rest[:min(len(rest), piece)]
 		if i := bytes.IndexByte(line, '\n'); i >= 0 {
 			line = line[:i+1]
@@ -52,6 +52,22 @@ func (h *Hasher) Write(p []byte) (int, error) {
 		}
 	}
 	return len(p), nil
+}
+
+// putBlock hashes a long block without blanks at once, as most of an attachment is. It returns the
+// rest, which includes the last line ends, because they may end the body.
+func (h *Hasher) putBlock(p []byte) (rest []byte) {
+	if h.cr || h.blank || bytes.IndexByte(p, ' ') >= 0 || bytes.IndexByte(p, '\t') >= 0 {
+		return p
+	}
+	text := bytes.TrimRight(p, "\r\n")
+	if len(text) < piece {
+		return p
+	}
+	h.put() // the line ends that have waited for text
+	h.flush()
+	h.sum.Write(text)
+	return p[len(text):]
 }
 
 // canonical says whether the text of a line stays as it is. That of most lines does.
@@ -93,9 +109,13 @@ func (h *Hasher) put(text ...byte) {
 
 func (h *Hasher) add(b ...byte) {
 	if h.out = append(h.out, b...); len(h.out) >= piece {
-		h.sum.Write(h.out)
-		h.out = h.out[:0]
+		h.flush()
 	}
+}
+
+func (h *Hasher) flush() {
+	h.sum.Write(h.out)
+	h.out = h.out[:0]
 }
 
 // Sum ends the body and gives its hash.

@@ -54,17 +54,43 @@ func TestBodyInAnyPieces(t *testing.T) {
 	})
 }
 
+// A block without blanks is hashed at once, whatever stands on either side of its two ends.
+func TestBlockWithoutBlanks(t *testing.T) {
+	block := strings.Repeat("QUJD\r\n\r\nx\ry\nz", piece/8)
+	edges := []string{"", "a", " ", "\t", "\r", "\n", "\r\n", "\r\n\r\n"}
+	for _, outside := range edges {
+		for _, inside := range edges {
+			for _, writes := range [][]string{{outside, inside + block}, {block + inside, outside}, {block + outside, inside + block}} {
+				h := NewHasher()
+				for _, w := range writes {
+					h.Write([]byte(w))
+				}
+				if want := sha256.Sum256([]byte(relaxed(strings.Join(writes, "")))); !bytes.Equal(h.Sum(), want[:]) {
+					t.Fatalf("%q has the wrong hash", writes)
+				}
+			}
+		}
+	}
+}
+
 func FuzzHasher(f *testing.F) {
 	f.Add(" C \r\nD \t E\r\r\n\r\n", uint8(3))
 	f.Fuzz(func(t *testing.T, body string, pieces uint8) { hashesAs(t, body, int(pieces)+1, relaxed(body)) })
 }
 
 func BenchmarkHasher(b *testing.B) {
-	body := bytes.Repeat([]byte("A stagecoach carries mail on the post road, change of horses included.\r\n"), 230)
-	b.SetBytes(int64(len(body)))
-	for b.Loop() {
-		h := NewHasher()
-		h.Write(body)
-		h.Sum()
+	for name, line := range map[string]string{
+		"Text":       "A stagecoach carries mail on the post road, change of horses included.",
+		"Attachment": strings.Repeat("QUJD", 19),
+	} {
+		b.Run(name, func(b *testing.B) {
+			body := bytes.Repeat([]byte(line+"\r\n"), 230)
+			b.SetBytes(int64(len(body)))
+			for b.Loop() {
+				h := NewHasher()
+				h.Write(body)
+				h.Sum()
+			}
+		})
 	}
 }
