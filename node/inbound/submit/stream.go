@@ -27,6 +27,7 @@ type stream struct {
 	content  *bufio.Reader
 	limited  limited
 	scratch  []byte
+	copying  []byte // see limited.buffer
 	out      writer
 	trace    []byte // this node's Received field, until it is written
 	above    int    // fields that are still to come before it
@@ -41,7 +42,7 @@ func newStream() any {
 // header. mark is this node's, see [Config]. Errors of content come back as they are, for its maker knows how to
 // answer them.
 func (st *stream) run(w io.Writer, s *mail.Submission, content io.Reader, mark []byte) (*fields, error) {
-	st.limited = limited{r: content, left: s.MaxSize, limit: s.MaxSize}
+	st.limited = limited{r: content, left: s.MaxSize, limit: s.MaxSize, buffer: &st.copying}
 	st.content.Reset(&st.limited)
 	st.out = writer{w: w}
 	st.trace = appendReceived(st.scratch[:0], s, mark)
@@ -175,6 +176,8 @@ func (st *stream) complete(s *mail.Submission, h *fields, lineStart bool) {
 type limited struct {
 	r           io.Reader
 	left, limit int64
+	// buffer is made for the first source that cannot write, and kept for later messages.
+	buffer *[]byte
 }
 
 func (l *limited) Read(p []byte) (int, error) {
@@ -190,7 +193,10 @@ func (l *limited) WriteTo(w io.Writer) (int64, error) {
 	if from, ok := l.r.(io.WriterTo); ok {
 		return from.WriteTo(&bounded{l, w})
 	}
-	return io.Copy(w, struct{ io.Reader }{l})
+	if *l.buffer == nil {
+		*l.buffer = make([]byte, bufferSize)
+	}
+	return io.CopyBuffer(w, struct{ io.Reader }{l}, *l.buffer)
 }
 
 // bounded is limited from the other side.

@@ -37,7 +37,8 @@ func (s *session) requireOwnAuthors(r *rules, content io.Reader) (io.Reader, err
 			return nil, err
 		}
 	}
-	return io.MultiReader(&consumed, content), nil
+	// The WriteTo of a MultiReader is hidden, because it would allocate 32 KiB for each message.
+	return struct{ io.Reader }{io.MultiReader(&consumed, content)}, nil
 }
 
 // requireOwnAuthorsIn judges one header field. allowed has the keys of the addresses that the user was already found to

@@ -160,6 +160,16 @@ func TestWrongProofIsLoggedAsAWrongPassword(t *testing.T) {
 	}
 }
 
+func TestSessionLogNamesTheClient(t *testing.T) {
+	core, logged := observer.New(zap.InfoLevel)
+	s := newSite(t, guarded, accounts, func(d *Deps) { d.Logger = zap.New(core) })
+	s.from("192.0.2.1").say("AUTH PLAIN "+plain("alice", "wrong"), "535")
+	failed := logged.FilterMessage("smtp_auth_failed").All()
+	if len(failed) != 1 || !strings.HasPrefix(fmt.Sprint(failed[0].ContextMap()["client"]), "192.0.2.1:") {
+		t.Errorf("%+v", logged.All())
+	}
+}
+
 // A repeated password counts once. The guard knows it again by a hash with a random key.
 func TestStalePasswordLocksOutNobodyElse(t *testing.T) {
 	const office = "192.0.2.1"

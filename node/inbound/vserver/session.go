@@ -82,7 +82,7 @@ type session struct {
 // signed in as that user.
 func newSession(v *virtual, c *smtpd.Conn) *session {
 	s := &session{v: v, conn: c, client: v.clientOf(c)}
-	s.log = v.log.With(zap.Stringer("client", c.RemoteAddr()))
+	s.log = v.log.WithLazy(zap.Stringer("client", c.RemoteAddr())) // Most sessions log nothing.
 	if state, ok := c.TLSConnectionState(); ok {
 		s.cipher = strings.ReplaceAll(tls.VersionName(state.Version), " ", "") + " " + tls.CipherSuiteName(state.CipherSuite)
 	}
