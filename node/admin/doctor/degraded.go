@@ -58,6 +58,9 @@ func DegradedLinks(node string, m *topologyv1.ShowResponse) (found []Finding) {
 				detour(m, k, b), k.GetName(), sentence(b.GetReason()), date(time.UnixMilli(b.GetSinceUnixMs()))),
 			Cure:  degradedCure(b.GetDegraded()) + " Postroad probes the connector, and returns it to service when it recovers.",
 			Paste: "postroadctl linkstate list", Remedy: remedy(ShowMap)}
+		if hosts := k.GetSmartHosts(); len(hosts) > 0 { // A timeout names neither the host nor the port.
+			f.Text += " The connector sends to " + firstFew(hosts) + "."
+		}
 		for _, remote := range k.GetRemoteBridgeheads() {
 			f.DependsOn = append(f.DependsOn, server(remote))
 		}

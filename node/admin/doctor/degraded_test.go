@@ -69,6 +69,7 @@ func TestADegradedLinkSaysWhereItsMailGoes(t *testing.T) {
 			spare.Up, out.Bridgeheads = false, append(out.Bridgeheads, second)
 		}, "using the connector out through b."},
 		"the spare has other domains": {func(_, spare *topologyv1.Connector) { spare.AddressSpaces = []string{"SMTP:fax.test;1"} }, unsure},
+		"a smart host":                {func(out, _ *topologyv1.Connector) { out.SmartHosts = []string{"h.test:587"} }, "sends to h.test:587."},
 		"the spare is reserved":       {func(_, spare *topologyv1.Connector) { spare.Senders = []string{"a.test"} }, unsure},
 		"the spare is out of reach":   {func(_, spare *topologyv1.Connector) { spare.SourceGroup = "h" }, none},
 		"the spare is drained":        {func(_, spare *topologyv1.Connector) { spare.Drain = "hard" }, none},

@@ -32,7 +32,10 @@ func diagnosisHeadline(findings []*doctorv1.Finding) string {
 	}
 	first := troubles[0]
 	text := first.Title() + "."
-	if f := first.Decisive(); f != nil && doctor.Rerouted(f) == "" { // The title names a backup itself.
+	switch f := first.Decisive(); {
+	case f.GetCode() == doctor.MailStalled: // The count of one queue would pass for the total.
+		text += " Mail is queued."
+	case f != nil && doctor.Rerouted(f) == "": // The title names a backup itself.
 		text += " " + doctor.Outcome(f) + "."
 	}
 	if more := len(troubles) - 1; more > 0 {
@@ -173,6 +176,7 @@ func findingBody(f *doctorv1.Finding, indent string) string {
 }
 
 func effects(findings []*doctorv1.Finding, all bool) (text string) {
+	var said string
 	for i, f := range findings {
 		if i == mostEffects && !all {
 			return text + fmt.Sprintf("%sEffects: %d more, which --all shows.\n", findingIndent, len(findings)-i)
@@ -182,7 +186,8 @@ func effects(findings []*doctorv1.Finding, all bool) (text string) {
 			text += findingBody(f, findingIndent+"  ")
 		} else if doctor.Failover(f) != "" { // The cause does not say where the mail goes.
 			text += Wrap(findingIndent+"  ", f.GetText())
-		} else if outcome := doctor.Outcome(f); outcome != "" {
+		} else if outcome := doctor.Outcome(f); outcome != "" && outcome != said {
+			said = outcome
 			text += Wrap(findingIndent+"  ", outcome+".")
 		}
 	}

@@ -36,9 +36,10 @@ func TestADiagnosisBeginsWithTheOutcome(t *testing.T) {
 			warning(doctor.LinkDegraded, "a", backup+"5."), warning(doctor.LinkDegraded, "b", backup+"6.")},
 		"a: a connector is down (C/out). Mail is queued. 1 more problem is listed below. WARN": {
 			warning(doctor.LinkDown, "a", "Mail is queued. Why."), warning(doctor.CertExpiring, "a", "Soon.")},
-		"a: a connector is degraded (C/out). WARN": {warning(doctor.LinkDegraded, "a", "The text of an older node.")},
-		"No check has failed. Next steps:":         {warning(doctor.NoChannel, "a", "Alerts are not set up.")},
-		"Checked ":                                 nil,
+		"a: a connector is degraded (C/out). WARN":          {warning(doctor.LinkDegraded, "a", "The text of an older node.")},
+		"No check has failed. Next steps:":                  {warning(doctor.NoChannel, "a", "Alerts are not set up.")},
+		"a: mail has stalled (C/out). Mail is queued. WARN": {warning(doctor.MailStalled, "a", "2 messages are queued.")},
+		"Checked ": nil,
 	} {
 		got := Diagnosis(&doctorv1.ExamineResponse{Findings: findings}, false)
 		if !strings.HasPrefix(strings.Join(strings.Fields(got), " "), want) {
