@@ -52,6 +52,8 @@ const (
 	ManualInImage Phrase = "the manual's page "
 	// WayForOthers joins a refusal in the explanation of a route to the senders for which the route still holds.
 	WayForOthers Phrase = "; the way below is for "
+	// NotBySMTP follows WayForOthers if no virtual server accepts the message.
+	NotBySMTP Phrase = "sendmail and pickup"
 	// NoAnswerWithin begins the error of a member of etcd that neither answered nor refused in time.
 	NoAnswerWithin Phrase = "no answer within "
 	// RetryOfMessages begins what a queue waits for if its next hop works, but has deferred single messages.

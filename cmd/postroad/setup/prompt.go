@@ -67,7 +67,7 @@ func readLine(ctx context.Context, terminal *bufio.Scanner, q question) (string,
 		return "", errors.New("interrupted; nothing was changed")
 	case ok := <-answered:
 		if !ok {
-			return "", fmt.Errorf("no answer was given; use --%s", q.flag)
+			return "", fmt.Errorf("no answer was entered; give --%s", q.flag)
 		}
 	}
 	return terminal.Text(), nil

@@ -57,7 +57,7 @@ func (tp *topology) explainDialogue(e *entrance, req *topologyv1.ExplainRequest,
 	switch {
 	case len(d.prospects) == 0 && e.bySMTP():
 		out.NoVirtualServer = new(true)
-		out.Category = append(out.Category, e.server+" has no virtual server"+wayForOthers+"sendmail and pickup")
+		out.Category = append(out.Category, e.server+" has no virtual server"+wayForOthers+string(phrase.NotBySMTP))
 	case len(d.prospects) == 0:
 	case !slices.ContainsFunc(d.prospects, func(p prospect) bool { return p.Accepts }):
 		d.tellRefusal(out)
@@ -109,7 +109,7 @@ func (d dialogue) tellRefusal(out *topologyv1.ExplainResponse) {
 	routeSaysWhy := last.IsOfRecipient() && len(routes) > 0 && allFail(routes) && routes[0].GetStatus() == out.GetRefusal()
 	if !d.bySMTP() {
 		if !routeSaysWhy {
-			out.Category = append(out.Category, "every virtual server "+refuses(last)+wayForOthers+"sendmail and pickup")
+			out.Category = append(out.Category, "every virtual server "+refuses(last)+wayForOthers+string(phrase.NotBySMTP))
 		}
 		return
 	}

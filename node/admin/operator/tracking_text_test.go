@@ -88,7 +88,7 @@ func TestExplainAClientThatMayNotRelay(t *testing.T) {
 		{"olav@example.test", "192.0.2.1", "gate", false, "olav@example.test: to node"},
 		{"olav@example.test", "192.0.2.1", "inside", true, "refuses it by relay.only"},
 		{"pat@partner.test", "10.20.4.11", "gate", false, "pat@partner.test:"},
-		{"pat@partner.test", "10.20.4.11", "", false, "the route below is for the other virtual servers"},
+		{"pat@partner.test", "10.20.4.11", "", false, "the route above is for the other virtual servers"},
 		{"pat@partner.test", "192.0.2.1", "named", false, "by relay (depends on DNS)"},
 	} {
 		m, err := op.Explain(&topologyv1.ExplainRequest{Address: c.to, Client: c.client, VirtualServer: c.server})

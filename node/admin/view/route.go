@@ -22,10 +22,12 @@ func explainedRoutes(m *topologyv1.ExplainResponse, hashes bool) string {
 	w := &strings.Builder{}
 	var steps []string
 	for _, l := range m.GetCategory() {
-		// A refusal is the outcome for an SMTP client, so it stands above the routes.
-		if refusal, others, found := strings.Cut(l, string(phrase.WayForOthers)); found {
+		switch refusal, others, found := strings.Cut(l, string(phrase.WayForOthers)); {
+		case phrase.NotBySMTP.Begins(others): // this is the outcome for every SMTP client
 			fmt.Fprintf(w, "%s; the route below is for %s\n\n", refusal, others)
-		} else {
+		case found:
+			steps = append(steps, refusal+"; the route above is for "+others)
+		default:
 			steps = append(steps, l)
 		}
 	}

@@ -81,7 +81,11 @@ func TestRouteBeginsWithTheOutcome(t *testing.T) {
 	if got := WideRoute(m); !strings.Contains(got, "hash 00000000000000ff") {
 		t.Errorf("wide:\n%s", got)
 	}
-	m.Category = append(m.Category, "every virtual server refuses it; the way below is for sendmail")
+	m.Category = []string{"virtual server submission refuses it; the way below is for the other virtual servers"}
+	if got := Route(m); !strings.HasPrefix(got, "a@x.test: ") || !strings.Contains(got, "refuses it; the route above") {
+		t.Errorf("accepted on another port:\n%s", got)
+	}
+	m.Category = []string{"every virtual server refuses it; the way below is for sendmail and pickup"}
 	if got := Route(m); !strings.HasPrefix(got, "every virtual server refuses it; the route below") || strings.Count(got, "refuses") != 1 {
 		t.Errorf("refused:\n%s", got)
 	}
