@@ -14,7 +14,6 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/postroad/postroad/internal/dialfault"
-	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/dialog"
 )
@@ -196,7 +195,7 @@ func (a *Agent) connectOnce(ctx context.Context, hop mail.Hop, at endpoint) (*pe
 
 // notConnected describes a dial that has failed after some time, in the words of Postfix's log.
 func notConnected(err error, took time.Duration) string {
-	after := " after " + syntax.RoundAge(took.Milliseconds())
+	after := " after " + cmp.Or(took.Round(time.Second), took.Round(time.Millisecond)).String()
 	switch dialfault.Of(err) {
 	case dialfault.Silent:
 		return "connection timed out" + after

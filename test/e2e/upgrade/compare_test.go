@@ -35,6 +35,7 @@ var reworded = strings.NewReplacer(" octets", " bytes", "deferred by itself", "t
 	"there is no sound way, so mail still uses it", "there is no healthy route, so mail still uses it",
 	"that is what the address means now; the ways below are of then", "the address is resolved as it is now, but the routes are from the earlier table",
 	"its domain is not ours", "its domain is external",
+	"closed: down: north-1: cannot ", "closed: down: north-1: cannot ", // keeps the next pair from adding its words twice
 	"closed: down: north-1: ", "closed: down: north-1: cannot send to the next hop: ")
 
 // dialledHost begins the whole reason of a link, which only the process that has met the failure knows.
