@@ -25,10 +25,13 @@ const (
 // patientListener takes the relay network. Its mail gets older for ever, and must not be given up.
 const patientListener = `{kind: VirtualServer, name: mx, spec: {routingGroup: office, relay: {networks: [%s]}, retry: {delayNotice: 800000h, expiration: 876000h}}}`
 
+// keptDevice takes the note. A patch changes its owner.
+const keptDevice = `{kind: Device, name: scanner, spec: {addresses: [10.99.0.7], owner: Facilities, note: %s}}`
+
 // keepPod founds an organisation of one pod, leaves mail waiting, and packs the volume and all that Kubernetes has stored.
 func keepPod(t *testing.T, archive string) {
 	c := newCluster(t)
-	c.setValues(nil, fmt.Sprintf(patientListener, c.world.Addr))
+	c.setValues(nil, fmt.Sprintf(patientListener, c.world.Addr), fmt.Sprintf(keptDevice, "upstairs"))
 	c.scale(1)
 	c.settle()
 	c.await(func() error {
@@ -39,6 +42,7 @@ func keepPod(t *testing.T, archive string) {
 	})
 	// Only etcd has this change for sure, so it shows that the member's data was read.
 	c.exec(0, "postroadctl", "patch", "Server", podName(0), "failureDomain=set-by-hand", "--reason", "fixture").OK(t)
+	c.exec(0, "postroadctl", "patch", "Device", "scanner", "owner=Reception", "--detach").OK(t)
 	c.smartHostDown.Store(true)
 	harness.Must(t, c.offer(0))
 	c.awaitCtl([]string{"queue", "messages"}, 0, recipient)
@@ -72,6 +76,7 @@ func TestPodsOfReleases(t *testing.T) {
 	}
 	for _, archive := range archives {
 		isOf060 := filepath.Base(archive) == "v0.6.0.tar.gz"
+		isBefore080 := isOf060 || filepath.Base(archive) == "v0.7.0.tar.gz"
 		t.Run(filepath.Base(archive), func(t *testing.T) {
 			c := unpack(t, archive)
 			founded := c.authority()
@@ -94,8 +99,8 @@ func TestPodsOfReleases(t *testing.T) {
 			c.deliverAll()
 
 			// A release keeps the defaults with which it was installed.
-			for _, setting := range []string{"reserveQuota: true", "completeAddresses: true"} {
-				if isOf060 {
+			for setting, lacks := range map[string]bool{"reserveQuota: true": isOf060, "completeAddresses: true": isOf060, "forwarding: true": isBefore080} {
+				if lacks {
 					setting = "!" + setting
 				}
 				c.awaitCtl([]string{"export"}, 0, setting)
@@ -103,6 +108,9 @@ func TestPodsOfReleases(t *testing.T) {
 		})
 		if !isOf060 {
 			t.Run(filepath.Base(archive)+"-without-volume", func(t *testing.T) { namesLostMail(unpack(t, archive)) })
+		}
+		if !isBefore080 {
+			t.Run(filepath.Base(archive)+"-with-new-values", func(t *testing.T) { keepsPatch(unpack(t, archive)) })
 		}
 	}
 }
@@ -117,6 +125,13 @@ func unpack(t *testing.T, archive string) *cluster {
 		c.api.put(name, o)
 	}
 	return c
+}
+
+// keepsPatch changes the values together with the version. Only the release's digests in the roster tell which field has changed.
+func keepsPatch(c *cluster) {
+	c.setValues(nil, fmt.Sprintf(patientListener, c.world.Addr), fmt.Sprintf(keptDevice, "downstairs"))
+	c.scale(1)
+	c.awaitCtl([]string{"get", "Device", "scanner", "-o", "yaml"}, 0, "note: downstairs", "owner: Reception")
 }
 
 // namesLostMail loses the volume. The roster says which mail the release's pod has left there.

@@ -73,6 +73,7 @@ spec:
   retry: {delayNotice: 800000h, expiration: ` + forEver + `}
 `,
 		"copier.yaml":      "{kind: Account, name: copier, spec: {passwordFile: copier.txt, sendAs: [copier@example.test]}}\n",
+		"fax.yaml":         fmt.Sprintf(faxAccount, false),
 		"copier.txt":       "copier-Tr0ub4dor\n",
 		"shop/hook.yaml":   "{kind: Webhook, name: shop, spec: {url: 'http://WORLD:8080/', secretFiles: [/etc/postroad/shop/hook.secret], events: [delivered]}}\n",
 		"shop/hook.secret": "whsec_bWFkZSBmb3IgdGhpcyB0ZXN0IGFsb25lLCBubyBzZWNyZXQ=\n",
@@ -88,6 +89,9 @@ spec:
 `,
 	}
 }
+
+// faxAccount is a format that takes whether the file disables the account.
+const faxAccount = "{kind: Account, name: fax, spec: {passwordFile: copier.txt, disabled: %t}}\n"
 
 // appliedObjects do not come from the folder, because commands change them. No provider answers for the SignIn yet.
 const appliedObjects = `
@@ -107,6 +111,7 @@ spec:
   addressSpaces: ["SMTP:graph.test"]
   preset: microsoft365-graph
   reserveQuota: true
+  senderPolicy: {replaceWith: devices@example.test}
   limits: {maxMessagesPerMinute: 600, maxMessagesPerDay: 10}
   credentials:
     user: devices@example.test
@@ -120,7 +125,7 @@ const orderRequest = `{"from": "shop@example.test", "to": "c.corti@example.test"
 
 // keepRelay sets a relay up as a container, gives it keys, users and mail, and packs its volume and its mounted files.
 func keepRelay(t *testing.T, archive string) {
-	c := newContained(t, "gone@example.test")
+	c := newContained(t, "gone@example.test", "untold@example.test")
 	world := c.world.Addr.String()
 	for name, text := range followedFolder() {
 		c.write("/etc/postroad/"+name, strings.ReplaceAll(text, "WORLD", world))
@@ -163,6 +168,19 @@ func keepRelay(t *testing.T, archive string) {
 		t.Fatal("a client outside the relay networks may send")
 	}
 
+	// A rate limit has suppressed the bounce of a second failed message.
+	c.ctl("patch Organization reports.total=1").OK(t)
+	harness.Eventually(t, patience, func() error {
+		harness.Must(t, c.world.send(c.host, "scan@mfp3.local", "untold@example.test", "untold"))
+		return c.ctl("doctor --one --check mail-failed").Says(0, "suppressed")
+	})
+	c.ctl("patch Organization reports.total=20000").OK(t)
+
+	// The folder repeats a lock of the help desk. That changes no field, so a new device shows when the file has been applied.
+	c.run("postroadctl patch Account fax disabled=true").OK(t)
+	c.write("/etc/postroad/fax.yaml", fmt.Sprintf(faxAccount, true)+"---\n{kind: Device, name: fax, spec: {addresses: [10.99.0.7]}}\n")
+	c.ctlSays("get Device fax")
+
 	// One client has used its share of a daily limit.
 	for i := range graphShare {
 		harness.Must(t, c.world.send(c.host, "devices@example.test", "pat@graph.test", fmt.Sprint("report-", i)))
@@ -181,7 +199,8 @@ func keepRelay(t *testing.T, archive string) {
 			return errors.New("there is no backup")
 		}
 		c.write(keptBackup, harness.ReadFile(t, all[len(all)-1]))
-		return c.ctl("recovery test --key-file "+keptRecoveryKey+" "+keptBackup).Says(0, "helpdesk/dana")
+		return errors.Join(c.ctl("recovery test --key-file "+keptRecoveryKey+" "+keptBackup).Says(0, "helpdesk/dana"),
+			c.ctl("directory restore --dry-run --recovery-key-file "+keptRecoveryKey+" "+keptBackup).Says(0, "is what the backup says"))
 	})
 	running.stop().OK(t)
 	c.pack(archive, "etc/postroad", "run/secrets", "var/lib/postroad", "home/ada")

@@ -61,6 +61,13 @@ func TestContainersOfReleases(t *testing.T) {
 				c.servesItsDevices()
 				c.remembersItsFirstStart()
 			}
+			forwarding := "!forwarding"
+			if !isBefore080(c.t) {
+				forwarding = "forwarding: true"
+				c.ctlSays("doctor --one --check mail-failed", "WARN", "suppressed")
+				c.followsItsSenderPolicy()
+				c.keepsTheLockOfItsFolder()
+			}
 			c.remembersRequests()
 			c.takesItsKeys()
 			c.helpDeskUsesCommands()
@@ -69,6 +76,7 @@ func TestContainersOfReleases(t *testing.T) {
 			running.stop().OK(c.t)
 			c.followsVariables()
 			c.followsAnOmission()
+			c.ctlSays("get Organization -o yaml", forwarding)
 		})
 	})
 	t.Run("backup", func(t *testing.T) { eachRelay(t, (*contained).recoversFromBackup) })
@@ -123,6 +131,20 @@ func (c *contained) servesItsDevices() {
 func (c *contained) remembersItsFirstStart() {
 	c.ctlSays("user whoami", "ada")
 	harness.Must(c.t, c.ctl("get SMTPConnector internet -o yaml").Matches(0, `microsoft365-hve-oauth-[0-9a-f]{8}\.secret`))
+}
+
+// followsItsSenderPolicy replaces a device's sender on a connector that no rule covers.
+func (c *contained) followsItsSenderPolicy() {
+	c.ctl("patch SMTPConnector graph limits.maxMessagesPerDay=100").OK(c.t)
+	harness.Must(c.t, c.world.send(c.host, "scan@mfp3.local", "pat@graph.test", "replaced"))
+	harness.Shows(c.t, patience, func() string { return fmt.Sprint(c.graph.Accepted()) }, "Subject: replaced", "Reply-To:")
+	c.ctlSays("track find --recipient pat@graph.test -o json", "sender policy of graph")
+}
+
+// keepsTheLockOfItsFolder does not let the help desk lift its own lock, because a mounted file has repeated it.
+func (c *contained) keepsTheLockOfItsFolder() {
+	harness.Has(c.t, c.run("postroadctl patch Account fax disabled=false").Stderr, "/etc/postroad disables it")
+	c.ctlSays("get Account fax -o yaml", "disabled: true")
 }
 
 // remembersRequests asks for what the node has recorded of its clients, before any key is used again.

@@ -11,6 +11,7 @@ import (
 	"flag"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -32,9 +33,11 @@ kind: MailRule
 name: look-first
 spec: {match: 'header.Subject = held', action: hold, reason: look first}
 ---
+{kind: Channel, name: mail, spec: {type: mail, to: [oncall@partner.test]}}
+---
 kind: Organization
 name: example
-spec: {security: strict, postmaster: ada@example.test, authservId: example.test, maxMessageSize: 50MiB, tracking: {maxAge: 87600h}}
+spec: {security: strict, forwarding: true, postmaster: ada@example.test, authservId: example.test, maxMessageSize: 50MiB, tracking: {maxAge: 87600h}}
 `
 
 // keepHost sets a host up, gives it mail, and packs all that it has stored.
@@ -43,8 +46,11 @@ func keepHost(t *testing.T, archive string) {
 	running := h.start(keptInit).says("The host is set up.")
 	// The host then remembers two sets of answers, and its supervisor still starts it with the first.
 	h.run("sudo postroad reconfigure --relay-networks 10.0.0.0/8,192.0.2.0/24").OK(t)
+	// It also remembers the address of a channel that its flags have removed, and that keptObjects bring back.
+	h.run("sudo postroad reconfigure --channel mail --channel-to oncall@partner.test").OK(t)
+	h.run("sudo postroad reconfigure --channel none").OK(t)
 	h.write("/objects.yaml", keptObjects)
-	h.run("postroadctl apply -f /objects.yaml --reason fixture").OK(t)
+	h.run("postroadctl apply -f /objects.yaml --overwrite --reason fixture").OK(t)
 	harness.Must(t, h.send(h, "ada@example.test", "ada@example.test", "delivered"))
 	h.receives("ada@example.test", "delivered")
 	harness.Must(t, h.send(h, "ada@example.test", "ada@example.test", "held"))
@@ -101,10 +107,22 @@ func TestHostsOfReleases(t *testing.T) {
 			h.env = []string{"POSTROAD_CONFIG=" + contexts} // The archive lacks root's context.
 			h.run("sudo postroad reconfigure --relay-networks 198.51.100.0/24").OK(t)
 			harness.Must(t, h.run("postroadctl get VirtualServer -o yaml").Says(0, "198.51.100.0/24", "!10.0.0.0/8", "!192.0.2.0/24"))
+			if isBefore080(t) {
+				harness.Must(t, h.run("postroadctl export").Says(0, "!forwarding"))
+			} else {
+				harness.Must(t, h.run("postroadctl export").Says(0, "kind: Channel"))
+				h.run("sudo postroad reconfigure --channel none --overwrite").OK(t)
+				harness.Must(t, h.run("postroadctl export").Says(0, "forwarding: true", "!kind: Channel"))
+			}
 
 			harness.Must(t, h.run("postroadctl recovery create --replace --key-file /home/ada/recovery.key --ca-dir "+h.moveCA()).Says(0, "admin/ada"))
 		})
 	}
+}
+
+// isBefore080 reports whether the archive after which a test is named is older than 0.8.0.
+func isBefore080(t *testing.T) bool {
+	return slices.Contains([]string{"9f436889", "e52ecf7e", "v0.5.0", "v0.6.0", "v0.7.0"}, strings.TrimSuffix(filepath.Base(t.Name()), ".tar.gz"))
 }
 
 // moveCA moves the CA's folder to the user ada, as onto a workstation, and returns its path.

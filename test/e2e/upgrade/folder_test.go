@@ -88,6 +88,14 @@ func makeFolder(t *testing.T, name string) {
 	f.order("north-1", "message", "delete", "--filter", "recipient = someone@sick.test", "--no-ndr", "--reason", "not needed")
 	f.Ctl("delete", "SMTPConnector", "sick").OK(t)
 
+	// Another link was degraded because its host did not let us send.
+	f.Apply(`{kind: SMTPConnector, name: denied, spec: {routingGroup: north, smartHosts: ["[127.66.0.9]:2525"], addressSpaces: ["SMTP:denied.test"]}}`)
+	f.send("north-1", alice, "denied@denied.test")
+	harness.Shows(t, soon, f.Prints("linkstate", "list", "-o", "json"), "FORBIDDEN")
+	harness.Shows(t, soon, f.Prints("route", "log", "--from", "north-1"), "denied: degraded")
+	f.order("north-1", "message", "delete", "--filter", "recipient = denied@denied.test", "--no-ndr", "--reason", "not needed")
+	f.Ctl("delete", "SMTPConnector", "denied").OK(t)
+
 	// Damaged on the disk, and set aside when it is read.
 	f.sendLarge("damaged@closed.test")
 	f.await("messages", "recipient = damaged@closed.test")
@@ -147,7 +155,7 @@ func write(t *testing.T, file, archive string) {
 	f := &filling{t, open(t, unpack(t, archive))}
 	f.await("messages", "recipient = slow@slow.test and nexthop ~ redirected*")
 	said := answers{mailFolders: folders(t, f.Data), privateKeys: keys(t, f.Cluster)}
-	for _, command := range append(slices.Clone(questions), "route explain someone@sick.test --from north-1 --at "+f.degradedTable()) {
+	for _, command := range append(slices.Clone(questions), f.explainDegraded("sick"), f.explainDegraded("denied")) {
 		said[command] = kept(answer(t, f.Cluster, command), packed)
 	}
 	f.Stop()
@@ -156,16 +164,16 @@ func write(t *testing.T, file, archive string) {
 	harness.Must(t, os.WriteFile(file, append(b, '\n'), 0o644))
 }
 
-// degradedTable returns the version of north-1's routing table in which a link became degraded.
-func (f *filling) degradedTable() string {
+// explainDegraded returns the command that asks the routing table of north-1 in which a connector became degraded.
+func (f *filling) explainDegraded(connector string) string {
 	f.Helper()
 	log := answer(f.T, f.Cluster, "route log --from north-1").(map[string]any)
 	for _, c := range log["changes"].([]any) {
-		if change := c.(map[string]any); strings.Contains(fmt.Sprint(change["triggers"]), "degraded at north-1:") {
-			return fmt.Sprint(change["table_version"])
+		if change := c.(map[string]any); strings.Contains(fmt.Sprint(change["triggers"]), connector+": degraded at north-1:") {
+			return fmt.Sprintf("route explain someone@%s.test --from north-1 --at %v", connector, change["table_version"])
 		}
 	}
-	f.Fatalf("the routing history has no degraded link: %v", log)
+	f.Fatalf("the routing history has no degraded link of %s: %v", connector, log)
 	return ""
 }
 
@@ -212,6 +220,8 @@ func startHost(t *testing.T) {
 		switch {
 		case strings.HasPrefix(to, "gone"):
 			return &smtp.SMTPError{Code: 550, EnhancedCode: smtp.EnhancedCode{5, 1, 1}, Message: "no such person"}
+		case strings.HasPrefix(to, "denied"):
+			return &smtp.SMTPError{Code: 530, EnhancedCode: smtp.EnhancedCode{5, 7, 0}, Message: "Authentication required"}
 		case strings.HasPrefix(to, "later"):
 			return &smtp.SMTPError{Code: 451, EnhancedCode: smtp.EnhancedCode{4, 2, 1}, Message: "come back later"}
 		}

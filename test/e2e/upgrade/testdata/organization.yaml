@@ -5,6 +5,7 @@ name: example
 spec:
   postmaster: alice@example.test
   distrustOwnAddress: true
+  forwarding: true
 ---
 kind: RecipientPolicy
 name: default
@@ -83,6 +84,7 @@ spec:
   localBridgeheads: [north-1]
   smartHosts: ["[127.66.0.9]:2526"]
   addressSpaces: ["SMTP:closed.test;1"]
+  senderPolicy: {allow: ["@example.test"], replaceWith: devices@example.test, reportsTo: alice@example.test}
   detection: {glitchRetries: 1, glitchInterval: 100ms, probeInterval: 1000h}
 ---
 kind: SMTPConnector
