@@ -220,7 +220,7 @@ func (c ClusterFacts) finding(v validation, d verify.Detail, names dependencies)
 		f.InPod = advise(checkPod, inPodLogs)
 	case f.Code == EtcdStorage || f.Code == EtcdSettings:
 		f.InPod = advise("The steward sets the flags of the pod's member. The log of the pod's container steward has the details.")
-	case f.Code == GroupUnjoined: // The text has the command too, because `status` shows no cures.
+	case f.Code == GroupUnjoined: // The text has the command too, because `status` shows only the first fix.
 		f.Paste = fmt.Sprintf("postroadctl group connect %s %s", d.Group, d.Object)
 		f.Text = fmt.Sprintf("No connector joins the routing groups %s and %s. `%s` adds one.", d.Group, d.Object, f.Paste)
 	case f.Code == ConnectorUnused && d.Group != "":

@@ -77,7 +77,9 @@ func TestSitesAreRearranged(t *testing.T) {
 	})
 	step("Disconnect", func(r relays) {
 		r.says("group disconnect paris berlin --force", 0, "CUT OFF: group berlin")
-		r.follow(harness.OneLine(r.status(1, "No connector joins the routing groups berlin and paris", "2 of 2").Stdout), "group connect")
+		said := r.status(1, "No connector joins the routing groups berlin and paris", "2 of 2").Stdout
+		offer, _, _ := strings.Cut(harness.OneLine(said), " adds one.") // The fix below repeats the command.
+		r.follow(offer, "group connect")
 		r.Settle()
 		r.status(0)
 	})

@@ -149,7 +149,7 @@ func (s *site) reportedHealthy() {
 	s.t.Helper()
 	for _, command := range []string{"doctor", "status"} {
 		said := s.ctl(command).Stdout
-		if said == "" || harness.Matches(said, `(FAIL|WARN) .*SMTPConnector/internet|internet is (down|degraded)`) == nil {
+		if said == "" || harness.Matches(said, `(FAIL|WARN) .*SMTPConnector/internet|internet\s+is\s+(down|degraded)`) == nil {
 			s.t.Errorf("%s does not report a healthy gateway:\n%s", command, said)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/postroad/postroad/test/e2e/harness"
 )
 
 // slowDisk makes each write on a host wait for up to five seconds, which is too short for a disk that hangs.
@@ -43,7 +45,7 @@ func (h *host) slowDown() (stop func()) {
 func (w *world) checkSlowDisks() {
 	for _, slow := range where(w.servers, func(name string) bool { return w.suffers(name, "disk-slow") }) {
 		w.eventually(func() error {
-			said := w.try("", "status").Stdout
+			said := harness.OneLine(w.try("", "status").Stdout)
 			if strings.Contains(said, "lost its quorum") || strings.Contains(said, "lost its majority") { // Older nodes say majority.
 				return fmt.Errorf("the disk of %s is slow, but status blames etcd:\n%s", slow, said)
 			}
