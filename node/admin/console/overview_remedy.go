@@ -58,7 +58,7 @@ func buttonFor(r *doctor.Remedy) *remedyButton {
 			cure: "Give a long random password to each account whose password a person has chosen."}
 	case doctor.AddChannel:
 		return &remedyButton{Text: "Add a channel…", roles: only(trust.RoleAdmin), Link: "/tasks/channel",
-			cure: "Add a channel that sends alerts by mail. The manual's page on notices has the steps for chats and heartbeats."}
+			cure: "Add a channel that sends alerts by mail. The manual's page monitoring.md has the steps for chats and heartbeats."}
 	}
 	return nil
 }
