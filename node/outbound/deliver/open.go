@@ -195,6 +195,10 @@ func (a *Agent) connectOnce(ctx context.Context, hop mail.Hop, at endpoint) (*pe
 
 // notConnected describes a dial that has failed after some time, in the words of Postfix's log.
 func notConnected(err error, took time.Duration) string {
+	_, severalCauses := err.(interface{ Unwrap() []error })
+	if severalCauses || errors.As(err, new(*net.DNSError)) {
+		return dialed(err) // A plain timeout would blame the firewall for a fault of DNS.
+	}
 	after := " after " + cmp.Or(took.Round(time.Second), took.Round(time.Millisecond)).String()
 	switch dialfault.Of(err) {
 	case dialfault.Silent:
