@@ -163,8 +163,9 @@ func isOfPlan(e *trackingv1.Event) bool {
 func isName(peer string) bool { return peer != "" && !strings.Contains(peer, " ") }
 
 // isCopy reports whether the stay began as a copy of another stay of the same message.
+// A delivery report is linked to another message, and its first queue ID differs from its origin ID.
 func (s *stay) isCopy() bool {
-	return s.arrival.GetLinkedId() != "" && s.id != s.arrival.GetOriginId()
+	return s.arrival.GetLinkedId() != "" && s.id != s.arrival.GetOriginId() && kindOf(s.arrival) != mail.EventDSN
 }
 
 // cameFrom names the node that has handed the message over to this stay, if the arrival tells of one.

@@ -11,6 +11,7 @@ import (
 
 // peers has the texts that stand for a peer in a script. Any other text is the peer itself.
 var peers = map[string]string{
+	"none":     "",
 	"mx":       "mx.example.net [192.0.2.1]:25",
 	"old:b":    "b b.example.com [192.0.2.2]:25",
 	"old:gone": "gone gone.example.com [192.0.2.3]:25",
@@ -96,6 +97,7 @@ func TestSummaries(t *testing.T) {
 		"over two nodes":           {routed + "a/1 SEND x,y >b; b/2 RECEIVE x,y a; b/2 ROUTE x,y; b/2 DELIVER x", "b/2 y", "QUEUED b y; DELIVERED b x"},
 		"the next clock is behind": {onB + "b/2 FAIL x; " + one + "a/1 SEND x >b", "", "FAILED b x"},
 		"a clock set back":         {"a/1 DELIVER x; a/1 RECEIVE x; a/1 ROUTE x", "", "DELIVERED a x"},
+		"a bounce":                 {"a/2 DSN/DSN x none 9; a/2 ROUTE x; a/2 FAIL/QUEUE x mx", "", "FAILED a x"},
 		"an alias":                 {"a/1 RECEIVE info; a/1 ROUTE x; a/1 DELIVER x", "", "DELIVERED a x"},
 		"a group":                  {group + "a/1 FAIL/CATEGORIZER y; a/1 ROUTE x; a/1 DELIVER x", "", "FAILED a y; DELIVERED a x"},
 		"an empty group":           {"a/1 RECEIVE all; a/1 EXPAND/CATEGORIZER all", "", "UNKNOWN a all (NO_RECORD a)"},
