@@ -43,6 +43,7 @@ func byFault(findings []*doctorv1.Finding) (sets [][]*doctorv1.Finding) {
 	type fault struct {
 		result            Result
 		code, object, fix string
+		rerouted          string // A headline quotes only the first sentence, which must hold for all nodes.
 		sentences         int
 		silencedUntil     int64
 	}
@@ -52,7 +53,7 @@ func byFault(findings []*doctorv1.Finding) (sets [][]*doctorv1.Finding) {
 			sets = append(sets, []*doctorv1.Finding{f})
 			continue
 		}
-		k := fault{f.GetResult(), f.GetCode(), f.GetObject(), f.GetCure(), len(sentencesOf(f)), f.GetSilence().GetUntilUnixMs()}
+		k := fault{f.GetResult(), f.GetCode(), f.GetObject(), f.GetCure(), Rerouted(f), len(sentencesOf(f)), f.GetSilence().GetUntilUnixMs()}
 		sharesNode := func(other *doctorv1.Finding) bool { // One node's two findings are two faults.
 			return slices.ContainsFunc(other.GetNodes(), func(n string) bool { return slices.Contains(f.GetNodes(), n) })
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/node/admin/verify"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
@@ -18,7 +19,10 @@ const mailIsUsing = "Mail is using "
 // whereMailGoes says in one sentence what becomes of the mail of a connector that is down or avoided at a bridgehead.
 // holds says that its mail may not fail over to another connector.
 func whereMailGoes(m *topologyv1.ShowResponse, k *topologyv1.Connector, holds bool) string {
-	const queued = " has no healthy backup route, and is queued until it can be sent."
+	queued := " has no healthy backup route, and is queued until it can be sent."
+	if slices.ContainsFunc(k.GetBridgeheads(), isOnlyLossy) {
+		queued = " has no healthy backup route, and still uses the slow link."
+	}
 	if others := healthyBridgeheads(k); len(others) > 0 {
 		return mailIsUsing + "the connector " + k.GetName() + " through " + firstFew(others) + "."
 	}
@@ -50,6 +54,10 @@ func whereMailGoes(m *topologyv1.ShowResponse, k *topologyv1.Connector, holds bo
 		return "Mail is queued unless another connector serves its sender and recipient."
 	}
 	return mailIsUsing + noun + strings.Join(names, " or ") + "."
+}
+
+func isOnlyLossy(b *topologyv1.Bridgehead) bool {
+	return b.GetUp() && b.GetDegraded() == linkstatev1.Degradation_DEGRADATION_LOSSY
 }
 
 // whileDown is [whereMailGoes] for the connector with that name. It is empty if the map lacks the connector.

@@ -21,6 +21,7 @@ func Fold(findings []*doctorv1.Finding) []*doctorv1.Finding {
 	}
 	all := merge(findings)
 	supersede(all)
+	doubtBackups(all)
 	slices.SortStableFunc(all, func(a, b *doctorv1.Finding) int {
 		return cmp.Or(cmp.Compare(b.GetResult(), a.GetResult()), cmp.Compare(a.GetArea(), b.GetArea()),
 			cmp.Compare(place[a.GetCode()], place[b.GetCode()]), cmp.Compare(a.GetObject(), b.GetObject()),

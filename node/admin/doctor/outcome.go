@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"slices"
 	"strings"
 
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
@@ -27,6 +28,35 @@ func Rerouted(f *doctorv1.Finding) string {
 		return strings.ToLower(mailIsUsing) + route
 	}
 	return ""
+}
+
+// doubtBackups takes back the claim that mail is using a connector if another check has seen that connector fail.
+// Link state, on which the claim rests, has a backup as up until mail has tried it, and knows nothing of a quota.
+func doubtBackups(all []*doctorv1.Finding) {
+	for _, f := range all {
+		route, rerouted := strings.CutPrefix(Outcome(f), mailIsUsing)
+		if !rerouted || f.GetCode() == ProviderHold { // The queues have seen that mail move.
+			continue
+		}
+		_, names, _ := strings.Cut(route, "connector ")
+		for name := range strings.SplitSeq(names, " or ") {
+			if slices.ContainsFunc(all, func(other *doctorv1.Finding) bool { return StopsMailOf(other, name) }) {
+				f.Text = "Mail is routed to " + route + ", but " + name + " has a problem too" + strings.TrimPrefix(f.GetText(), Outcome(f))
+				break
+			}
+		}
+	}
+}
+
+// StopsMailOf reports whether a finding shows that an SMTP connector fails to send some or all of its mail.
+func StopsMailOf(f *doctorv1.Finding, connector string) bool {
+	if f.GetObject() != "SMTPConnector/"+connector {
+		return false
+	}
+	if OfSmartHost(f) { // With a warning, its other smart hosts work.
+		return f.GetResult() == Fail
+	}
+	return f.GetResult() >= Warn && (f.GetCode() == ProviderHold || f.GetCode() == SpareRefuses)
 }
 
 // Decisive returns the finding whose [Outcome] says best what becomes of the group's mail, or nil. The queues have seen

@@ -287,7 +287,7 @@ func (e *entrance) describe(res rewrite.Result, m rewrite.Message, when string) 
 		if rule.Policy != nil {
 			say("%s %s", rewrite.Title(rule.Name), rule.Policy)
 		} else if e.anybody && rule.ChangesSender() {
-			say("rule %s may rewrite the sender; not given: it", rule.Name)
+			say("rule %s may rewrite the sender, which was not given", rule.Name)
 		}
 		for _, edit := range rule.Edits() {
 			say("rule %s %s", rule.Name, edit)

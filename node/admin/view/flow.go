@@ -21,8 +21,10 @@ func (o Overview) outcome() string {
 	switch text := o.outboundOutcome(); {
 	case text != "", !w.Known, len(h.down) == 0:
 		return text
-	case w.Unreachable+w.Retrying > 0:
+	case w.Unreachable+w.Retrying > 0, len(w.deferred) > 0:
 		return "Some mail is deferred."
+	case w.paged, slices.ContainsFunc(sortedKeys(w.Missing), func(node string) bool { return !slices.Contains(h.down, node) }):
+		return ""
 	}
 	return "No mail is deferred on the running nodes."
 }
@@ -53,6 +55,8 @@ func (o Overview) outboundOutcome() string {
 	switch {
 	case moved != "" && (len(deferred) > 0 || o.Waiting.Unreachable > 0):
 		return strings.TrimSuffix(moved, ".") + ", but some mail is deferred."
+	case moved != "" && o.Waiting.Frozen > 0:
+		return strings.TrimSuffix(moved, ".") + ", but some mail is frozen."
 	case len(deferred) > 0:
 		return "Mail is queued for " + connectorsNamed(deferred) + "."
 	}
@@ -69,10 +73,7 @@ func (o Overview) impaired(k *topologyv1.Connector) bool {
 }
 
 func (o Overview) smartHostFails(connector string) bool {
-	return slices.ContainsFunc(o.Findings, func(f *doctorv1.Finding) bool {
-		fails := f.GetCode() == doctor.ProviderHold || doctor.OfSmartHost(f) && f.GetResult() == doctor.Fail
-		return fails && f.GetObject() == "SMTPConnector/"+connector
-	})
+	return slices.ContainsFunc(o.Findings, func(f *doctorv1.Finding) bool { return doctor.StopsMailOf(f, connector) })
 }
 
 // failover returns doctor's sentence about the route to which the mail of a connector has moved, or "".
@@ -98,19 +99,22 @@ func connectorsNamed(names []string) string {
 // flow names the default route, and says when mail last moved. A route alone does not prove that mail flows.
 func (o Overview) flow() string {
 	names := verify.DefaultExits(o.Links.shown)
-	if len(names) == 0 || slices.ContainsFunc(o.Links.shown.GetConnectors(), o.impaired) {
+	disabled := func(f *doctorv1.Finding) bool {
+		return f.GetCode() == doctor.OutboundDisabled && f.GetResult() >= doctor.Warn
+	}
+	if len(names) == 0 || slices.ContainsFunc(o.Findings, disabled) || slices.ContainsFunc(o.Links.shown.GetConnectors(), o.impaired) {
 		return ""
 	}
 	text := "Outbound mail uses " + connectorsNamed(names) + "."
 	steps := o.Hour.GetSeries()
 	for i, step := range slices.Backward(steps) {
-		if t := step.GetTotals(); t.GetSent()+t.GetDelivered() > 0 {
+		if step.GetTotals().GetSent() > 0 { // A delivery to a local mailbox says nothing of the connector.
 			minutes := int64(len(steps)-i) * o.Hour.GetStepSeconds() / 60
-			return text + " Last delivery: under " + syntax.Count(minutes, "minute") + " ago."
+			return text + " Last sent: under " + syntax.Count(minutes, "minute") + " ago."
 		}
 	}
 	if len(steps) > 0 && len(o.Hour.GetMissing()) == 0 {
-		text += " No deliveries in the last hour."
+		text += " None was sent in the last hour."
 	}
 	return text
 }

@@ -63,18 +63,23 @@ type Waiting struct {
 	Failing map[string]string `json:"-"`
 	// queued has the connectors that have mail, and deferred those whose last attempt for it has failed.
 	queued, deferred map[string]bool
+	// paged says that the nodes have more queues than were counted.
+	paged bool
 }
 
 // WaitingOf sums up a list of queues.
 func WaitingOf(m *queuev1.ListResponse) Waiting {
 	w := Waiting{Known: m != nil, Missing: m.GetMissing(), Failing: map[string]string{}, queued: map[string]bool{}, deferred: map[string]bool{}}
-	w.Partial = len(w.Missing) > 0 || m.GetNextPageToken() != ""
+	w.paged = m.GetNextPageToken() != ""
+	w.Partial = len(w.Missing) > 0 || w.paged
 	byState := map[*int64][]*queuev1.Queue{}
 	for _, q := range m.GetQueues() {
 		w.OldestAgeMs = max(w.OldestAgeMs, q.GetOldestAgeMs())
-		if state := q.GetState(); q.GetMessages() > 0 && state != queuev1.State_STATE_FROZEN {
+		if q.GetMessages() > 0 && q.GetState() != queuev1.State_STATE_FROZEN {
 			w.queued[q.GetConnector()] = true
-			w.deferred[q.GetConnector()] = w.deferred[q.GetConnector()] || state == queuev1.State_STATE_RETRY
+		}
+		if queueOutcome(q) == queueDeferred {
+			w.deferred[q.GetConnector()] = true
 		}
 		switch {
 		case q.GetState() == queuev1.State_STATE_FROZEN:
