@@ -68,8 +68,8 @@ func TestAllViewsShowADegradedLink(t *testing.T) {
 	paris.node.stages.Links.SetDegraded(mail.GUID(connector.GUID), linkstate.Deferring, reply)
 	await("paris-1 DEGRADED ("+reply+")", "paris-berlin DEGRADED "+reply+"\n")
 
-	paris.node.stages.Links.SetDegraded(mail.GUID(connector.GUID), linkstate.OnTrial, "on trial")
-	await("All nodes and connectors are up.", "paris-1 (on trial)", "paris-berlin UP on trial\n")
+	paris.node.stages.Links.SetDegraded(mail.GUID(connector.GUID), linkstate.OnTrial, "being probed")
+	await("All nodes and connectors are up.", "paris-1 (being probed)", "paris-berlin UP being probed\n")
 	c.awaitCauses("")
 	if strings.Contains(metrics("paris-1"), "postroad_link_degraded{") {
 		t.Error("the series outlives the degradation")

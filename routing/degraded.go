@@ -177,7 +177,7 @@ func (t *Table) degradedOn(group int32, exit GUID, avoided bool, m *Message) (re
 func effectOf(c *Connector, d Degraded, avoided bool, m *Message) string {
 	switch {
 	case d == DegradedReported || c.OnLinkDown == Hold:
-		return "its settings keep mail on it"
+		return "failover is turned off for it"
 	case m.NoDetour:
 		return "a backup connector refused this message, so it stays on this route"
 	case d == DegradedOnTrial && m.Priority <= 0:
@@ -185,5 +185,5 @@ func effectOf(c *Connector, d Degraded, avoided bool, m *Message) string {
 	case avoided:
 		return "mail fails over to a healthy route"
 	}
-	return "there is no healthy route, so mail still uses it"
+	return "there is no healthy route, so Postroad keeps trying it and mail may be deferred"
 }

@@ -83,7 +83,7 @@ func (c *cli) messageToExport(ctx context.Context, id, server string) (*queuev1.
 		return onlyMessage(id, m)
 	}
 	err = cmp.Or(c.printShown(c.stderr, m), c.missing(m.GetMissing()))
-	return nil, cmp.Or[error](err, &failure{fmt.Errorf("no message %q waits on the nodes that were asked", id), exitNotFound})
+	return nil, cmp.Or[error](err, &failure{fmt.Errorf("message %q was not found in the queue", id), exitNotFound})
 }
 
 // writeUnescaped passes by the escaping of standard output, which would change the bytes.

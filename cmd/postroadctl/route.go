@@ -10,7 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
+	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
@@ -60,6 +62,9 @@ MiB. If you ask for an older table, the error names the oldest one available.`,
 			if err != nil {
 				return err
 			}
+			if at == "" && !c.structured() {
+				c.addDeferrals(ctx, req.GetFrom(), m)
+			}
 			if c.format == "wide" {
 				return c.answerText(m, view.WideRoute(m))
 			}
@@ -79,6 +84,18 @@ MiB. If you ask for an older table, the error names the oldest one available.`,
 	f.StringVar(&req.Priority, "priority", "", "priority of the message: low, normal or high")
 	f.BoolVar(&req.System, "system", false, "assume a message that Postroad itself creates, such as a bounce; its sender is <>")
 	return cmd
+}
+
+// deferralsTimeout keeps a node with very many queues from delaying the route.
+const deferralsTimeout = 2 * time.Second
+
+// addDeferrals adds what the queues of a node know about the routes. The routes are worth showing without that.
+func (c *cli) addDeferrals(ctx context.Context, node string, m *topologyv1.ExplainResponse) {
+	ctx, cancel := context.WithTimeout(ctx, deferralsTimeout)
+	defer cancel()
+	if queues, err := client.Queues(ctx, c.conn, &queuev1.ListRequest{Node: node}, 0); err == nil {
+		view.AddDeferrals(m, queues)
+	}
 }
 
 // setAt parses --at, which names a routing table by its version or by a time.

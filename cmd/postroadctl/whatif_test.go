@@ -71,7 +71,7 @@ CUT OFF: group oslo could no longer be reached
 CUT OFF: group rome could neither be reached nor send
 CUT OFF: group bern could no longer send to any other
 FROM   TO      NOW                              THEN                                         LAST 24 H
-paris  oslo    20: paris → berlin → oslo        no way                                       no mail
+paris  oslo    20: paris → berlin → oslo        no route                                     no mail
 paris  berlin  10: paris → berlin               10: paris → berlin (waits for paris-berlin)  1 message, 1000 B
 oslo   SMTP:*  21: oslo → paris over internet   unreachable (connector internet: down)       no mail
 and 3 more; --limit shows them
@@ -86,7 +86,7 @@ paris-oslo    no mail                +40       +5.0 MiB
 		t.Errorf("%v\n%s", err, b.String())
 	}
 	b.Reset()
-	if err := (&printer{format: "table"}).printEffects(&b, &topologyv1.WhatIfResponse{}); err != nil || b.String() != "No mail would take another way.\n" {
+	if err := (&printer{format: "table"}).printEffects(&b, &topologyv1.WhatIfResponse{}); err != nil || b.String() != "No mail would take another route.\n" {
 		t.Errorf("nothing changes: %v %q", err, b.String())
 	}
 }

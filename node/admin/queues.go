@@ -139,8 +139,12 @@ func (q *queueService) Show(ctx context.Context, req *queuev1.ShowRequest) (*que
 		})
 	}
 	if len(resp.Outlooks)+len(resp.Copies)+len(resp.Failed)+len(resp.Missing) == 0 {
-		return nil, status.Errorf(codes.NotFound, "no message %q waits on the nodes that were asked; `postroadctl track follow` tells what became of it",
-			req.GetMessage())
+		where := q.s.cfg.Node.Status().GetName()
+		if req.GetAllNodes() {
+			where = "any node"
+		}
+		return nil, status.Errorf(codes.NotFound, "message %q is not queued on %s; `postroadctl track follow` tells what became of it",
+			req.GetMessage(), where)
 	}
 	slices.SortStableFunc(resp.Outlooks, func(a, b *queuev1.Outlook) int {
 		return cmp.Or(cmp.Compare(a.GetMessage().GetNode(), b.GetMessage().GetNode()), cmp.Compare(a.GetMessage().GetQueue(), b.GetMessage().GetQueue()))

@@ -88,7 +88,8 @@ func (t *trackingService) Follow(ctx context.Context, req *trackingv1.FollowRequ
 		if req.GetNode() != "" {
 			return nil, status.Errorf(codes.NotFound, "%s has no event of message %q; without --server all nodes are asked", req.GetNode(), req.GetMessage())
 		}
-		return nil, status.Errorf(codes.NotFound, "no node has an event of message %q", req.GetMessage())
+		return nil, status.Errorf(codes.NotFound, "no node has a record of message %q; it may have been refused before it was accepted: "+
+			"`postroadctl status` names refused clients, and `postroadctl track find` searches by address", req.GetMessage())
 	}
 	events = ordered(events)
 	off := ahead(events)

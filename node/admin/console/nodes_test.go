@@ -74,7 +74,7 @@ func TestDrainShowsItsEffectFirstAndNeedsAReason(t *testing.T) {
 			Ways: []*topologyv1.WayChange{{From: "site-02", To: "site-00", After: &topologyv1.Way{Cost: -1}}}}})
 	r := newRig(t, f)
 	reason := url.Values{"reason": {"new disks"}}
-	r.get(trust.RoleAdmin, page+"?reason=by+GET").is(http.StatusOK).has("could no longer be reached", "no way", "2 more routes change.").isInert()
+	r.get(trust.RoleAdmin, page+"?reason=by+GET").is(http.StatusOK).has("could no longer be reached", "no route", "2 more routes change.").isInert()
 	r.post(trust.RoleAdmin, page, url.Values{"reason": {"  "}}).is(http.StatusBadRequest).has("the reason is missing")
 	r.post(trust.RoleAdmin, page+"?mode=gentle", reason).is(http.StatusBadRequest)
 	r.post(trust.RoleOperator, page, reason).is(http.StatusForbidden)

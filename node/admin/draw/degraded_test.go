@@ -16,7 +16,7 @@ func TestEachFormatShowsADegradedConnector(t *testing.T) {
 	back.Bridgeheads[0].Degraded = linkstatev1.Degradation_DEGRADATION_ON_TRIAL
 	const measure = "a-1 DEGRADED (loses 30 % of packets)"
 	for format, parts := range map[string][]string{
-		"txt": {measure, "b-1 (on trial)", "1 of 2 connectors not simply up: a-b DEGRADED"},
+		"txt": {measure, "b-1 (being probed)", "1 of 2 connectors not simply up: a-b DEGRADED"},
 		"dot": {measure, "10 DEGRADED", "style=bold"},
 		"mmd": {"a-b 10 DEGRADED", "linkStyle 0 stroke:orange"},
 		"svg": {measure, "10 DEGRADED", `stroke-dasharray="10 3 2 3" marker-end="url(#degraded)"><title>`},

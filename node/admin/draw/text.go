@@ -112,7 +112,7 @@ func (d fates) carriers(k *topologyv1.Connector) string {
 			}
 			s += " DOWN (" + b.GetReason() + ")"
 		} else if b.GetDegraded() == linkstatev1.Degradation_DEGRADATION_ON_TRIAL {
-			s += " (on trial)"
+			s += " (being probed)"
 		} else if b.GetDegraded() != linkstatev1.Degradation_DEGRADATION_UNSPECIFIED {
 			s += " DEGRADED (" + b.GetReason() + ")"
 		}

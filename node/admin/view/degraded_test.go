@@ -46,7 +46,7 @@ func TestLinkStateShowsADegradedLink(t *testing.T) {
 		state, reason string
 	}{
 		{alive, &linkstatev1.ConnectorEntry{Up: true, Degraded: lossy, Avoided: true, Reason: losses}, "DEGRADED", losses},
-		{alive, &linkstatev1.ConnectorEntry{Up: true, Degraded: lossy, Reason: losses}, "DEGRADED", losses + "; its settings keep mail on it"},
+		{alive, &linkstatev1.ConnectorEntry{Up: true, Degraded: lossy, Reason: losses}, "DEGRADED", losses + "; failover is turned off for it"},
 		{alive, &linkstatev1.ConnectorEntry{Up: true, Degraded: linkstatev1.Degradation_DEGRADATION_ON_TRIAL, Reason: "on trial"}, "UP", "on trial"},
 		{down, &linkstatev1.ConnectorEntry{Up: true, Degraded: lossy, Avoided: true, Reason: losses}, "was DEGRADED", losses},
 	} {

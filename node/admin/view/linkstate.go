@@ -171,7 +171,7 @@ func serverSince(e *linkstatev1.TableEntry, now time.Time) int64 {
 // linkReason says why a connector is down or degraded, and when it may return if it flapped.
 func linkReason(k *linkstatev1.ConnectorEntry, now time.Time) string {
 	if verify.IsDegraded(k.GetDegraded()) && !k.GetAvoided() {
-		return k.GetReason() + "; its settings keep mail on it"
+		return k.GetReason() + "; failover is turned off for it"
 	}
 	until := k.GetSuppressedUntilUnixMs()
 	if until <= now.UnixMilli() { // the connector is not, or no longer, held down for flapping

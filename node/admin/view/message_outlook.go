@@ -45,6 +45,15 @@ func messageOutcome(o *queuev1.Outlook) (text string, failing bool) {
 	return "queued" + connector, false
 }
 
+// attemptWords counts the attempts of the message itself. While its next hop fails, the message's own retry interval does not apply.
+func attemptWords(o *queuev1.Outlook) string {
+	n := o.GetMessage().GetAttempts()
+	if n == 0 && slices.ContainsFunc(o.GetBlocks(), func(b *queuev1.Block) bool { return b.GetKind() == "link" }) {
+		return "0 for this message; failed connections to the next hop are not counted"
+	}
+	return fmt.Sprintf("%d; the next retry interval is %s", n, syntax.RoundAge(o.GetRetryAfterMs()))
+}
+
 // blockRow words one reason for waiting. It leaves out a kind that the text implies, and an end that is the next attempt.
 func blockRow(b *queuev1.Block, o *queuev1.Outlook, now time.Time) (label, text string) {
 	text = b.GetText()
@@ -101,7 +110,7 @@ func OutlookDetails(o *queuev1.Outlook, now time.Time) Table {
 	}
 	if m.GetKind() != "" && o.GetClass() != "" {
 		line("queued behind", "%s", ahead(o))
-		line("attempts", "%d; the next retry interval is %s", m.GetAttempts(), syntax.RoundAge(o.GetRetryAfterMs()))
+		line("attempts", "%s", attemptWords(o))
 	}
 	still := ""
 	if m.GetHold() != "" {

@@ -26,7 +26,7 @@ func explainedRoutes(m *topologyv1.ExplainResponse, hashes bool) string {
 		case phrase.NotBySMTP.Begins(others): // this is the outcome for every SMTP client
 			fmt.Fprintf(w, "%s; the route below is for %s\n\n", refusal, others)
 		case found:
-			steps = append(steps, refusal+"; the route above is for "+others)
+			steps = append(steps, "depends on the port that the client uses: "+refusal+"; the route above is for "+others)
 		default:
 			steps = append(steps, l)
 		}
@@ -112,7 +112,12 @@ func NextHop(r *topologyv1.Route) string {
 	switch r.GetResult() {
 	case "local":
 		return "local delivery"
-	case "failed", "unreachable", "held", "discarded", "redirected":
+	case "failed":
+		if strings.HasPrefix(r.GetStatus(), "4.") {
+			return "temporarily refused"
+		}
+		return "failed"
+	case "unreachable", "held", "discarded", "redirected":
 		return r.GetResult()
 	case "node":
 		s = "to node " + r.GetNextHop()

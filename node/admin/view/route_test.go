@@ -11,6 +11,7 @@ func TestWay(t *testing.T) {
 	for want, r := range map[string]*topologyv1.Route{
 		"local delivery":                   {Result: "local", NextHop: "local delivery"},
 		"failed":                           {Result: "failed", NextHop: "no route"},
+		"temporarily refused":              {Result: "failed", Status: "4.3.1"},
 		"to node b1 over lk":               {Result: "node", NextHop: "b1", Connector: "lk"},
 		"by smart host [192.0.2.1] over w": {Result: "smart host", NextHop: "smart host [192.0.2.1]", Connector: "w"},
 		"by example.net (MX)":              {Result: "mx", NextHop: "example.net (MX)"},

@@ -37,7 +37,7 @@ func WhatIf(m *topologyv1.WhatIfResponse) Effects {
 		return now
 	}
 	if !verify.Reroutes(m) {
-		now.Verdict = "No mail would take another way at present.\n"
+		now.Verdict = "No mail would take another route at present.\n"
 	}
 	later.Verdict = "Some servers or connectors are down, degraded or drained. With all of them in service, these routes would change:\n" + later.Verdict
 	now.AsConfigured = &later
@@ -67,7 +67,7 @@ func effectsOf(m *topologyv1.WhatIfResponse) Effects {
 		}
 	}
 	if !verify.Reroutes(m) {
-		e.Verdict = "No mail would take another way.\n"
+		e.Verdict = "No mail would take another route.\n"
 		return e
 	}
 	for _, k := range m.GetCutOff() {
@@ -99,7 +99,7 @@ func DegradedWords(k *topologyv1.SupposedDegradation) string {
 	if k.GetKeptBy() != "" {
 		return fmt.Sprintf("Connector %s would only be reported as degraded, because its setting %s keeps mail on it.", k.GetConnector(), k.GetKeptBy())
 	}
-	return fmt.Sprintf("Mail that has no sound route would still use the degraded connector %s.", k.GetConnector())
+	return fmt.Sprintf("Mail that has no healthy route would still use the degraded connector %s.", k.GetConnector())
 }
 
 // CutWords says what a routing group would lose, as the end of a sentence about it.
@@ -115,14 +115,14 @@ func CutWords(k *topologyv1.CutOff) string {
 
 func wayWords(w *topologyv1.Way) string {
 	if w.GetCost() < 0 {
-		return "no way"
+		return "no route"
 	}
 	return fmt.Sprintf("%d: %s%s", w.GetCost(), strings.Join(w.GetPath(), " → "), aside(clause("waits for ", w.GetHeldBy())))
 }
 
 func exitWords(e *topologyv1.Exit) string {
 	if verify.OffTheMap(e) {
-		return "no way"
+		return "no route"
 	}
 	if e.GetConnector() == "" {
 		return e.GetResult() + aside(e.GetReason())

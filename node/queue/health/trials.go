@@ -63,7 +63,7 @@ func (j *Judge) Tick(t Traffic, now int64) (w Wanted, ok bool) {
 		if j.verdict.Cause == mail.Forbidden {
 			j.trialAt = now + forbiddenTrial
 		}
-		j.verdict = Verdict{mail.OnTrial, "on trial"}
+		j.verdict = Verdict{mail.OnTrial, "being probed"}
 	default:
 		j.clear(now)
 	}
@@ -127,7 +127,7 @@ func (j *Judge) weighTrial(fault *Fault, l mail.Line, now int64) {
 		j.late++
 	case fault.Cause == mail.Deferring && !j.hasWitnessBesides(j.recipient) && now-j.restsUntil >= fault.Kind.believedFor():
 		// The host has accepted no mail for another domain, so these addresses may be the trouble. Only other mail can tell.
-		j.verdict, j.trialAt = Verdict{mail.OnTrial, "on trial"}, now+longestTrial
+		j.verdict, j.trialAt = Verdict{mail.OnTrial, "being probed"}, now+longestTrial
 		return
 	}
 	if good && l.Sent > 0 && !l.Full {

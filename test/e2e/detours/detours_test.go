@@ -224,14 +224,14 @@ func refusingSpare(t *testing.T) {
 func heldConnector(t *testing.T) {
 	w := start(t)
 	w.patch("SMTPConnector internet onLinkDown=hold")
-	w.staysOnUsual("its settings keep mail on it")
+	w.staysOnUsual("failover is turned off for it")
 }
 
 // Without a sound way, mail still uses the degraded one.
 func noSoundWay(t *testing.T) {
 	w := start(t)
 	w.patch("SMTPConnector spare disabled=true")
-	w.staysOnUsual("there is no healthy route, so mail still uses it")
+	w.staysOnUsual("there is no healthy route, so Postroad keeps trying it and mail may be deferred")
 }
 
 // staysOnUsual lets the usual host defer all mail but two messages, which must reach it although the link is degraded.

@@ -45,8 +45,8 @@ func TestHubIsKeptWhileItIsAway(t *testing.T) {
 	c.Change("node", "undrain", "oslo-1").OK(t)
 
 	c.Signal(c.Node("oslo-1").PID, syscall.SIGTERM) // after this it is not started again
-	harness.Shows(t, time.Minute, c.Prints("topology", "whatif", "--drain", "oslo-1"), "No mail would take another way at present")
-	const route = "paris berlin 20: paris → oslo → berlin no way"
+	harness.Shows(t, time.Minute, c.Prints("topology", "whatif", "--drain", "oslo-1"), "No mail would take another route at present")
+	const route = "paris berlin 20: paris → oslo → berlin no route"
 	harness.Must(t, c.Ctl("node", "remove", "oslo-1", "--lost", "--yes").Says(4, route, refusal))
 	harness.Must(t, c.Ctl("group", "disconnect", "oslo", "berlin").Says(4, route, "nothing was changed"))
 	harness.Must(t, c.Ctl("group", "move", "oslo-1", "berlin").Says(4, route, "nothing was changed"))

@@ -32,7 +32,7 @@ var reworded = strings.NewReplacer(" octets", " bytes", "deferred by itself", "t
 	"lowest cost of the connectors that can be used", "lowest cost of the usable connectors",
 	"first connector of the least-cost path, and this server is a bridgehead of it", "lowest-cost route; this server is a bridgehead of its first connector",
 	"this server is a bridgehead of the chosen connector", "this server sends the connector's mail itself",
-	"there is no sound way, so mail still uses it", "there is no healthy route, so mail still uses it",
+	"there is no sound way, so mail still uses it", "there is no healthy route, so Postroad keeps trying it and mail may be deferred",
 	"that is what the address means now; the ways below are of then", "the address is resolved as it is now, but the routes are from the earlier table",
 	"its domain is not ours", "its domain is external",
 	"closed: down: north-1: cannot ", "closed: down: north-1: cannot ", // keeps the next pair from adding its words twice
