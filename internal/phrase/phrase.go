@@ -30,8 +30,8 @@ const (
 )
 
 // DrainAdvice ends the fix for a quota, which does not fail over by itself. A hard drain would stop mail that has no backup.
-const DrainAdvice = ". To use a backup connector meanwhile, run `postroadctl connector drain CONNECTOR --soft`, " +
-	"and later `postroadctl connector undrain CONNECTOR`"
+const DrainAdvice = ". If you have a backup connector, switch to it with `postroadctl connector drain CONNECTOR --soft`, " +
+	"and back with `postroadctl connector undrain CONNECTOR`"
 
 // Phrases in the answers of nodes, in tracking events and in messages.
 const (

@@ -60,7 +60,7 @@ func deviceTabs() []deviceTab {
 		{List: "allowed", Title: "Allowed by name", Empty: "No device has a name yet. Allow a device, or name one of the unnamed addresses.",
 			About: "These devices may send to any address without a password. A device with “no mail yet” counts as silent once the records cover 90 days. " +
 				"Needs lists the allowances for old devices, such as old TLS, that the last message needed."},
-		{List: "refused", Title: "Refused", Empty: "No client on your networks was refused in the last seven days.",
+		{List: "refused", Title: "Refused", Empty: "No client on your networks was refused relay access in the last seven days.",
 			About: "These clients were refused in the last seven days, and have not relayed since, or keep giving up at TLS handshakes. " +
 				"Unknown hosts on the Internet are left out."},
 		{List: "old-tls", Title: "Old TLS", Empty: "No device needed old TLS for its last message.",

@@ -45,7 +45,7 @@ func askRelayDevices(r *request) (relayDevices, error) {
 
 func refusedNews(m *trackingv1.ListDevicesResponse, now time.Time) deviceNews {
 	refused := m.GetRefused()
-	news := deviceNews{State: state{good, "No client on your networks was refused in the last seven days"}}
+	news := deviceNews{State: state{good, "No client on your networks was refused relay access in the last seven days"}}
 	if len(refused) > 0 {
 		news.State = state{warning, syntax.CountOf(int64(len(refused)), "client was", "clients were") + " refused in the last seven days"}
 		news.Link = link("/devices", "list", "refused")

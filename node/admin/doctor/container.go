@@ -35,7 +35,7 @@ func NotApplied(source, reason, cure string) Finding {
 // TransientSpool returns the finding for a data folder that goes with its container. where is like "on no volume".
 func TransientSpool(data, where string) Finding {
 	return Finding{Code: SpoolNotPersistent, Result: Warn, Object: data,
-		Text:  fmt.Sprintf("The spool is %s. Waiting mail is lost when the container is removed or replaced.", where),
+		Text:  fmt.Sprintf("The spool is %s. Queued mail is lost when the container is removed or replaced.", where),
 		Cure:  fmt.Sprintf("Wait until `postroadctl queue list` shows no mail. Then make a new container with a named volume, as in `-v postroad:%s`.", data),
 		InPod: advise("Wait until `postroadctl queue list` shows no mail. Then install the chart again with a persistence.storageClass that keeps its volumes.")}
 }

@@ -45,13 +45,13 @@ func (s RefusedSender) explain(f *Finding, connector string) {
 	case s.Policy != "":
 		f.Text += fmt.Sprintf(" The refused mail is from %s. The sender policy of %s %s.", cmp.Or(s.Original, "<>"), connector, s.Policy)
 		f.Cure = "Allow these senders at the provider, for example with Send As or a verified domain, or correct senderPolicy of SMTPConnector/" +
-			connector + ". Queued mail is then sent automatically."
+			connector + ". Queued mail is then sent automatically; a manual retry is optional."
 	case s.Rule == "":
 		suggestSenderPolicy(f, connector, s.Original)
 	default:
 		f.Text += fmt.Sprintf(" The rule %s already rewrites the sender to %s.", s.Rule, s.Sender)
 		f.Cure = fmt.Sprintf("Allow %s as a sender at the provider, or correct the address in MailRule/%s. If the rule covers only some mail or "+
-			"some header fields, widen it. Queued mail is then sent automatically.", s.Sender, s.Rule)
+			"some header fields, widen it. Queued mail is then sent automatically; a manual retry is optional.", s.Sender, s.Rule)
 	}
 }
 

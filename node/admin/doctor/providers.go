@@ -38,7 +38,7 @@ func (h Hold) bounces(node string) string {
 	case h.Bounced == nil:
 		return "It is unknown how many messages bounced before Postroad began to defer the mail. " + advice
 	case *h.Bounced == 0:
-		return "No message bounced before Postroad began to defer the mail."
+		return "No message bounced when this error began, and Postroad treats it as temporary."
 	}
 	return fmt.Sprintf("%s bounced on %s before Postroad began to defer the mail. %s", syntax.Count(*h.Bounced, "message"), node, advice)
 }
@@ -66,7 +66,7 @@ func Holds(node string, holds []Hold) (found []Finding) {
 	for _, h := range holds {
 		h.Cure = h.ownCure()
 		f := Finding{Code: ProviderHold, Result: Warn, Object: server(node), Text: instruction(h.Text),
-			Cure: instruction(h.Cure) + " Queued mail is then sent automatically.", Paste: "postroadctl queue list", Remedy: remedy(ShowQueues)}
+			Cure: instruction(h.Cure) + " Queued mail is then sent automatically; a manual retry is optional.", Paste: "postroadctl queue list", Remedy: remedy(ShowQueues)}
 		if h.Connector != "" {
 			f.Object = "SMTPConnector/" + h.Connector
 			f.Paste = "postroadctl queue retry --connector " + shellWord(h.Connector)

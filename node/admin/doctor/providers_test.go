@@ -11,7 +11,7 @@ import (
 func TestAHoldSaysHowManyMessagesBounced(t *testing.T) {
 	for want, bounced := range map[string]*int{
 		"2 messages bounced on a before Postroad began to defer the mail. Message tracking":                 new(2),
-		"No message bounced before Postroad began to defer the mail. Last error":                            new(0),
+		"No message bounced when this error began, and Postroad treats it as temporary. Last error":         new(0),
 		"It is unknown how many messages bounced before Postroad began to defer the mail. Message tracking": nil,
 	} {
 		for _, h := range []Hold{{All: true}, {Messages: 3}, {HandedTo: "b"}, {Messages: 1, Sender: &RefusedSender{Rule: "r"}}} {

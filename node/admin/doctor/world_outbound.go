@@ -166,8 +166,8 @@ func (h NextHop) finding(code, reasons string, othersWork bool) Finding {
 		f.Cure = "Check the smart host's name and port, that it is running, and that no firewall or hosting provider blocks that port."
 	case SmartHostTLS:
 		f.Text = "TLS with the smart host fails"
-		f.Cure = "Use the name that is in the smart host's certificate and the port on which it offers TLS. " +
-			"If the certificate is from a private authority, " + cure.Trust(h.At) + "."
+		f.Cure = "For a name mismatch, use the name in the certificate. If TLS is not offered, check the port. " +
+			"For an unknown authority, check the issuer, because a firewall may intercept TLS. If you trust it, " + cure.Trust(h.At) + "."
 	case SmartHostLogin:
 		f.Text = "Authentication as " + h.Account + " fails"
 		f.Cure = instruction(cure.WrongPassword(h.At, h.PasswordFile))
@@ -192,6 +192,10 @@ const rememberedRefusal = " This is the result of an earlier check. To keep the 
 
 // OfLastTry marks a finding about a smart host as one that was not checked again.
 func OfLastTry(f Finding) Finding {
-	f.Text = strings.TrimSuffix(f.Text, rememberedRefusal) + " This is the result of the last try, and `postroadctl doctor` tries again."
+	f.Text = strings.TrimSuffix(f.Text, rememberedRefusal) + " This is the result of the last attempt. `postroadctl doctor` checks again"
+	if f.Code == SmartHostLogin {
+		f.Text += ", but tries a refused password only once in five minutes"
+	}
+	f.Text += "."
 	return f
 }

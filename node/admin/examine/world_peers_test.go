@@ -120,7 +120,7 @@ func TestAFailedSignInStandsUntilOneSucceeds(t *testing.T) {
 	}
 	r.expect("FAIL smart-host-login", doctor.SmartHostLogin)
 	got := r.node.Standing(t.Context())
-	if len(got) != 1 || got[0].GetCode() != doctor.SmartHostLogin || !strings.Contains(got[0].GetText(), "last try") || p.logins.Load() != 1 {
+	if len(got) != 1 || got[0].GetCode() != doctor.SmartHostLogin || !strings.Contains(got[0].GetText(), "last attempt. `postroadctl doctor` checks again, but") || p.logins.Load() != 1 {
 		t.Errorf("after %d sign-ins: %v, want the failure of the only one", p.logins.Load(), got)
 	}
 	if err := os.WriteFile(file, []byte("right"), 0o600); err != nil {

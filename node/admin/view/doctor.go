@@ -60,7 +60,7 @@ func FirstUnknown(findings []*doctorv1.Finding) string {
 	if i < 0 {
 		return ""
 	}
-	return "Unknown: " + findingTitle(findings[i]) + ". " + findings[i].GetText()
+	return "Not checked: " + findingTitle(findings[i]) + ". " + findings[i].GetText()
 }
 
 // unknownChecks wraps [FirstUnknown], unless all checks are listed anyway.

@@ -114,7 +114,7 @@ func (o Overview) flow() string {
 		}
 	}
 	if len(steps) > 0 && len(o.Hour.GetMissing()) == 0 {
-		text += " None was sent in the last hour."
+		text += " No outbound mail was sent in the last hour."
 	}
 	return text
 }

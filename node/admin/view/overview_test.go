@@ -65,7 +65,7 @@ func TestDiagnosisCountsUnknownChecksApart(t *testing.T) {
 		doctor.Gap{Source: doctor.AllNodes, Why: "No answer.", Nodes: []string{"b"}})
 	m := &doctorv1.ExamineResponse{Examined: []string{"a"}, Missing: map[string]string{"b": "no answer"}, Findings: doctor.Complete(codes, found)}
 	const want = "Checked 1 node, but not b: 0 failed, 0 warnings, 0 passed, 1 skipped, 2 unknown.\n" +
-		"Unknown: mail-lost  on b. No answer. --all lists the others.\n"
+		"Not checked: mail-lost  on b. No answer. --all lists the others.\n"
 	if got := Diagnosis(m, false); strings.Join(strings.Fields(got), " ") != strings.Join(strings.Fields(want), " ") {
 		t.Error(got)
 	}

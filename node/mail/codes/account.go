@@ -28,7 +28,7 @@ const (
 )
 
 const (
-	waitOrSpread   = "wait until the last 24 hours have room again, and send less or spread the mail over more accounts"
+	waitOrSpread   = "wait until usage is below the 24-hour limit, and send less or spread the mail over more accounts"
 	emptySentItems = "empty its folder Sent Items, and give that folder a retention policy"
 	lookForSpam    = "look for spam in the queue and delete it, then "
 )

@@ -20,11 +20,11 @@ var knownReplies = []knownReply{
 		refusal: Refusal{causeQuota, "the mailbox has reached Microsoft's daily limit of recipients", waitOrSpread + phrase.DrainAdvice, true, false}},
 	{meaning: OurAccount, statuses: []string{"5.7.232", "5.7.233"},
 		refusal: Refusal{causeQuota, "the tenant has reached Microsoft's daily limit of outside recipients",
-			"wait until the last 24 hours have room again, and send bulk mail through another provider" + phrase.DrainAdvice, false, false}},
+			"wait until usage is below the 24-hour limit, and send bulk mail through another provider" + phrase.DrainAdvice, false, false}},
 	{meaning: OurAccount, statuses: []string{"5.7.236"},
 		refusal: Refusal{causeQuota, "the tenant has reached Microsoft's daily limit for senders at onmicrosoft.com",
 			"rewrite the sender and From to an address in a domain of your own with a MailRule at departure, " +
-				"or wait until the last 24 hours have room again" + phrase.DrainAdvice, false, false}},
+				"or wait until usage is below the 24-hour limit" + phrase.DrainAdvice, false, false}},
 	{meaning: OurAccount, phrases: []string{"daily user sending limit exceeded", "daily user sending quota exceeded",
 		"daily sending quota exceeded", "daily message quota exceeded"},
 		refusal: Refusal{causeQuota, "the account has reached its daily limit", waitOrSpread + phrase.DrainAdvice, true, false}},
@@ -74,8 +74,8 @@ var knownReplies = []knownReply{
 
 	{meaning: BadSender, statuses: []string{"5.2.252"}, phrases: []string{"sendasdenied", "have permissions to send as this sender"},
 		refusal: Refusal{causeSender, "the mailbox may not send as this sender",
-			"rewrite the sender and From to the mailbox's address with a MailRule at departure, " +
-				"or give the mailbox the permission Send As for that sender with Add-RecipientPermission", false, true}},
+			"give the mailbox the permission Send As for that sender with Add-RecipientPermission, " +
+				"or rewrite the sender and From to the mailbox's address with a MailRule at departure", false, true}},
 	{meaning: BadSender, phrases: []string{"email address is not verified"},
 		refusal: Refusal{causeSender, "an address is not verified in Amazon SES",
 			"verify the sender's domain in this region, or rewrite the sender with a MailRule at departure; in the sandbox, recipients must be verified too",
@@ -122,7 +122,7 @@ var knownReplies = []knownReply{
 			true, false}},
 	// RFC 4954 section 6 and RFC 3207 section 4 give 530 no other meaning. Microsoft adds 5.7.57.
 	{meaning: OurAccount, code: 530,
-		refusal: Refusal{causeSignIn, "this server has not signed in", "give the connector credentials, and leave TLS on", true, false}},
+		refusal: Refusal{causeSignIn, "this server has not authenticated", "give the connector credentials, and leave TLS on", true, false}},
 
 	// These rows explain a failed sign-in or TLS handshake.
 	{meaning: SMTPAuthOff, phrases: []string{"smtpclientauthentication is disabled"}},

@@ -27,10 +27,10 @@ func ReplaceSecret(at container.Place, file string) string {
 	case at.Kind == container.Image:
 		return "write the new value into the file that is mounted as " + file + ", and restart the container if your editor has replaced the file"
 	case isCopy(at, file):
-		return "save the new value in a file FILE, and run `sudo postroad reconfigure --provider-secret-file FILE` on each server that signs in; " +
-			"if you have made " + file + " yourself, write the new value into it instead"
+		return "save the new value in a file FILE, and run `sudo postroad reconfigure --provider-secret-file FILE` on each server that uses it; " +
+			"for a connector other than the one that init created (internet), write the new value into " + file + " instead"
 	}
-	return "write the new value into " + file + " on each server that signs in; no restart is needed"
+	return "write the new value into " + file + " on each server that uses it; no restart is needed"
 }
 
 // replaceKey is a command that leaves the other keys of the Secret alone, and keeps the value off the command line.

@@ -44,7 +44,7 @@ func Write(at container.Place, file, thing string, s Setting) string {
 	case at.Kind == container.Image:
 		return "write " + thing + " into the variable POSTROAD_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_")) + ", and " + againContainer
 	}
-	return "give " + thing + " to `sudo postroad reconfigure --" + flag + " VALUE`, or write it into " + field + " if you have made the connector yourself"
+	return "give " + thing + " to `sudo postroad reconfigure --" + flag + " VALUE`, or write it into " + field + " if init did not create the connector"
 }
 
 // WrongPassword returns the steps for a password that a smart host has refused.

@@ -107,7 +107,7 @@ func (l *Log) Failures() (all []*doctorv1.Finding) {
 	for _, t := range l.troubles {
 		if isOpen(t) && t.GetFinding().GetResult() == doctor.Fail {
 			f := proto.CloneOf(t.GetFinding())
-			f.Text += " This is from an open alert, and may be fixed by now. `postroadctl doctor` checks it again."
+			f.Text += " This is from an open alert. `postroadctl doctor` shows the current state."
 			all = append(all, f)
 		}
 	}

@@ -94,7 +94,7 @@ func TestNoScanIsLostToARefusal(t *testing.T) {
 	for range 5 {
 		r.scan(1)
 	}
-	shows(t, doctor, "All mail for the smart host is deferred, because Microsoft 365 has blocked the mailbox", "No message bounced before Postroad began to defer the mail.", "5.2.251")
+	shows(t, doctor, "All mail for the smart host is deferred, because Microsoft 365 has blocked the mailbox", "No message bounced when this error began, and Postroad treats it as temporary.", "5.2.251")
 	shows(t, func() string { return fmt.Sprint(r.provider.Refusals()) }, standin.MicrosoftThrottled+":5]")
 	r.provider.Refuse(standin.AtData, "")
 	r.scan(1)
