@@ -73,11 +73,13 @@ func (o Overview) statusHead(below string) string {
 			text += wrapReply(e.String())
 		}
 	}
-	if len(v.Remarks) > 0 {
-		var also []string
-		for _, r := range v.Remarks {
+	var also []string
+	for _, r := range v.Remarks {
+		if !strings.Contains(" "+v.Sentence, " "+r.Text) { // A repeated count would read as further mail.
 			also = append(also, r.Text)
 		}
+	}
+	if len(also) > 0 {
 		text += firstLines(2, "", "Also: "+strings.Join(also, "; ")+".")
 	}
 	if n := o.Hour.GetTotals().GetFailed(); n > 0 && below == "" {
