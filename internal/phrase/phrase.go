@@ -47,6 +47,7 @@ const (
 	LocalUser       Phrase = "uid "                         // begins the peer of a tracking event for mail from a local program
 	RefusedByCheck  Phrase = "; refused by "                // precedes a check's name at the end of a refusal in message tracking
 	UnableToRelay   Phrase = "Unable to relay for "         // precedes the recipient in the SMTP reply to a client that may not relay
+	LastError       Phrase = " Last error: "                // precedes the reply that ends a finding
 	// ManualOnHost and ManualInImage precede the name of a page in a finding. The console links to that page.
 	ManualOnHost  Phrase = "/usr/share/doc/postroad/"
 	ManualInImage Phrase = "the manual's page "

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -91,7 +92,7 @@ func (f FailedMail) Judge() (found []Finding) {
 				"`postroadctl queue messages failed" + on + "` lists the mail."})
 	}
 	return append(found, Finding{Code: MailFailed, Result: Warn, Object: "failed mail of " + f.Node,
-		Text: fmt.Sprintf("%s and can be sent again, the oldest until %s.%s Last error: %s",
+		Text: fmt.Sprintf("%s and can be sent again, the oldest until %s.%s"+string(phrase.LastError)+"%s",
 			syntax.CountOf(f.Messages, "message has failed", "messages have failed"), date(f.Oldest.Add(f.Settings.MaxAge)), suppressed, sentence(f.LastError)),
 		Cure: "`postroadctl queue messages failed" + on + "` lists the mail, and `postroadctl queue delete failed --no-ndr --reason TEXT" + on +
 			"` discards it. Fix the cause, then send it again:",
@@ -101,7 +102,7 @@ func (f FailedMail) Judge() (found []Finding) {
 // BadmailFound is the finding for a folder with recent badmail. reason is that of the newest message.
 func BadmailFound(folder string, messages int, reason string) Finding {
 	return Finding{Code: Badmail, Result: Warn, Object: folder,
-		Text: fmt.Sprintf("In the last seven days, %s could be neither delivered nor bounced. Last error: %s",
+		Text: fmt.Sprintf("In the last seven days, %s could be neither delivered nor bounced."+string(phrase.LastError)+"%s",
 			syntax.Count(messages, "message"), sentence(reason)),
 		Cure:  "Read the files on the node's host, tell the senders, and delete the files. ID.eml is a message, and ID.json says why it is there.",
 		Paste: "ls -lt " + shellWord(folder),

@@ -77,20 +77,20 @@ func Holds(node string, holds []Hold) (found []Finding) {
 			f.Paste, f.Remedy = "postroadctl queue list", remedy(ShowQueues)
 		case h.FailedOverTo != "":
 			f.Result = Fail
-			f.Text = fmt.Sprintf("%s%s instead of %s. The smart host refuses mail, because %s. %s Last error: %s",
+			f.Text = fmt.Sprintf("%s%s instead of %s. The smart host refuses mail, because %s. %s"+string(phrase.LastError)+"%s",
 				string(phrase.UsesBackup), h.FailedOverTo, cmp.Or(h.Connector, "the smart host"), h.Text, h.bounces(node), sentence(h.Reply))
 			f.Cure = instruction(h.Cure) + " Mail then returns to this connector automatically."
 		case h.HandedTo != "" && h.Messages == 0:
-			f.Text = fmt.Sprintf("The smart host refuses mail from %s, because %s. The mail was handed to %s. %s Last error: %s",
+			f.Text = fmt.Sprintf("The smart host refuses mail from %s, because %s. The mail was handed to %s. %s"+string(phrase.LastError)+"%s",
 				node, h.Text, h.HandedTo, h.bounces(node), sentence(h.Reply))
 			f.Cure = instruction(h.Cure)
 			f.Paste, f.Remedy = "postroadctl queue list", remedy(ShowQueues)
 		case h.All:
 			f.Result = Fail
-			f.Text = fmt.Sprintf("All mail for the smart host is deferred, because %s. %s Last error: %s", h.Text, h.bounces(node), sentence(h.Reply))
+			f.Text = fmt.Sprintf("All mail for the smart host is deferred, because %s. %s"+string(phrase.LastError)+"%s", h.Text, h.bounces(node), sentence(h.Reply))
 		default:
 			f.Result = Fail
-			f.Text = fmt.Sprintf("%s deferred, because %s. %s Last error: %s",
+			f.Text = fmt.Sprintf("%s deferred, because %s. %s"+string(phrase.LastError)+"%s",
 				syntax.CountOf(int64(h.Messages), "message is", "messages are"), h.Text, h.bounces(node), sentence(h.Reply))
 		}
 		if h.Reply != "" && (h.Bounced == nil || *h.Bounced > 0) {

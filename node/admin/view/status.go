@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/doctor"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
@@ -103,7 +104,7 @@ func (o Overview) lastRefusal() string {
 
 // withFix writes a finding with its whole last error and its fix.
 func withFix(f *doctorv1.Finding) string {
-	found, reply, quotes := strings.Cut(f.GetText(), " Last error: ")
+	found, reply, quotes := strings.Cut(f.GetText(), string(phrase.LastError))
 	text := titleLine(f) + firstLines(6, findingIndent, found)
 	if quotes {
 		text += findingIndent + wrapReply("Last error: "+reply)
