@@ -44,7 +44,7 @@ func TestFirstMinute(t *testing.T) {
 	if *manualPictures != "" {
 		time.Sleep(45 * time.Second) // the lines get their widths from the traffic
 		tab.Open("/map?address=olav@example.test&from=paris-1")
-		illustrate(tab, "console.png", 1280, 620)
+		illustrate(tab, "console.png", 1280, 650)
 	}
 
 	c.Kill("berlin-1")

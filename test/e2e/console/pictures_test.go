@@ -54,7 +54,7 @@ func TestTheTasksOfTheManual(t *testing.T) {
 
 	k := desk{d.person(t, "admin", "ada"), t, new(int)}
 	k.See("accepting mail", "2 of 50 messages", "1 client was refused", "Checked 1 node")
-	illustrate(k.Tab, "pictures/console-overview.png", width, 560)
+	illustrate(k.Tab, "pictures/console-overview.png", width, 650)
 
 	harness.Shows(t, time.Minute, d.Prints("track", "find", "hall-mfp"), "kim@shop.example", "delivered") // the page does not renew itself
 	k.Press("Find a message")
@@ -66,12 +66,12 @@ func TestTheTasksOfTheManual(t *testing.T) {
 	k.Press("People")
 	k.Press("Nora Lind")
 	k.See("orders@example.test", "sales@example.test", "scan@mfp3.local")
-	illustrate(k.Tab, "pictures/console-person.png", width, 600)
+	illustrate(k.Tab, "pictures/console-person.png", width, 650)
 
 	k.Press("Devices")
 	k.See(refused+" calls itself", "hall-mfp")
 	k.Fill("[autofocus]", "scanner-2")
-	illustrate(k.Tab, "pictures/console-devices.png", width, 560)
+	illustrate(k.Tab, "pictures/console-devices.png", width, 650)
 
 	k.Press("Allow " + refused)
 	k.See("scanner-2 may send from " + refused)
