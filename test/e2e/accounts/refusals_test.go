@@ -123,7 +123,7 @@ func TestNoScanIsLostToARefusal(t *testing.T) {
 	shows(t, harness.File(saved), `"Cause":"refuses-all"`)
 	r.Kill("oslo-1")
 	r.scan(1)
-	shows(t, doctor, "held, "+why, "2 messages bounced", "1 message has failed")
+	shows(t, doctor, "deferred, "+why, "2 messages bounced", "1 message has failed")
 	shows(t, r.Prints("track", "find", "-o", "json", "--recipient", r.sent[len(r.sent)-1]), "(deferred, "+why)
 
 	r.provider.Follow(nil)
