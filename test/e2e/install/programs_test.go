@@ -74,7 +74,7 @@ say verified "$(sendmail -bv ada@example.test | tail -n 1)"
 		}
 		harness.Has(t, message, append(p.want, "\nDate: ")...)
 	}
-	for key, want := range map[string]string{"codes": "0 64 65 69 1", "others": "2", "verified": "the mailbox is on this server"} {
+	for key, want := range map[string]string{"codes": "0 64 65 69 1", "others": "2", "verified": "ada@example.test is mailbox ada on server mail"} {
 		if got[key] != want {
 			t.Errorf("%s: %q, want %q", key, got[key], want)
 		}
