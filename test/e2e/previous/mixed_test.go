@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/postroad/postroad/test/e2e/harness"
@@ -153,7 +154,11 @@ func otherPostroadctl(t *testing.T, p pair) {
 	// The check filter-ignored compares the settings in use with those that each node knows.
 	shows("doctor --all --check etcd-down,etcd-member-down,node-silent,cert-wrong-name,filter-ignored", "0 failed, 0 warnings, 5 passed")
 	// The hosts have no name server, which each of them must report.
-	harness.Must(t, p.ctl(p.there.release, p.here, "", "doctor").Says(1, "FAIL resolver /etc/resolv.conf on berlin-1, paris-1, paris-2", "Checked 3 nodes"))
+	// Two releases can word that differently, and doctor may then show one finding for each.
+	doctor := p.ctl(p.there.release, p.here, "", "doctor")
+	harness.Must(t, doctor.Says(1, "Checked 3 nodes"))
+	titles := regexp.MustCompile(`(?m)^FAIL +resolver +/etc/resolv\.conf +on .*`).FindAllString(doctor.Stdout, 2)
+	harness.Has(t, strings.Join(titles, "\n"), "berlin-1", "paris-1", "paris-2")
 
 	backup := "/home/ada/" + name + ".yaml"
 	says("", "directory backup "+backup)
