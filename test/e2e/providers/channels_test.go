@@ -40,7 +40,7 @@ func TestChannels(t *testing.T) {
 
 	// Mail passes the queues, which send nothing. Only the bridgehead sends it.
 	c.Ctl("node", "outbound", "disable", "relay", "--reason", "test", "--yes").OK(t)
-	tests(0, "", "branch left to the node", "relay accepted", "Every channel is mail through SMTPConnector/internet")
+	tests(0, "", "branch skipped: another node sends this mail", "relay accepted", "Every channel is mail through SMTPConnector/internet")
 	harness.Has(t, outside.Wait(pat, "This is a test").Text, "Auto-Submitted: auto-generated", "From: Postroad <olav@example.test>")
 	c.Ctl("node", "outbound", "enable", "relay", "--yes").OK(t)
 	c.Apply(channel("oncall", "type: mail, to: ["+pat+"], servers: [branch]")).OK(t)
