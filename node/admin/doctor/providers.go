@@ -43,13 +43,13 @@ func (h Hold) bounces(node string) string {
 	return fmt.Sprintf("%s bounced on %s before Postroad began to defer the mail. %s", syntax.Count(*h.Bounced, "message"), node, advice)
 }
 
-// ownCure names the connector in the commands of the fix. The smart host of a virtual server cannot be drained.
-func (h Hold) ownCure() string {
-	cure, drains := strings.CutSuffix(h.Cure, phrase.DrainAdvice)
-	if !drains || h.Connector == "" {
-		return cure
+// FixFor names the connector in the commands of a fix. The smart host of a virtual server cannot be drained.
+func FixFor(connector, fix string) string {
+	fix, drains := strings.CutSuffix(fix, phrase.DrainAdvice)
+	if !drains || connector == "" {
+		return fix
 	}
-	return cure + strings.ReplaceAll(phrase.DrainAdvice, "CONNECTOR", shellWord(h.Connector))
+	return fix + strings.ReplaceAll(phrase.DrainAdvice, "CONNECTOR", shellWord(connector))
 }
 
 // Failover returns a clause that names the backup which carries the mail of a refused account. It is empty for any other finding.
@@ -64,7 +64,7 @@ func Failover(f *doctorv1.Finding) string {
 // Holds judges the alarms of a node.
 func Holds(node string, holds []Hold) (found []Finding) {
 	for _, h := range holds {
-		h.Cure = h.ownCure()
+		h.Cure = FixFor(h.Connector, h.Cure)
 		f := Finding{Code: ProviderHold, Result: Warn, Object: server(node), Text: instruction(h.Text),
 			Cure: instruction(h.Cure) + " Queued mail is then sent automatically; a manual retry is optional.", Paste: "postroadctl queue list", Remedy: remedy(ShowQueues)}
 		if h.Connector != "" {

@@ -307,7 +307,7 @@ func siteOf(s *schedule.SiteInfo) *queuev1.Site {
 // adviceOf puts the reply that keeps a queue waiting into words, if it is Gmail's or Microsoft's.
 func adviceOf(q schedule.Info) string {
 	if q.Alarm != nil {
-		return q.Alarm.Cure
+		return doctor.FixFor(q.Alarm.Connector, q.Alarm.Cure)
 	}
 	text := q.LastError
 	if _, bare := mail.ParseReply(text); bare { // the error of a connection names its host itself
