@@ -93,9 +93,8 @@ const deferralsTimeout = 2 * time.Second
 func (c *cli) addDeferrals(ctx context.Context, node string, m *topologyv1.ExplainResponse) {
 	ctx, cancel := context.WithTimeout(ctx, deferralsTimeout)
 	defer cancel()
-	if queues, err := client.Queues(ctx, c.conn, &queuev1.ListRequest{Node: node}, 0); err == nil {
-		view.AddDeferrals(m, queues)
-	}
+	queues, _ := client.Queues(ctx, c.conn, &queuev1.ListRequest{Node: node}, 0) // After an error, the routes say "unknown".
+	view.AddDeferrals(m, queues)
 }
 
 // setAt parses --at, which names a routing table by its version or by a time.

@@ -11,8 +11,17 @@ import (
 
 // AddDeferrals warns of mail that is deferred on the explained routes. The queues are those of the node
 // that has answered. They know errors that leave link state healthy, such as a refused sender.
+// They are nil if they could not be read.
 func AddDeferrals(m *topologyv1.ExplainResponse, queues *queuev1.ListResponse) {
 	for _, r := range m.GetRoutes() {
+		// One full mailbox says nothing about the others.
+		if r.GetNextHop() == "" || r.GetResult() == "local" {
+			continue
+		}
+		if queues == nil || len(queues.GetMissing()) > 0 {
+			r.Reasons = slices.Insert(r.Reasons, 0, "warning: it is unknown whether mail is deferred on this route; check with `postroadctl queue list`")
+			continue
+		}
 		var deferred []*queuev1.Queue
 		for _, q := range queues.GetQueues() {
 			onRoute := q.GetConnector() == r.GetConnector() && q.GetNextHop() == r.GetNextHop()
@@ -20,8 +29,7 @@ func AddDeferrals(m *topologyv1.ExplainResponse, queues *queuev1.ListResponse) {
 				deferred = append(deferred, q)
 			}
 		}
-		// One full mailbox says nothing about the others.
-		if len(deferred) == 0 || r.GetNextHop() == "" || r.GetResult() == "local" {
+		if len(deferred) == 0 {
 			continue
 		}
 		latest := slices.MaxFunc(deferred, func(a, b *queuev1.Queue) int {

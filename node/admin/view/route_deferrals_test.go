@@ -32,3 +32,23 @@ func TestRouteWarnsOfDeferredMail(t *testing.T) {
 		}
 	}
 }
+
+func TestRouteSaysWhenDeferralsAreUnknown(t *testing.T) {
+	const warning = "warning: it is unknown whether mail is deferred on this route"
+	for name, c := range map[string]struct {
+		queues *queuev1.ListResponse
+		result string
+		warns  bool
+	}{
+		"the query failed":   {nil, "smart host", true},
+		"the node is silent": {&queuev1.ListResponse{Missing: map[string]string{"relay": "timeout"}}, "smart host", true},
+		"no queues":          {&queuev1.ListResponse{}, "smart host", false},
+		"a local mailbox":    {nil, "local", false},
+	} {
+		m := &topologyv1.ExplainResponse{Node: "relay", Routes: []*topologyv1.Route{{Result: c.result, NextHop: "a.test"}}}
+		AddDeferrals(m, c.queues)
+		if got := Route(m); strings.Contains(got, warning) != c.warns {
+			t.Errorf("%s:\n%s", name, got)
+		}
+	}
+}
