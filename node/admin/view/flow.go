@@ -9,6 +9,7 @@ import (
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/verify"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
@@ -117,6 +118,25 @@ func (o Overview) flow() string {
 		text += " No outbound mail was sent in the last hour."
 	}
 	return text
+}
+
+// unconfirmed names the connectors that take mail again after a failure which only a real message can rule out.
+// That is no warning, because on a quiet relay the trial ends by its timeout.
+func (h LinkHealth) unconfirmed() string {
+	onTrial := func(b *topologyv1.Bridgehead) bool {
+		return b.GetUp() && b.GetDegraded() == linkstatev1.Degradation_DEGRADATION_ON_TRIAL
+	}
+	var names []string
+	for _, k := range h.shown.GetConnectors() {
+		probed := !k.GetDegraded() && slices.ContainsFunc(k.GetBridgeheads(), onTrial)
+		if probed && slices.Contains(h.up, k.GetName()) && !slices.Contains(names, k.GetName()) {
+			names = append(names, k.GetName())
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return "After a failure, no mail has confirmed the recovery of " + connectorsNamed(names) + " yet."
 }
 
 // connectorError is the last error of a connector, in full.

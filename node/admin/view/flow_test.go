@@ -1,6 +1,7 @@
 package view
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -50,6 +51,18 @@ func TestStatusSaysWhereMailGoes(t *testing.T) {
 		if !strings.HasPrefix(strings.Join(strings.Fields(text), " "), c.begins) {
 			t.Errorf("%s: want %q at the start of:\n%s", name, c.begins, text)
 		}
+	}
+}
+
+func TestStatusNamesAnUnconfirmedRecovery(t *testing.T) {
+	probed := []*topologyv1.Bridgehead{{Up: true, Degraded: linkstatev1.Degradation_DEGRADATION_ON_TRIAL}}
+	m := &topologyv1.ShowResponse{Connectors: []*topologyv1.Connector{
+		{Name: "internet", Up: true, AddressSpaces: []string{"SMTP:*;1"}, Bridgeheads: probed},
+	}}
+	v := Overview{Complete: true, Links: LinkHealthOf(m)}.Verdict()
+	const want = "After a failure, no mail has confirmed the recovery of the connector internet yet."
+	if !slices.Contains(v.Details, want) || v.Level != Good {
+		t.Errorf("want %q without an alarm, got %+v", want, v)
 	}
 }
 

@@ -25,7 +25,7 @@ const (
 // Verdict is the sentence that says whether all is well.
 type Verdict struct {
 	Level, Sentence string
-	// Details are sentences that name the default route, or quote the last errors of connectors in full.
+	// Details are sentences that name the default route or an unconfirmed recovery, or quote the last errors of connectors in full.
 	Details []string
 	// Remarks are the facts that did not fit into the sentence.
 	Remarks []Remark
@@ -221,6 +221,9 @@ func (o Overview) Verdict() (v Verdict) {
 	}
 	if flow := o.flow(); flow != "" {
 		v.Details = append(v.Details, flow)
+	}
+	if text := o.Links.unconfirmed(); text != "" {
+		v.Details = append(v.Details, text)
 	}
 	for _, e := range o.lastErrors() {
 		v.Details = append(v.Details, e.String())
