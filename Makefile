@@ -146,12 +146,13 @@ $(PREVIOUS_DEPLOY):
 	rm -rf $@.tmp && mkdir -p $@.tmp
 	git archive $(PREVIOUS) deploy | tar -x -C $@.tmp && mv $@.tmp $@
 
+# Only the release's own Makefile knows what its Dockerfile needs. `previous` has filled the build cache for this folder.
 .PHONY: previous-image
-previous-image: previous $(PREVIOUS_DEPLOY) ## the container image of the previous release, as PREVIOUS_IMAGE; needs a container engine
-	install -D -t $(BIN)/previous-image $(BIN)/previous/postroad $(BIN)/previous/postroadctl
-	install -d $(BIN)/previous-image/empty
-	install -m 644 $(ROOTS) $(BIN)/previous-image/ca-certificates.crt
-	docker build -f $(PREVIOUS_DEPLOY)/deploy/docker/Dockerfile -t $(PREVIOUS_IMAGE) $(BIN)/previous-image
+previous-image: previous ## the container image of the previous release, as PREVIOUS_IMAGE; needs a container engine
+	rm -rf $(BIN)/_previous-source && mkdir -p $(BIN)/_previous-source
+	git archive $(PREVIOUS) | tar -x -C $(BIN)/_previous-source
+	$(MAKE) -C $(BIN)/_previous-source image IMAGE=$(PREVIOUS_IMAGE) ROOTS=$(abspath $(ROOTS))
+	rm -rf $(BIN)/_previous-source
 
 test-kubernetes: $(TOOLS)/helm $(PREVIOUS_DEPLOY) ## the chart in the cluster that KUBECONFIG names, which has IMAGE and PREVIOUS_IMAGE, and reaches this machine at ADDRESS
 	$(LONG) -tags cluster ./test/e2e/kubernetes -v -parallel $(RUNS) -image '$(IMAGE)' -address '$(ADDRESS)' \
