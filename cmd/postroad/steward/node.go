@@ -42,7 +42,8 @@ func RunNode(ctx context.Context, run func(ctx context.Context, config string) e
 }
 
 // forgetLastStay deletes what has gone stale since the pod left the organisation: its copy of the configuration,
-// and the second copies that it kept for others. Its tracking log and its failed mail stay.
+// the second copies that it kept for others, and its link state, by which it would report long delivered mail of
+// others as lost. Its tracking log and its failed mail stay.
 func forgetLastStay(files, data string) error {
 	now, err := os.ReadFile(filepath.Join(files, departuresFile))
 	if err != nil {
@@ -56,7 +57,9 @@ func forgetLastStay(files, data string) error {
 	case err != nil || bytes.Equal(now, last):
 		return err
 	default:
-		err = errors.Join(os.RemoveAll(filepath.Join(data, "catalog")), os.RemoveAll(filepath.Join(data, "spool", secondcopy.CopySpoolName)))
+		for _, stale := range []string{"catalog", "linkstate", filepath.Join("spool", secondcopy.CopySpoolName)} {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(data, stale)))
+		}
 	}
 	if err != nil {
 		return err

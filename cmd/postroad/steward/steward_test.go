@@ -49,8 +49,12 @@ func TestOnlyADepartureDeletesSecondCopies(t *testing.T) {
 	}{{"0", true}, {"0", true}, {"1", false}, {"1", true}} {
 		copies := filepath.Join(data, "spool", "copies")
 		err := errors.Join(os.MkdirAll(copies, 0o700), os.WriteFile(filepath.Join(files, departuresFile), []byte(start.departures), 0o600))
-		if err := errors.Join(err, forgetLastStay(files, data)); err != nil {
+		links := filepath.Join(data, "linkstate")
+		if err := errors.Join(err, os.WriteFile(links, nil, 0o600), forgetLastStay(files, data)); err != nil {
 			t.Fatal(err)
+		}
+		if _, gone := os.Stat(links); (gone == nil) != start.stays {
+			t.Errorf("start %d: the link state: %v", i, gone)
 		}
 		_, gone := os.Stat(copies)
 		if _, err := os.Stat(filepath.Join(data, "spool")); err != nil || (gone == nil) != start.stays {

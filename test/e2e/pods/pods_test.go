@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/postroad/postroad/test/e2e/harness"
 )
@@ -105,6 +106,25 @@ func TestPodsThatStoppedWithoutLeavingAreRecalled(t *testing.T) {
 		t.Errorf("%d pods were started once more, want 2", c.recalled)
 	}
 	c.deliverAll()
+	c.awaitHealth()
+}
+
+// The returning pod has last seen mail on a volume that was lost while it was away.
+func TestReturningPodReportsNoDeliveredMailAsLost(t *testing.T) {
+	c := newCluster(t)
+	c.scale(4)
+	c.settle()
+	c.fillQueues()
+	time.Sleep(10 * time.Second) // two keep-alives, whose effect no command shows
+	c.scale(3)
+	c.settle()
+	c.deliverAll()
+	time.Sleep(10 * time.Second) // the same, so that the remaining pods forget that mail
+	c.loseVolume(1)
+	c.settle()
+
+	c.scale(4)
+	c.settle()
 	c.awaitHealth()
 }
 
