@@ -233,6 +233,7 @@ var stories = map[string]func(c *country){
 		}
 	},
 	"one message meets the fault": func(c *country) {
+		c.idle(5 * time.Second)       // Earlier mail must have left, because a host that accepts other mail counts as healthy.
 		c.idle(c.w.UpTo(time.Minute)) // Its connection may still be open.
 		c.infect(c.oneOf(unavailable, silent, deferring), c.exits[0])
 		l := c.write(&letter{to: mail.Address{Local: "operator", Domain: "partner0.test"}, size: 4000})
