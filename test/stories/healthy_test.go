@@ -39,6 +39,8 @@ type simulation struct {
 	badRecipients []string
 	bad           map[string]bool
 	recent        []event
+	// upset says that the host has accepted nothing since a message for its filter was sent.
+	upset bool
 }
 
 // newSimulation gives the first seeds one habit each, so that their failures are easy to read. Later seeds mix habits.
@@ -69,13 +71,23 @@ func (s *simulation) sendForAWhile() {
 	for n := 0; n < mostMessages && time.Since(began) < longest; n++ {
 		// Deferred messages stay for days, so they get rarer as they add up.
 		if len(s.badRecipients) > 0 && s.random.IntN(5+10*len(s.bad)) == 0 {
-			s.bad[s.send(usualSender, pick(s.random, s.badRecipients...))] = true
+			s.sendBad(pick(s.random, s.badRecipients...))
 		} else {
 			s.send(usualSender)
 		}
 		s.wait(time.Millisecond + time.Duration(s.random.ExpFloat64()*gap))
 		s.check()
 	}
+}
+
+// sendBad never upsets the filter twice in a row. That looks like a failed host, as limit-two-messages-upset-both-filters.txt records.
+func (s *simulation) sendBad(recipient string) {
+	upsets := strings.HasPrefix(recipient, "odd@")
+	if upsets && s.upset {
+		return
+	}
+	s.upset = s.upset || upsets
+	s.bad[s.send(usualSender, recipient)] = true
 }
 
 // awaitGoodMail waits while the queue shrinks, because a slow host may have a long backlog.
@@ -108,6 +120,8 @@ func (s *simulation) check() {
 			s.fail("a good message bounces")
 		case e.kind == delivery && !strings.HasPrefix(e.text, "gw "):
 			s.fail("a good message takes another connector")
+		case e.kind == delivery:
+			s.upset = false
 		}
 	}
 }
