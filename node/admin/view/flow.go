@@ -97,16 +97,31 @@ func connectorsNamed(names []string) string {
 	return syntax.Count(len(names), "connector")
 }
 
+// routeDetails returns the sentences about routes that follow the headline, in status and in the console.
+func (o Overview) routeDetails() []string {
+	return slices.DeleteFunc([]string{o.flow(), o.Links.unconfirmed()}, func(text string) bool { return text == "" })
+}
+
 // flow names the default route, and says when mail last moved. A route alone does not prove that mail flows.
 func (o Overview) flow() string {
 	names := verify.DefaultExits(o.Links.shown)
 	disabled := func(f *doctorv1.Finding) bool {
 		return f.GetCode() == doctor.OutboundDisabled && f.GetResult() >= doctor.Warn
 	}
-	if len(names) == 0 || slices.ContainsFunc(o.Findings, disabled) || slices.ContainsFunc(o.Links.shown.GetConnectors(), o.impaired) {
+	if len(names) == 0 || slices.ContainsFunc(o.Findings, disabled) {
 		return ""
 	}
 	text := "Outbound mail uses " + connectorsNamed(names) + "."
+	for _, k := range o.Links.shown.GetConnectors() {
+		if !o.impaired(k) {
+			continue
+		}
+		if slices.Contains(names, k.GetName()) || o.failover(k) != "" {
+			return ""
+		}
+		// The map does not show onLinkDown: hold, so it cannot prove that mail has failed over.
+		text = "Still available for outbound mail: " + connectorsNamed(names) + "."
+	}
 	steps := o.Hour.GetSeries()
 	for i, step := range slices.Backward(steps) {
 		if step.GetTotals().GetSent() > 0 { // A delivery to a local mailbox says nothing of the connector.

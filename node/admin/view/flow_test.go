@@ -54,6 +54,34 @@ func TestStatusSaysWhereMailGoes(t *testing.T) {
 	}
 }
 
+func TestStatusNamesTheRouteThatRemains(t *testing.T) {
+	failover := []*doctorv1.Finding{{Code: doctor.LinkDegraded, Result: doctor.Warn, Object: "SMTPConnector/internet",
+		Text: "Mail is using the backup connector ses."}}
+	stuck := []*queuev1.Queue{{Connector: "ses", Messages: 1, State: queuev1.State_STATE_RETRY, LastError: "timed out"}}
+	for name, c := range map[string]struct {
+		usualUp, backupUp bool
+		findings          []*doctorv1.Finding
+		queues            []*queuev1.Queue
+		want              string
+	}{
+		"healthy":                 {usualUp: true, backupUp: true, want: "Outbound mail uses the connector internet."},
+		"the backup is down":      {usualUp: true, want: "Still available for outbound mail: the connector internet."},
+		"the usual route is down": {backupUp: true, want: "Still available for outbound mail: the connector ses."},
+		"both are down":           {},
+		"the backup fails too":    {backupUp: true, queues: stuck, want: "Last error of ses: timed out"},
+		"the headline names it":   {backupUp: true, findings: failover},
+	} {
+		m := &topologyv1.ShowResponse{Connectors: []*topologyv1.Connector{
+			{Kind: "SMTPConnector", Name: "internet", Up: c.usualUp, AddressSpaces: []string{"SMTP:*;1"}},
+			{Kind: "SMTPConnector", Name: "ses", Up: c.backupUp, AddressSpaces: []string{"SMTP:*;50"}},
+		}}
+		o := Overview{Complete: true, Links: LinkHealthOf(m), Findings: c.findings, Waiting: WaitingOf(&queuev1.ListResponse{Queues: c.queues})}
+		if got := strings.Join(o.Verdict().Details, " "); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
 func TestStatusNamesAnUnconfirmedRecovery(t *testing.T) {
 	probed := []*topologyv1.Bridgehead{{Up: true, Degraded: linkstatev1.Degradation_DEGRADATION_ON_TRIAL}}
 	m := &topologyv1.ShowResponse{Connectors: []*topologyv1.Connector{
@@ -63,6 +91,9 @@ func TestStatusNamesAnUnconfirmedRecovery(t *testing.T) {
 	const want = "After a failure, no mail has confirmed the recovery of the connector internet yet."
 	if !slices.Contains(v.Details, want) || v.Level != Good {
 		t.Errorf("want %q without an alarm, got %+v", want, v)
+	}
+	if text := Status(Overview{Complete: true, Links: LinkHealthOf(m)}, nil); !strings.Contains(strings.Join(strings.Fields(text), " "), want) {
+		t.Errorf("no %q in:\n%s", want, text)
 	}
 }
 

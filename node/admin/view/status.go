@@ -65,8 +65,8 @@ func Status(o Overview, findings []*doctorv1.Finding) string {
 func (o Overview) statusHead(below string) string {
 	v := o.Verdict()
 	text := firstLines(3, "", v.Sentence)
-	if flow := o.flow(); flow != "" {
-		text += firstLines(2, "", flow)
+	for _, detail := range o.routeDetails() {
+		text += firstLines(2, "", detail)
 	}
 	letters := func(s string) string { return strings.Join(strings.Fields(s), "") }
 	for _, e := range o.lastErrors() {

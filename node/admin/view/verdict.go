@@ -219,12 +219,7 @@ func (o Overview) Verdict() (v Verdict) {
 	if outcome := o.outcome(); outcome != "" && v.Level != Good {
 		v.Sentence = outcome + " " + v.Sentence
 	}
-	if flow := o.flow(); flow != "" {
-		v.Details = append(v.Details, flow)
-	}
-	if text := o.Links.unconfirmed(); text != "" {
-		v.Details = append(v.Details, text)
-	}
+	v.Details = append(v.Details, o.routeDetails()...)
 	for _, e := range o.lastErrors() {
 		v.Details = append(v.Details, e.String())
 	}
