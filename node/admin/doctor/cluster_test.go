@@ -127,6 +127,15 @@ func TestStalledMail(t *testing.T) {
 	}
 }
 
+// A link that is cut during a transfer stalls it just as a small MTU does.
+func TestFixForAStallCoversACutLink(t *testing.T) {
+	const reason = "data stalls: a likely cause is the MTU of the path; last error: connection timed out after 30s"
+	found := Queues("a", []Queue{{Queue: &queuev1.Queue{State: queuev1.State_STATE_ACTIVE, Messages: 1, WaitingFor: reason}}}, nil, nil)
+	if len(found) != 1 || !strings.Contains(found[0].Cure, "the link is down") || !strings.Contains(found[0].Cure, "MTU") {
+		t.Errorf("want a fix for both causes, got %+v", found)
+	}
+}
+
 // Nothing has failed, and a connection is open. A transfer that moves is not held up, however old its message is.
 func TestMailThatIsHeldUp(t *testing.T) {
 	const by = "the reply to the end of the message, for 1m5s"

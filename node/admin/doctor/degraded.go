@@ -82,7 +82,7 @@ func degradedCure(cause linkstatev1.Degradation) string {
 	case linkstatev1.Degradation_DEGRADATION_LOSSY:
 		return "Find where the network loses packets, for example with mtr from the bridgehead to the next host, and report it to the network's operator."
 	case linkstatev1.Degradation_DEGRADATION_REFUSING:
-		return "Check that the mail service of the next host runs, and that neither a firewall nor a connection limit turns the bridgehead away. " +
+		return "Check that the name of the next host resolves, that its mail service runs, and that no firewall or connection limit blocks it. " +
 			"If the host refuses authentication, correct the connector's credentials."
 	case linkstatev1.Degradation_DEGRADATION_MUTE:
 		return "The next host accepts connections, but its mail service does not reply. Check its load, its DNS and its filters, or tell its operator."

@@ -109,7 +109,8 @@ func stall(q Queue, f Finding, names dependencies) (Finding, bool) {
 	case phrase.PathMTU.In(reason):
 		f.Result = Fail
 		f.Paste, f.Remedy = "", nil
-		f.Cure = `Let ICMP "fragmentation needed" pass the firewalls, or lower the MTU or clamp the MSS on the router.`
+		f.Cure = "If new connections to that host also time out, the link is down or a firewall blocks the port. " +
+			`Otherwise let ICMP "fragmentation needed" pass the firewalls, or lower the MTU or clamp the MSS on the router.`
 	case inside && age >= failInside:
 		f.Result = Fail
 	case age < warnOutside && (!inside || age < warnInside):
