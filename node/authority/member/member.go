@@ -443,6 +443,8 @@ var (
 		"stopping secure grpc server due to error",
 		"stopped secure grpc server due to error",
 		"failed to update cluster version",
+		"aborting cluster version update; server is stopped",
+		"server has stopped; skipping GoAttach",
 	}
 )
 

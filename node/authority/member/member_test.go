@@ -104,6 +104,7 @@ func TestEmbeddedEtcdIsCalm(t *testing.T) {
 		t.Fatal(err)
 	}
 	e.Stop()
+	e.etcd.Server.GoAttach(func() {}) // on a busy machine, a job of etcd itself starts this late
 	for _, l := range seen.All() {
 		if strings.Contains(l.Message, "took too long") || strings.Contains(l.Message, "slow fdatasync") || strings.Contains(l.Message, "overloaded") {
 			continue // of a slow machine it is right to warn
