@@ -79,8 +79,8 @@ peers: ## the Debian packages that the end-to-end folders talk to
 programs: ## all programs that the end-to-end folders start
 	$(MAKE) -j3 GO='nice $(GO)' peers $(TOOLS)/pebble build $(PACKERS) $(TOOLS)/grpcurl $(TOOLS)/helm previous compiled-tests
 
-# This commit is the previous release, 0.7.0. `make previous PREVIOUS=COMMIT` builds another.
-PREVIOUS := 96cdd041
+# This commit is the previous release, 0.8.0. `make previous PREVIOUS=COMMIT` builds another.
+PREVIOUS := 4b5a7be0
 NEED_PREVIOUS = @git cat-file -e '$(PREVIOUS)^{commit}' 2>/dev/null || { \
 	echo "The previous release is built from commit $(PREVIOUS), which git does not find here." >&2; \
 	echo "In a shallow clone, run 'git fetch --unshallow'. In place of a source archive, use a clone of the repository." >&2; exit 1; }
