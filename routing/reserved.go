@@ -113,7 +113,7 @@ func confined(l *level, bar barrier) Decision {
 
 // reservedAnywhere says whether a connector in scope serves SMTP:* for the message's sender.
 func (q *question) reservedAnywhere(x *spaceIndex) bool {
-	sender := q.m.Sender.reserving()
+	sender := q.m.reservedSender().reserving()
 	for i := 0; x != nil && i < sender.Len(); i++ {
 		if own := x.any.bySender[sender.ID(i)]; own != nil && slices.ContainsFunc(own.spaces, func(s space) bool { return !q.t.away(s.conn) }) {
 			return true
@@ -214,7 +214,7 @@ func spacesOfSenders(senders []SenderSet, maps ...*Topology) []senderSpaces {
 
 // moves is [spaceMoves] for mail like m from the sender.
 func (s *senderSpaces) moves(a, b *Table, from GUID, m Message) []SpaceMove {
-	m.Sender = s.sender
+	m.Sender, m.ReservedSender = s.sender, ""
 	moves := spaceMoves(a, b, from, s.spaces, s.examples, &m)
 	for i := range moves {
 		moves[i].Sender = s.sender

@@ -40,9 +40,9 @@ func (t *Table) selectConnector(typ, address string, m *Message, rec *recorder) 
 	}
 	var stuck *level // most specific level whose connectors are all out of reach
 	if rec != nil {
-		q.noteOthers(x.match(address, m.Sender))
+		q.noteOthers(x.match(address, m.reservedSender()))
 	}
-	for cur := x.match(address, m.Sender); ; {
+	for cur := x.match(address, m.reservedSender()); ; {
 		l := cur.next()
 		if l == nil {
 			break
@@ -73,7 +73,7 @@ func (t *Table) selectConnector(typ, address string, m *Message, rec *recorder) 
 	if stuck != nil {
 		return q.stuck(stuck)
 	}
-	return q.missing(q.nothing(typ, x.match(address, m.Sender)))
+	return q.missing(q.nothing(typ, x.match(address, m.reservedSender())))
 }
 
 // missing names the exit in a decision for which no connector was left.
@@ -173,7 +173,7 @@ func (q *question) travelled(x *spaceIndex, address string) (Decision, bool) {
 		return Decision{}, false
 	}
 	var best *space
-	for cur := x.match(address, q.m.Sender); ; {
+	for cur := x.match(address, q.m.reservedSender()); ; {
 		l := cur.next()
 		if l == nil {
 			break
@@ -200,7 +200,7 @@ func (q *question) travelled(x *spaceIndex, address string) (Decision, bool) {
 	if q.rec != nil {
 		q.rec.candidate(q, best, price, true)
 		q.rec.won = "chosen by an earlier server"
-		q.rec.others(x.match(address, q.m.Sender), conn, "an earlier server chose another connector")
+		q.rec.others(x.match(address, q.m.reservedSender()), conn, "an earlier server chose another connector")
 	}
 	q.note("an earlier server chose the connector")
 	return q.chosen(best, price, cursor{}), true

@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 )
@@ -63,6 +64,9 @@ func (s SenderSet) reserving() SenderSet {
 	return s
 }
 
+// reservedSender is the sender as the connectors with a reservation see it.
+func (m *Message) reservedSender() SenderSet { return cmp.Or(m.ReservedSender, m.Sender) }
+
 // asLastResort is the message for a second try of the null reverse path, which then passes Accept lists.
 func (m *Message) asLastResort() *Message {
 	again := *m
@@ -77,8 +81,12 @@ func (c *Connector) takes(m *Message) bool {
 		return true
 	}
 	named := len(c.Accept) == 0 || m.lastResort
-	for i := range m.Sender.Len() {
-		id := m.Sender.ID(i)
+	sender := m.Sender
+	if len(c.Senders) > 0 {
+		sender = m.reservedSender()
+	}
+	for i := range sender.Len() {
+		id := sender.ID(i)
 		if _, no := slices.BinarySearch(c.Reject, id); no {
 			return false
 		}

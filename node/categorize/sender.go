@@ -17,15 +17,11 @@ const maxSenderIDs = 32
 // cachedSenders bounds the senders whose answer is remembered.
 const cachedSenders = 8192
 
-// untrustedSender is routing.UntrustedSender. The IDs of entries are odd or zero.
-const untrustedSender uint64 = 1<<64 - 2
-
 // senders knows what was found out about senders, as of one
 // state of the directory.
 type senders struct {
 	lists    *directory.SenderLists
 	revision int64
-	reserved bool // a connector has senders
 
 	known   memo[string, mail.Sender] // by address
 	authors memo[claim, *author]
@@ -65,7 +61,6 @@ func (c *Categorizer) senders() *senders {
 	lists := conf.SenderLists()
 	if s == nil || s.lists != lists || s.revision != revision {
 		s = &senders{lists: lists, revision: revision}
-		s.reserved = slices.ContainsFunc(conf.SMTPConnectors(), func(k directory.SMTPConnector) bool { return len(k.Spec.GetSenders()) > 0 })
 		c.known.Store(s)
 	}
 	return s
@@ -101,24 +96,53 @@ func (c *Categorizer) Sender(from mail.Address) (mail.Sender, error) {
 // stranger's mail is marked, and gets no connector that is reserved for the address.
 func (r *run) sender() (mail.Sender, error) {
 	s, err := r.c.Sender(r.env.SentBy())
-	if s == "" || r.trusted || r.env.Ours() || !r.c.senders().reserved {
+	if s == "" || r.trusted || r.env.Ours() || r.c.senders().lists.Reserved().Version == 0 {
 		return s, err
 	}
 	r.tell("the message comes from an untrusted client, so it takes no connector that is reserved by senders")
-	return mail.NewSender(append(s.IDs(), untrustedSender)), nil
+	return mail.NewSender(append(s.IDs(), mail.UntrustedSender)), nil
 }
 
-// named collects all entries that name the address.
-func (c *Categorizer) named(lists *directory.SenderLists, from mail.Address) ([]uint64, error) {
+// Rematch matches queued mail against the senders of the connectors in lists. queued is its present result. The new result
+// depends only on the arrival and on lists, so an undone change puts the mail back. An error is temporary.
+func (c *Categorizer) Rematch(lists *directory.SenderLists, env *mail.Envelope, queued mail.Sender) (mail.Sender, error) {
+	arrival, _ := queued.Split()
+	reserved := lists.Reserved()
+	if !env.Ours() {
+		// It may have matched a restriction before any connector had senders, and then lacks the mark.
+		if slices.ContainsFunc(arrival, reserved.Has) {
+			arrival = append(arrival, mail.UntrustedSender)
+		}
+		return mail.NewSender(arrival), nil
+	}
+	naming := []uint64{directory.Sender{Kind: directory.SenderNull}.ID()}
+	if from := env.SentBy(); !from.IsZero() {
+		var err error
+		if naming, _, err = c.namedByAddress(lists, from); err != nil {
+			return queued, fmt.Errorf("looking up the sender %s: %w", from, err)
+		}
+	}
+	return mail.RematchedSender(arrival, reserved.Missing(arrival, naming)), nil
+}
+
+// namedByAddress collects the entries that name an address, with or without its tag, or its domain. It also returns the
+// recipient who has the address, if it had to look.
+func (c *Categorizer) namedByAddress(lists *directory.SenderLists, from mail.Address) ([]uint64, *directory.Object, error) {
 	conf := c.dir.Config()
 	ids := lists.Address(from.Key())
 	if ours, _ := conf.Domain(from.Domain); !ours && !lists.Recipients() {
-		return ids, nil
+		return ids, nil, nil
 	}
 	o, key, err := conf.Holder(from, c.dir.Lookup)
 	if key != from.Key() {
 		ids = append(ids, lists.Address(key)...)
 	}
+	return ids, o, err
+}
+
+// named collects all entries that name the address.
+func (c *Categorizer) named(lists *directory.SenderLists, from mail.Address) ([]uint64, error) {
+	ids, o, err := c.namedByAddress(lists, from)
 	if err != nil || o == nil || !lists.Recipients() {
 		return ids, err
 	}

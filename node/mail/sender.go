@@ -34,3 +34,28 @@ func (s Sender) IDs() []uint64 {
 
 // Valid says whether s is what NewSender makes.
 func (s Sender) Valid() bool { return NewSender(s.IDs()) == s }
+
+// UntrustedSender is routing.UntrustedSender. The IDs of entries are odd or zero.
+const UntrustedSender uint64 = 1<<64 - 2
+
+// RematchedSender is the Sender of queued mail that has matched more entries since its arrival. These later entries are
+// stored with their lowest bit inverted. No entry has such an ID, so an older version reads the queue's name and ignores them.
+func RematchedSender(arrival, later []uint64) Sender {
+	ids := slices.Clone(arrival)
+	for _, id := range later {
+		ids = append(ids, id^1)
+	}
+	return NewSender(ids)
+}
+
+// Split is the inverse of [RematchedSender].
+func (s Sender) Split() (arrival, later []uint64) {
+	for _, id := range s.IDs() {
+		if id == 0 || id == UntrustedSender || id != 1 && id%2 == 1 {
+			arrival = append(arrival, id)
+		} else {
+			later = append(later, id^1)
+		}
+	}
+	return arrival, later
+}

@@ -38,6 +38,17 @@ func (a categorizer) Resolve(e *mail.Envelope) (queue.Plan, error) {
 	return PlanOf(r), nil
 }
 
+// reservations takes the lists from the routing table, because the catalog can be ahead of it.
+func (p *Pipeline) reservations() queue.Reservations {
+	lists := p.Table.Configuration().SenderLists()
+	if lists.Reserved().Version == 0 {
+		return queue.Reservations{}
+	}
+	return queue.Reservations{Version: lists.Reserved().Version, Match: func(env *mail.Envelope, queued mail.Sender) (mail.Sender, error) {
+		return p.Category.Rematch(lists, env, queued)
+	}}
+}
+
 // PlanOf is a result of the categorizer as the queues take it.
 func PlanOf(r categorize.Result) queue.Plan {
 	plan := queue.Plan{Targets: r.Targets, Events: r.Events, Sender: r.Sender, Expanded: r.Expanded, Listed: r.Listed, Copies: r.Copies}

@@ -394,6 +394,7 @@ func (p *Pipeline) wireQueues() {
 		VirtualServer: p.Rules.virtualServer,
 		Addressee:     func(a mail.Address) ([]string, error) { return c.Catalog.Config().Addressee(a, c.Catalog.Lookup) },
 		SizeLimits:    p.Table.SizeLimits,
+		Reservations:  p.reservations,
 		Events:        p.events.record,
 		Webhooks:      p.Webhooks,
 		Links:         p.linkResult,

@@ -56,8 +56,8 @@ type Action struct {
 	// Match selects recipients of the entry, and the others stay as they are. nil selects all.
 	Match func(Item) bool
 
-	// class maps a message's size to its size class, for verbClass.
-	class func(size int64) int64
+	// class returns the class that a message in a queue should have, for verbClass.
+	class func(*mail.Envelope, ondisk.Key) mail.Class
 
 	// ceded marks a VerbDelete of mail that another node has taken over.
 	ceded bool
@@ -145,7 +145,7 @@ func (c *Config) refuses(o *Action, k ondisk.Key) error {
 // idle reports whether the action would change nothing in a queue.
 func (o *Action) idle(k ondisk.Key) bool {
 	if o.Verb == verbClass {
-		return false // it depends on each message's size
+		return false // it depends on each message
 	}
 	return o.Verb != VerbDelete && o.to(k).Name() == k.Name()
 }
@@ -153,7 +153,8 @@ func (o *Action) idle(k ondisk.Key) bool {
 // opened is the entry of an action, freshly read from disk.
 type opened struct {
 	key     ondisk.Key
-	exit    string // see [mail.Hop]
+	class   mail.Class // the result of Action.class
+	exit    string     // see [mail.Hop]
 	msg     *message
 	ref     schedule.Ref
 	tag     ondisk.Tag
@@ -236,9 +237,9 @@ func (se *settler) bounceDeleted(s *settled, w *opened, o *Action) {
 	se.reportRound(&round{roundKey: roundKey{w.ref.ID, schedule.RoundDeletion}, entries: []schedule.Taken{s.taken()}, results: []*reportable{res}})
 }
 
-// keepsClass reports whether o sorts mail by size and would leave the entry in its present size class.
+// keepsClass reports whether o classifies mail again and would leave the entry in its present class.
 func (w *opened) keepsClass(o *Action) bool {
-	return o.class != nil && o.class(w.msg.env.JudgedSize()) == w.key.Class.Size
+	return o.class != nil && w.class == w.key.Class
 }
 
 // unchanged puts back an entry that an action did not change.
@@ -276,6 +277,9 @@ func (se *settler) open(e schedule.Effect, o *Action) (*opened, error) {
 	se.dispatcher.do(func(int64) { se.dispatcher.sched.Learn(e.Queue, w.ref) })
 	if w.msg, err = decodeMessage(w.stored); err != nil {
 		return nil, err
+	}
+	if o.class != nil {
+		w.class = o.class(w.msg.env, key)
 	}
 	all, err := targetsOf(w.ref, len(w.msg.targets))
 	if err != nil {
@@ -334,15 +338,15 @@ func (se *settler) redirected(queue string, w *opened, o *Action) *settled {
 		kind = mail.EventThaw
 		detail = ""
 	}
-	due := w.ref.Due
-	if o.Verb == VerbRedirect && t.Failed != 0 {
-		due = se.c.now() // the old host deferred it, so the new one is tried at once
-		t.Failed = 0
-	}
 	to := o.to(w.key)
 	if o.class != nil {
-		to.Class.Size = o.class(w.msg.env.JudgedSize())
+		to.Class = w.class
 		to.Part = 0
+	}
+	due := w.ref.Due
+	if rerouted := o.Verb == VerbRedirect || to.Class.Sender != w.key.Class.Sender; rerouted && t.Failed != 0 {
+		due = se.c.now() // the old host deferred it, so the new one is tried at once
+		t.Failed = 0
 	}
 	s := se.move(queue, w.ref, to, t, due)
 	if s == nil {
@@ -446,7 +450,7 @@ const (
 	VerbRedirect Verb = 4
 	VerbRetry    Verb = 5 // applies to whole queues, never to an entry
 
-	verbClass Verb = 6 // changes the size class; see size_class.go
+	verbClass Verb = 6 // changes the class; see size_class.go and sender_class.go
 
 	VerbResend Verb = 7 // applies to failed mail, which is in no queue
 

@@ -212,8 +212,10 @@ func (f *connection) Next() *mail.Transaction {
 		var taken []schedule.Taken
 		var paced, limited, throttled bool
 		var serial uint64
+		var reservations Reservations
 		f.dispatcher.do(func(now int64) {
 			s := f.dispatcher.sched
+			reservations = f.dispatcher.routedReservations(now)
 			taken = s.Take(f.id, now)
 			paced = s.Paced(f.id)
 			limited = s.Limited(f.id)
@@ -226,6 +228,9 @@ func (f *connection) Next() *mail.Transaction {
 		d, err := f.settler.assemble(taken)
 		if err != nil {
 			f.quarantine.unreadable(taken, nil, err)
+			continue
+		}
+		if !f.checkSender(d, reservations) {
 			continue
 		}
 		if taken[0].Ref.Size == 0 && !f.sized(d) {

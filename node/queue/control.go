@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
@@ -245,6 +246,7 @@ func (cr *controlRecord) ThawQueues(names []string) (int, error) {
 			cr.dispatcher.sched.Thaw(name, now)
 		}
 	})
+	pace.Wake(cr.dispatcher.rematch)
 	return before - len(cr.data.Frozen), nil
 }
 

@@ -41,12 +41,13 @@ type dispatcher struct {
 	rounds      rounds
 	slowdowns   int64 // see Throttling
 	paced       time.Duration
+	routedBy    uint64 // the version of the Reservations at the last reroute
 
 	quiet *sync.Cond // broadcast after each input; Drain waits for it
 	watch watch
 
-	// These channels wake clockLoop, tellLoop, rerouteLoop and sizesLoop. Each buffers one signal.
-	ring, told, rerouted, sized chan struct{}
+	// These channels wake clockLoop, tellLoop, rerouteLoop, sizesLoop and rematchLoop. Each buffers one signal.
+	ring, told, rerouted, sized, rematch chan struct{}
 
 	disk    chan struct{} // a semaphore of size diskReaders
 	alarmed chan struct{} // an alarm has begun or ended
@@ -67,7 +68,7 @@ func newDispatcher(c *Config, in *intake) *dispatcher {
 		c: c, log: c.Logger, intake: in,
 		sched: schedule.NewScheduler(c.senders()), connections: map[schedule.ConnID]*connection{},
 		ring: make(chan struct{}, 1), told: make(chan struct{}, 1), rerouted: make(chan struct{}, 1), sized: make(chan struct{}, 1),
-		disk: make(chan struct{}, diskReaders), alarmed: make(chan struct{}, 1),
+		disk: make(chan struct{}, diskReaders), alarmed: make(chan struct{}, 1), rematch: make(chan struct{}, 1),
 	}
 	d.rounds = rounds{open: map[roundKey]*round{}, changed: map[roundKey]*round{}, wake: make(chan struct{}, 1)}
 	d.quiet = sync.NewCond(&d.mu)
@@ -290,14 +291,21 @@ func (d *dispatcher) rerouteLoop(ctx context.Context) {
 			return
 		case <-d.rerouted:
 		}
-		d.do(func(now int64) {
-			moved := d.sched.Reroute(d.c.hop, now)
-			d.sched.Doubt(d.c.Router.Gone, now)
-			if moved > 0 {
-				d.log.Info("queues_rerouted", zap.Int("queues", moved))
-			}
-		})
+		d.do(d.reroute)
 		pace.Wake(d.sized)
+	}
+}
+
+// reroute gives each queue its hop in the current routing table. The caller holds mu.
+func (d *dispatcher) reroute(now int64) {
+	if version := d.c.Reservations().Version; version != d.routedBy {
+		d.routedBy = version
+		pace.Wake(d.rematch)
+	}
+	moved := d.sched.Reroute(d.c.hop, now)
+	d.sched.Doubt(d.c.Router.Gone, now)
+	if moved > 0 {
+		d.log.Info("queues_rerouted", zap.Int("queues", moved))
 	}
 }
 

@@ -43,6 +43,8 @@ func (pl *planner) plan(it item, p Plan) error {
 	if !it.slow && len(p.Targets)*len(pl.ruleSet.list) > quickMatches {
 		return errSlow
 	}
+	// The categorizer's result can be older than the routing table, above all after a takeover. A connection repeats a failed match.
+	p.Sender, _ = pl.c.Reservations().match(it.env, p.Sender)
 	d := &details{c: pl.c, id: it.id, quick: !it.slow}
 	journals := pl.ruleSet.journalRules(it.env, &p, d)
 	groups, targets := pl.group(it.env, &p, d)

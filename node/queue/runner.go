@@ -74,6 +74,9 @@ func New(c Config) *Runner {
 	if c.SizeLimits == nil {
 		c.SizeLimits = func() []int64 { return nil }
 	}
+	if c.Reservations == nil {
+		c.Reservations = func() Reservations { return Reservations{} }
+	}
 	r := &Runner{
 		c: &c, log: c.Logger, cache: newCache(c.Limits.WithDefaults().Cached),
 		intake: newIntake(maxIntake), recovered: make(chan struct{}), parking: parking{messages: map[mail.ID]*parked{}},
@@ -127,6 +130,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	supply.Go(func() { r.watchLoop(ctx) })
 	supply.Go(func() { r.rulesLoop(ctx) })
 	supply.Go(func() { r.sizesLoop(ctx) })
+	supply.Go(func() { r.rematchLoop(ctx) })
 	supply.Go(func() { r.agesLoop(ctx) })
 	supply.Go(func() { r.noticeLoop(ctx) })
 	supply.Go(func() { r.retryHealed(ctx) })
@@ -183,9 +187,8 @@ func (r *Runner) recover() error {
 				zap.String("cure", "its messages stay in the spool; start the version that wrote them"))
 			continue
 		}
-		hop := r.c.hop(key)
 		r.do(func(now int64) {
-			r.sched.AddQueue(key, hop, true, now)
+			r.sched.AddQueue(key, r.c.hop(key), true, now)
 			// Stored actions are applied in the same step, before a connection can take their messages.
 			for _, o := range resumed[h.Queue] {
 				r.sched.Act(h.Queue, o.ref, o.action, now)

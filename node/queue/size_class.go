@@ -68,9 +68,12 @@ func (r *Runner) reclass(ctx context.Context, limits []int64, least int64) error
 	if len(ids) == 0 {
 		return nil
 	}
-	class := func(size int64) int64 { return mail.SizeBound(size, limits) }
+	class := func(env *mail.Envelope, k ondisk.Key) mail.Class {
+		k.Class.Size = mail.SizeBound(env.JudgedSize(), limits)
+		return k.Class
+	}
 	o := Action{Verb: verbClass, class: class}
-	misplaced := func(it Item) bool { return class(it.Envelope.JudgedSize()) != it.Key.Class.Size }
+	misplaced := func(it Item) bool { return class(it.Envelope, it.Key) != it.Key.Class }
 	tally, err := r.Act(ctx, Selection{Queues: ids, ByRule: true, Match: misplaced}, o, false)
 	if tally.Messages > 0 {
 		r.log.Info("size_classes_changed", zap.Int("messages", tally.Messages), zap.Int64s("limits", limits))

@@ -212,7 +212,11 @@ func routingMessage(dest mail.Destination, class mail.Class, visited []mail.GUID
 		NoDetour:  slices.Contains(visited, mail.NoDetour()),
 	}
 	if class.Sender != "" {
-		m.Sender = senderSet(class.Sender)
+		arrival, later := class.Sender.Split()
+		m.Sender = senderSet(arrival)
+		if len(later) > 0 {
+			m.ReservedSender = senderSet(append(arrival, later...))
+		}
 	}
 	for _, guid := range visited {
 		m.Visited = append(m.Visited, routing.GUID(guid))
@@ -228,9 +232,9 @@ func Plain(class mail.Class) *routing.Message {
 }
 
 // senderSet converts the entries of the connectors' sender lists that match a sender into the form of package routing.
-func senderSet(sender mail.Sender) routing.SenderSet {
+func senderSet(entries []uint64) routing.SenderSet {
 	var ids []routing.SenderID
-	for _, id := range sender.IDs() {
+	for _, id := range entries {
 		ids = append(ids, routing.SenderID(id))
 	}
 	return routing.NewSenderSet(ids...)

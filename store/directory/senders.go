@@ -102,6 +102,7 @@ type SenderLists struct {
 
 	entries    map[string]uint64 // by Sender.Key
 	recipients bool
+	reserved   ReservedLists
 }
 
 // SenderLists of the configuration; they must not be changed.
@@ -117,6 +118,7 @@ func (c *Configuration) deriveSenderLists() {
 	var reserved [][]uint64
 	for _, e := range c.smtpConnectors.list {
 		reserved = c.senderLists.addReservations(reserved, e.Spec)
+		c.senderLists.reserved.add(e.Spec)
 	}
 	c.senderLists.Lists = slices.Concat(reject, reserved, accept)
 }

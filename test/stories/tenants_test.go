@@ -1,0 +1,210 @@
+package stories
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/postroad/postroad/node/queue/ondisk"
+)
+
+// tenants is a relay with the connector "main" for all mail, and two connectors that are reserved for some senders.
+// Each connector has a smart host of its own name.
+type tenants struct {
+	*world
+	senders map[string][]string // by connector
+	extra   map[string]string   // more fields, by connector
+}
+
+func newTenants(t *testing.T) *tenants {
+	return &tenants{world: newWorld(t), senders: map[string][]string{}, extra: map[string]string{}}
+}
+
+func (w *tenants) apply() {
+	w.connectors = nil
+	for _, name := range []string{"main", "shop", "club"} {
+		fields := "smartHosts: [" + name + ".example], "
+		if list := w.senders[name]; len(list) > 0 {
+			fields += "senders: ['" + strings.Join(list, "', '") + "'], "
+		} else if name != "main" {
+			continue
+		}
+		w.connectors = append(w.connectors, connector{name, fields + w.extra[name]})
+	}
+	w.t.Log("connectors:", w.connectors)
+	if w.relays == nil {
+		w.start()
+	} else {
+		w.relays[0].directory <- w.objects()
+	}
+	w.wait(5 * time.Second)
+}
+
+// tenantOf is the rule of the manual: the most specific entry wins, and then the cheaper connector.
+func (w *tenants) tenantOf(sender string) string {
+	entries := []string{"<>"}
+	if _, domain, ok := strings.Cut(sender, "@"); ok {
+		entries = []string{sender, "@" + domain}
+		for labels := strings.Split(domain, "."); len(labels) > 1; labels = labels[1:] {
+			entries = append(entries, "@*."+strings.Join(labels[1:], "."))
+		}
+	}
+	for _, entry := range entries {
+		for _, name := range []string{"shop", "club"} {
+			if slices.Contains(w.senders[name], entry) {
+				return name
+			}
+		}
+	}
+	return "main"
+}
+
+// deliveries returns the host that has accepted each message since the last call.
+func (w *tenants) deliveries() map[string]string {
+	hosts := map[string]string{}
+	for _, e := range w.news() {
+		switch e.kind {
+		case duplicate, bounce:
+			w.t.Errorf("%s: %s", e.subject, e.text)
+		case delivery:
+			name, _, _ := strings.Cut(e.subject, "(")
+			hosts[name], _, _ = strings.Cut(e.text, " ")
+		}
+	}
+	return hosts
+}
+
+// However senders changes, a message is sent only through the connector that a new message would take, and it never waits for
+// the host of another tenant.
+func TestQueuedMailStaysInItsTenant(t *testing.T) {
+	for seed := range *seeds {
+		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
+			simulate(t, func(t *testing.T) { changeTenantsAtRandom(newTenants(t), rand.New(rand.NewPCG(uint64(seed), 1))) })
+		})
+	}
+}
+
+func changeTenantsAtRandom(w *tenants, random *rand.Rand) {
+	senderOf := map[string]string{}
+	check := func() {
+		for name, host := range w.deliveries() {
+			if want := w.tenantOf(senderOf[name]); host != want {
+				w.t.Fatalf("%s from <%s> was sent through %s, want %s", name, senderOf[name], host, want)
+			}
+		}
+	}
+	for range 5 {
+		clear(w.senders)
+		for _, entry := range []string{"scanner@shop.example", "@shop.example", "@*.shop.example", "@*.example", "web@eu.shop.example", "<>"} {
+			if name := pick(random, "shop", "club", "", "", ""); name != "" {
+				w.senders[name] = append(w.senders[name], entry)
+			}
+		}
+		w.apply()
+		check()
+		healthy := map[string]bool{}
+		for _, name := range []string{"main", "shop", "club"} {
+			fault := pick(random, "recovers", "recovers", "stops", "at RCPT replies 451 4.2.0 Try later")
+			w.t.Log("host", name, fault)
+			w.do("host " + name + " recovers")
+			w.do("host " + name + " " + fault)
+			healthy[name] = fault == "recovers"
+		}
+		w.wait(time.Second) // A host that stops in the middle of a transaction rightly gets the message again.
+		for range 6 {
+			from := pick(random, "scanner@shop.example", "web@shop.example", "web@eu.shop.example", "scan@example.com", "")
+			senderOf[w.send(from, []string{"a@example.net", "b@example.org"}[random.IntN(2):]...)] = from
+			w.wait(time.Second)
+		}
+		for range 2 {
+			w.do("queue retry")
+			w.wait(2 * time.Minute)
+		}
+		check()
+		for _, name := range w.journal.pending() {
+			if tenant := w.tenantOf(senderOf[name]); healthy[tenant] {
+				w.t.Fatalf("%s from <%s> stays queued, although %s is healthy", name, senderOf[name], tenant)
+			}
+		}
+	}
+}
+
+// Each case queues a message of the scanner while all hosts are down, and then reserves the shop's connector for its domain.
+func TestRestrictionsWhenSendersChange(t *testing.T) {
+	const scanner, domain = "scanner@shop.example", "@shop.example"
+	restricted := func(list, entry string) string { return "restrictions: {" + list + ": ['" + entry + "']}" }
+	type fields = map[string]string
+	for _, c := range []struct {
+		name, reserved string
+		before, after  fields
+		want           string
+	}{
+		{"acceptFrom is widened too", scanner, fields{"shop": restricted("acceptFrom", scanner)}, fields{"shop": restricted("acceptFrom", domain)}, "shop"},
+		{"only acceptFrom is widened", domain, fields{"shop": restricted("acceptFrom", scanner)}, fields{"shop": restricted("acceptFrom", "@*.example")}, "shop"},
+		{"an old exception", "web@shop.example", fields{"shop": restricted("rejectFrom", scanner)}, fields{"shop": restricted("rejectFrom", scanner)}, "main"},
+		{"an exception comes with the entry", "web@shop.example", nil, fields{"shop": restricted("rejectFrom", scanner)}, "main"},
+		{"a later rejectFrom spares queued mail", domain, nil, fields{"shop": restricted("rejectFrom", scanner)}, "shop"},
+		{"another connector keeps its result", "web@shop.example", nil,
+			fields{"main": restricted("rejectFrom", domain), "shop": restricted("rejectFrom", scanner)}, "main"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				w := newTenants(t)
+				w.senders["shop"], w.extra = []string{c.reserved}, c.before
+				w.apply()
+				w.do("host main stops")
+				w.do("host shop stops")
+				w.do("mail from " + scanner)
+				w.senders["shop"], w.extra = []string{domain}, c.after
+				w.apply()
+				w.do("host main recovers")
+				w.do("host shop recovers")
+				w.wait(15 * time.Minute)
+				if got := w.deliveries()["m1"]; got != c.want {
+					t.Errorf("sent through %q, want %s", got, c.want)
+				}
+			})
+		})
+	}
+}
+
+func TestAFrozenQueueKeepsItsMailWhenSendersChange(t *testing.T) {
+	for _, main := range []string{"recovers", "stops"} {
+		simulate(t, func(t *testing.T) {
+			w := newTenants(t)
+			w.senders["shop"] = []string{"scanner@shop.example"}
+			w.apply()
+			w.do("host main " + main)
+			w.do("host shop stops")
+			w.do("mail 20 every 1s from scanner@shop.example")
+			queues := w.relays[0].Queues
+			var names []string
+			for _, q := range queues.List() {
+				if q.Messages > 0 {
+					names = append(names, q.Name)
+				}
+			}
+			_, err := queues.FreezeQueues(names, ondisk.Note{By: "admin"})
+			must(t, err)
+			w.senders["shop"] = []string{"@shop.example"}
+			w.apply()
+			w.do("host shop recovers")
+			w.wait(15 * time.Minute)
+			if sent := w.deliveries(); len(sent) > 0 {
+				t.Fatalf("frozen mail was sent: %v", sent)
+			}
+			_, err = queues.ThawQueues(names)
+			must(t, err)
+			w.wait(time.Minute)
+			sent := w.deliveries()
+			for n := range 20 {
+				if name := messageName(n + 1); sent[name] != "shop" {
+					t.Errorf("%s was sent through %q", name, sent[name])
+				}
+			}
+		})
+	}
+}
