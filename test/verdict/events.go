@@ -8,11 +8,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // event is one line of `go test -json`, which `go doc cmd/test2json` describes.
 type event struct {
 	Action, Package, Test, Output string
+	Elapsed                       float64 // seconds
 }
 
 // reader follows the output of one make target. It prints what `go test` prints without -v, and notes the results.
@@ -22,6 +24,7 @@ type reader struct {
 	summary  *summary
 	earlier  int // is the number of failures before this target.
 	packages map[string]*packageRun
+	times    []packageTime
 }
 
 // packageRun is a package whose tests have not ended yet.
@@ -70,6 +73,7 @@ func (r *reader) take(e event) {
 		return
 	}
 	if e.Test == "" {
+		r.times = append(r.times, packageTime{folderOf(e.Package), time.Duration(e.Elapsed * float64(time.Second))})
 		r.endPackage(e.Package, e.Action == "fail")
 		return
 	}

@@ -4,7 +4,7 @@
 //
 // Each argument is a round of make targets. All targets of a round run, one after the other, even if one of them
 // fails. The next round begins only if nothing has failed, so a plain mistake shows before the long tests start.
-// The run ends by listing what it has left out, and each failure with the command that repeats it.
+// The run ends by listing the time of each target, what it has left out, and each failure with the command that repeats it.
 //
 // The program uses only the standard library, so it still runs when the product does not compile.
 package main
@@ -38,20 +38,19 @@ func run(out io.Writer, folder string, rounds []string) bool {
 		}
 		for target := range strings.FieldsSeq(round) {
 			fmt.Fprintf(out, "==> make %s\n", target)
-			began := time.Now()
+			began, busy := time.Now(), machineCPU()
 			r := newReader(out, target, &s)
 			r.end(makeTarget(folder, target, r.read))
-			s.made = append(s.made, made{target, time.Since(began)})
+			s.made = append(s.made, made{target, time.Since(began), machineCPU() - busy, r.times})
 		}
 	}
 	s.print(out)
 	return len(s.failures) == 0
 }
 
-// makeTarget hands all output of make to read. JSON has `go test` print events, and COUNT keeps it from answering
-// out of its cache.
+// makeTarget hands all output of make to read. JSON has `go test` print events.
 func makeTarget(folder, target string, read func(io.Reader)) error {
-	cmd := exec.Command("make", "--keep-going", "--no-print-directory", target, "JSON=-json", "COUNT=1")
+	cmd := exec.Command("make", "--keep-going", "--no-print-directory", target, "JSON=-json")
 	cmd.Dir = folder
 	output, input := io.Pipe()
 	cmd.Stdout, cmd.Stderr = input, input

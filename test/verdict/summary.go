@@ -5,8 +5,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
-	"time"
 )
 
 // summary is what a run has found so far.
@@ -17,11 +15,6 @@ type summary struct {
 	// skipped has the names of tests by their reason.
 	skipped  map[string][]string
 	failures []failure
-}
-
-type made struct {
-	target string
-	took   time.Duration
 }
 
 // failure is a test that failed. Without a test it stands for a whole package, and without a folder for a whole target.
@@ -65,12 +58,15 @@ func (s *summary) skip(folder, test, reason string) {
 
 func (s *summary) print(out io.Writer) {
 	planned := slices.Clone(s.notStarted)
-	var times []string
+	fmt.Fprint(out, "\nRan:\n")
 	for _, m := range s.made {
 		planned = append(planned, m.target)
-		times = append(times, fmt.Sprint(m.target, " ", m.took.Round(time.Second)))
+		m.print(out)
 	}
-	fmt.Fprintf(out, "\nRan: %s\n\nLeft out:\n", strings.Join(times, ", "))
+	if slices.Contains(planned, "pooled") {
+		planned = append(planned, "integration", "end-to-end")
+	}
+	fmt.Fprint(out, "\nLeft out:\n")
 	for _, target := range s.notStarted {
 		fmt.Fprintf(out, "  make %s: a quicker check has failed\n", target)
 	}

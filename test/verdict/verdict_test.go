@@ -16,7 +16,7 @@ lint:
 untidy:
 	@echo a finding; exit 1
 good bad broken crash exits:
-	@go test -vet=off $(JSON) -count $(COUNT) ./$@
+	@go test -vet=off $(JSON) -count 1 ./$@
 `
 
 // project writes a module whose packages fare in different ways under the real make and go test.
@@ -62,6 +62,7 @@ func TestRuns(t *testing.T) {
 			rounds: []string{"lint", "good"}, passes: true,
 			has: []string{
 				"linted\n", "ok  \tgithub.com/postroad/postroad/good", "  make race: ", "  make test-docker: ", "  make test-kubernetes: ",
+				"Ran:\n  lint: ", " of CPU time\n      ./good took ",
 				"  Skipped: needs -long: it takes an hour\n      ./good TestLong\n",
 				"  Skipped: the test gives no reason\n      ./good TestParts/a\n", "\n2 passed, 0 failed, 2 skipped\n",
 			},
