@@ -15,7 +15,7 @@ export CGO_ENABLED = 0
 
 # One commit, one verdict: property tests draw the same cases here. `make nightly` and a plain
 # `go test` draw new ones.
-unit sandboxed integration fixtures end-to-end race: export RAPID_SEED ?= 1
+unit sandboxed integration fixtures end-to-end pooled race: export RAPID_SEED ?= 1
 
 # A test has this build tag if it needs root or another program, or is slow. The others need only Go.
 TAGS := -tags integration
@@ -28,8 +28,15 @@ TEST_FILES   = {{range .TestGoFiles}}{{$$.Dir}}/{{.}} {{end}}{{range .XTestGoFil
 TAGGED_FILES = $(shell $(GO) list $(TAGS) -e -f '$(TEST_FILES)' $(UNIT) | xargs grep -l '^//go:build integration')
 TAGGED_TESTS = $(shell grep -ohP '^func \K(Test|Fuzz|Example)\w*' /dev/null $(TAGGED_FILES) | paste -sd '|')
 
-# The folder that is named first waits longest, and would leave the processors idle at the end.
-END_TO_END := ./test/e2e/setup ./test/e2e/... ./test/bench
+# `folders` expands patterns such as ./test/... to the folders that have tests, each once and in the given order.
+folders = $(patsubst $(CURDIR)/%,./%,$(shell $(GO) list $(TAGS) -e -f '{{if or .TestGoFiles .XTestGoFiles .Error}}{{or .Dir .ImportPath}}{{end}}' $(1)))
+INTEGRATION = $(sort $(dir $(TAGGED_FILES)))
+END_TO_END := ./test/e2e/... ./test/bench
+
+# These folders start first, because they would leave the processors idle at the end. `make test-all` names the slowest ones.
+LONGEST := $(addprefix ./test/e2e/,setup doctor hosts firewalls pods secondcopy console year)
+# These folders measure links or wait for deadlines, so the pool keeps the processors mostly idle beside them.
+QUIET := $(addprefix ./test/e2e/,delays detours hosts sickhost slowhosts wan)
 
 # These tests of the end-to-end folders hold the code against kept files and tables. Changes outdate
 # them most often, and they are quick, so they run before the others.
@@ -46,19 +53,21 @@ SERIAL := ./internal/conventions ./docs/reference ./linkstate/sim ./node/cluster
 RACE = $(filter-out $(shell $(GO) list $(TAGS) $(SERIAL) ./test/stories),$(UNIT))
 
 # Integration and end-to-end tests mostly wait for timers, so more packages run at once than there are cores.
+# The pool adds more while the processors are idle.
 JOBS ?= $(shell echo $$(($$(nproc) + 2)))
 
 # `make lint` vets everything. The vet of `go test` would analyze all dependencies a second time.
 TEST = $(GO) test -vet=off
 
-# `make unit ONLY=./node/queue RUN=TestName COUNT=20` repeats one test. So do sandboxed, integration, fixtures, end-to-end and race.
+# `make unit ONLY=./node/queue RUN=TestName COUNT=20` repeats one test. So do sandboxed, integration, fixtures, end-to-end, pooled and race.
+# `COUNT=1 .ci/run` uses no cached result.
 ONLY  =
 RUN   =
-COUNT =
+COUNT ?=
 JSON  =
 CHOSEN = $(strip $(JSON) $(COUNT:%=-count %) $(RUN:%=-run '^%$$'))
 
-.PHONY: all help build run peers programs compiled-tests c-compiler test test-all test-docker test-kubernetes unit sandboxed integration fixtures end-to-end race lint vuln proto proto-check packages-check module-check licence-check release-base reference bench cover fuzz year nightly clean man deb release qemu release-check image screenshot site
+.PHONY: all help build run peers programs compiled-tests c-compiler test test-all test-docker test-kubernetes unit sandboxed integration fixtures end-to-end pooled race lint vuln proto proto-check packages-check module-check licence-check release-base reference bench cover fuzz year nightly clean man deb release qemu release-check image screenshot site
 
 all: build
 
@@ -104,35 +113,59 @@ test: ## the tests that need only Go, with a list of the failures; installs noth
 
 # The second round starts only if the first has passed. .ci/run adds lint to the first, and race to the second.
 QUICK := unit fixtures
-SLOW  := integration end-to-end
+SLOW  := pooled
 test-all: ## unit, fixtures, integration and end-to-end; needs root, and installs about 60 Debian packages
 	@$(GO) run ./test/verdict '$(QUICK)' '$(SLOW)'
 
-UNTAGGED = $(CHOSEN) -timeout 20m $(or $(ONLY),./...)
+# The cache of `go test` does not know the programs that a test starts, or the files that those read. `cached` therefore runs
+# the command $(1) twice: with the cache, and without it for those of the packages $(2) that import os/exec.
+WITH_PROGRAMS = $(patsubst %/,./%,$(sort $(dir $(shell grep -rl --include='*.go' --exclude-dir=$(BIN) '"os/exec"' *))))
+cached = $(call in-two-runs,$(1),$(call folders,$(2)),$(WITH_PROGRAMS))
+in-two-runs = status=0; \
+	$(if $(filter-out $(3),$(2)),$(1) $(CHOSEN) -timeout 20m $(filter-out $(3),$(2)) || status=1;) \
+	$(if $(filter $(3),$(2)),$(1) -count 1 $(CHOSEN) -timeout 20m $(filter $(3),$(2)) || status=1;) \
+	$(if $(2),exit $$status,echo 'no folder with tests was found' >&2; exit 1)
+
 unit: ## the tests of `make test`, without the list
-	@$(TEST) $(UNTAGGED)
+	@$(TEST) $(CHOSEN) -timeout 20m $(or $(ONLY),./...)
 
+# The command of -exec is part of the cache's key, so the checksum lets a changed sandbox repeat all tests.
+sandboxed: TAGS =
 sandboxed: $(TOOLS)/sandbox ## the same without root, installed programs or a network, as on a fresh machine
-	@$(TEST) -exec $(abspath $<) $(UNTAGGED)
+	@$(call cached,$(TEST) -exec "env SANDBOX=$$(cat test/sandbox/*.go | cksum | tr ' ' -) $(abspath $<)",$(or $(ONLY),./...))
 
-# The cache of `go test` does not know the programs that a test starts, so these targets never use it.
-integration fixtures end-to-end: COUNT = 1
+# These targets never use the cache.
+unit integration fixtures end-to-end pooled: COUNT = 1
+
+# `pool` runs the packages $(1). Outside the end-to-end folders, it runs only the tests with the build tag.
+# The folder setup is by far the longest, and its tests mostly wait.
+pool = tagged='^($(TAGGED_TESTS))$$'; for folder in $(call folders,$(1)); do \
+		case $$folder in \
+		./test/e2e/*|./test/bench) tests='$(if $(RUN),,-skip $(FIXTURES))';; \
+		*) tests="-run $$tagged";; \
+		esac; \
+		[ $$folder != ./test/e2e/setup ] || tests="$$tests -parallel $(JOBS)"; \
+		echo $(TEST) $(TAGS) "$$tests" $(CHOSEN) -timeout 20m $$folder; \
+	done | $(GO) run ./test/pool -jobs $(JOBS) -quiet '$(QUIET)'
 
 integration: peers ## the tests of single packages that need root or another program, or are slow
-	@$(TEST) $(TAGS) -run '^($(TAGGED_TESTS))$$' $(CHOSEN) -p $(JOBS) -timeout 20m $(or $(ONLY),$(sort $(dir $(TAGGED_FILES))))
+	@$(call pool,$(or $(ONLY),$(INTEGRATION)))
 
 fixtures: programs ## today's programs against the kept files of earlier releases
 	@$(TEST) $(TAGS) -run '$(FIXTURES)' $(CHOSEN) -timeout 20m $(or $(ONLY),$(WITH_FIXTURES))
 
 end-to-end: programs ## real nodes beside Postfix, Dovecot, a browser and other peers; needs root
-	@$(TEST) $(TAGS) $(if $(RUN),,-skip '$(FIXTURES)') $(CHOSEN) -p $(JOBS) -timeout 20m $(or $(ONLY),$(END_TO_END))
+	@$(call pool,$(or $(ONLY),$(LONGEST) $(END_TO_END)))
+
+pooled: programs ## integration and end-to-end side by side
+	@$(call pool,$(or $(ONLY),$(LONGEST) $(INTEGRATION) $(END_TO_END)))
 
 c-compiler: peers
 	test/e2e/peers.sh gcc libc6-dev
 
 # Most packages need no peer, so a run with ONLY installs nothing.
 race: $(if $(ONLY),,peers c-compiler) ## unit and integration under the race detector; installs the peers and gcc
-	@CGO_ENABLED=1 $(TEST) $(TAGS) -race $(CHOSEN) -timeout 20m $(or $(ONLY),$(RACE))
+	@$(call cached,CGO_ENABLED=1 $(TEST) $(TAGS) -race,$(or $(ONLY),$(RACE)))
 
 test-docker: image peers ## the container image, Compose and the guides that use them; needs Docker
 	$(LONG) ./test/e2e/setup -run 'TestContainer|TestCompose|TestGitPage' -image $(IMAGE)
@@ -288,7 +321,7 @@ CUT_SHARE ?= 10
 REPEATS ?= 3
 
 # Every fourth year begins with the package of the previous release.
-YEAR_NEEDS := man $(PACKERS) $(BIN)/$(PREVIOUS).deb
+YEAR_NEEDS := year-package $(BIN)/$(PREVIOUS).deb
 
 # Each part is a target, so that a failed one can be repeated alone. Long ones come early, for `make -j`.
 NIGHTLY := $(addprefix nightly-,year slow-hosts upgrade repeats kills notices accidents properties worlds healthy-hosts explain movein renewal firewalls secondcopy transfers refusals moves certificates faults setup-cuts full-lines compose)
@@ -299,7 +332,20 @@ nightly: $(NIGHTLY) release-check ## random worlds, killed processes and cut lin
 # The year packs the manual pages, so `make -j` must not write them for the release at that moment.
 # All parts wait for what the year needs, because make would otherwise start this longest part last. They also wait
 # for qemu, because the hosts of the tests lie over this machine's files, and their dpkg fails while those change.
-$(NIGHTLY): build peers $(if $(filter nightly,$(MAKECMDGOALS)),$(YEAR_NEEDS) qemu)
+# Nothing is fetched or built inside a test, where it would count against a timeout and have no network.
+$(NIGHTLY): build peers $(if $(filter nightly,$(MAKECMDGOALS)),$(YEAR_NEEDS) qemu previous $(BIN)/first/postroad compiled-tests)
+
+.PHONY: year-package
+year-package: build man $(PACKERS)
+	rm -rf $(BIN)/year && COMPRESSION=none deploy/package/build.sh 99.0.0 $(BIN)/year deb
+
+# This is the first release, which knows no second copies.
+$(BIN)/first/postroad:
+	$(NEED_PREVIOUS)
+	rm -rf $(BIN)/_first-source && mkdir -p $(@D) $(BIN)/_first-source
+	git archive 398f8f6 | tar -x -C $(BIN)/_first-source
+	cd $(BIN)/_first-source && $(GO) build -buildvcs=false -o ../first/ ./cmd/postroad
+	rm -rf $(BIN)/_first-source
 
 $(BIN)/$(PREVIOUS).deb:
 	$(NEED_PREVIOUS)
@@ -308,7 +354,7 @@ $(BIN)/$(PREVIOUS).deb:
 	mv $(BIN)/_previous/bin/postroad_*.deb $@ && rm -rf $(BIN)/_previous
 
 nightly-year: $(YEAR_NEEDS)
-	$(LONG) ./test/e2e/year -run TestYear -v -parallel 2 -years $(YEARS) -steps $(STEPS) -previous $(CURDIR)/$(BIN)/$(PREVIOUS).deb
+	$(LONG) ./test/e2e/year -run TestYear -v -parallel 2 -years $(YEARS) -steps $(STEPS) -packages $(CURDIR)/$(BIN)/year -previous $(CURDIR)/$(BIN)/$(PREVIOUS).deb
 nightly-upgrade: previous
 	$(LONG) ./test/e2e/previous -run TestUpgradeUnderLoadOverSlowLines -v -slow-lines
 # A race in a test with sockets or processes shows only after many runs. Five packages share each core, which keeps it busy.
@@ -325,6 +371,7 @@ nightly-worlds:
 	$(LONG) ./linkstate/sim ./node/cluster/topo/mailsim ./node/secondcopy/custody -seeds $(SEEDS)
 nightly-healthy-hosts:
 	$(LONG) ./test/stories -run TestHealthyHosts -seeds $$(($(SEEDS) / 100 + 1)) -days 2
+	$(LONG) ./test/stories -run TestQueuedMailStaysInItsTenant -seeds $$(($(SEEDS) / 10 + 1))
 nightly-slow-hosts:
 	$(LONG) ./test/e2e/slowhosts -v -long
 nightly-notices:
@@ -338,7 +385,7 @@ nightly-renewal:
 	$(LONG) ./test/e2e/renewal -long
 nightly-firewalls:
 	$(LONG) ./test/e2e/firewalls -run TestExpired -long
-nightly-secondcopy:
+nightly-secondcopy: $(BIN)/first/postroad
 	$(LONG) ./test/e2e/secondcopy -long -kills $$(($(KILLS) / 50 + 1))
 nightly-transfers: previous
 	$(LONG) ./test/e2e/transfers -v -seed 0 -rounds $$(($(KILLS) / 3 + 1))

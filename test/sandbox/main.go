@@ -20,6 +20,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"runtime"
 	"syscall"
 
@@ -77,10 +78,19 @@ func runInside(command []string) error {
 	if err := unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0); err != nil {
 		return fmt.Errorf("dropping capabilities: %w", err)
 	}
-	if err := run(exec.Command(command[0], command[1:]...), syscall.SysProcAttr{}); err != nil {
+	if err := run(exec.Command(command[0], withTestLog(command)...), syscall.SysProcAttr{}); err != nil {
 		return err
 	}
 	return checkOnlyLoopbackUsed()
+}
+
+// withTestLog returns the arguments of a command. `go test` caches a result only if the test has logged the files that it has read,
+// and does not ask for that log under -exec, which might run the test on another machine. If Go moves the log, nothing is cached.
+func withTestLog(command []string) []string {
+	if filepath.Ext(command[0]) != ".test" {
+		return command[1:]
+	}
+	return append([]string{"-test.testlogfile=" + filepath.Join(filepath.Dir(command[0]), "testlog.txt")}, command[1:]...)
 }
 
 // run waits for a child that ends with this process. It passes on SIGQUIT, with which `go test` asks for the stacks

@@ -5,7 +5,6 @@ package secondcopy
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -152,20 +151,11 @@ spec:
 	s.survives(waiting...) // its only way out is back over a
 }
 
-// released is a version that knows no copies.
-const released = "398f8f6"
-
 func TestKeeperIsOldThenUpgraded(t *testing.T) {
 	nightly(t)
-	source := t.TempDir()
-	build := exec.Command("sh", "-c", `git -C "$0" archive "$1" | tar -x && go build ./cmd/postroad`, harness.Root(t), released)
-	build.Dir = source
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building %s from the history: %v\n%s", released, err, out)
-	}
 	s := up(t, "mode: require", two())
 	s.destroy("b")
-	s.startWith(filepath.Join(source, "postroad"), "b")
+	s.startWith(harness.Binary(t, "first/postroad"), "b")
 	s.refuses()
 	s.Apply(organization("mode: prefer")).OK(s.T)
 	waiting := s.send("wait.test")

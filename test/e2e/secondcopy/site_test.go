@@ -9,7 +9,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -19,33 +18,12 @@ import (
 	"github.com/postroad/postroad/test/e2e/harness"
 )
 
-var long = flag.Bool("long", false, "also the drills that wait for long, or build an earlier version")
+var long = flag.Bool("long", false, "also the drills that wait for long, or need the first release, which `make nightly-secondcopy` builds")
 
 // The drills mostly wait, so more of them run at a time than a small machine has processors.
 func TestMain(m *testing.M) {
 	_ = flag.Set("test.parallel", "4")
-	flag.Parse()
-	if *long && !harness.Isolated() {
-		if err := fetchModules(released); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-	}
 	harness.Isolate(m, harness.LocalResolver)
-}
-
-// fetchModules downloads the modules of an earlier version, because the test that builds it has no network.
-func fetchModules(commit string) error {
-	dir, err := os.MkdirTemp("", "postroad-modules-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	const script = `git -C ../../.. archive "$1" go.mod go.sum | tar -x -C "$0" && go -C "$0" mod download`
-	if out, err := exec.Command("sh", "-c", script, dir, commit).CombinedOutput(); err != nil {
-		return fmt.Errorf("downloading the modules of %s: %w\n%s", commit, err, out)
-	}
-	return nil
 }
 
 func nightly(t *testing.T) {

@@ -23,14 +23,18 @@ var (
 	length   = flag.Int("steps", 100, "the number of steps in a random year")
 	seed     = flag.Uint64("seed", 0, "the seed of the first random year; 0 draws one")
 	previous = flag.String("previous", "", "the Debian package of the previous release, with which every fourth seed begins")
+	packed   = flag.String("packages", "", "the folder with the packages of `make year-package`; by default the test packs them")
 	linger   = flag.Duration("linger", 0, "keep the hosts running for this long after a failure")
 )
 
 func TestMain(m *testing.M) { harness.Isolate(m, harness.LocalResolver) }
 
 func TestYear(t *testing.T) {
-	packages := t.TempDir()
-	harness.Command(t, "", "env", "COMPRESSION=none", filepath.Join(harness.Root(t), "deploy/package/build.sh"), "99.0.0", packages, "deb").OK(t)
+	packages := *packed
+	if packages == "" {
+		packages = t.TempDir()
+		harness.Command(t, "", "env", "COMPRESSION=none", filepath.Join(harness.Root(t), "deploy/package/build.sh"), "99.0.0", packages, "deb").OK(t)
+	}
 	current := glob(t, packages+"/postroad_*.deb")[0]
 	run := func(name string, steps []string) {
 		t.Run(name, func(t *testing.T) { t.Parallel(); live(t, current, steps) })
