@@ -35,7 +35,7 @@ END_TO_END := ./test/e2e/... ./test/bench
 
 # These folders start first, because they would leave the processors idle at the end. `make test-all` names the slowest ones.
 LONGEST := $(addprefix ./test/e2e/,setup doctor hosts firewalls pods secondcopy console year)
-# These folders measure links or wait for deadlines, so the pool keeps the processors mostly idle beside them.
+# These folders measure links or wait for deadlines, so the pool exceeds JOBS beside them only on a mostly idle machine.
 QUIET := $(addprefix ./test/e2e/,delays detours hosts sickhost slowhosts wan)
 
 # These tests of the end-to-end folders hold the code against kept files and tables. Changes outdate
@@ -120,7 +120,9 @@ test-all: ## unit, fixtures, integration and end-to-end; needs root, and install
 # The cache of `go test` does not know the programs that a test starts, or the files that those read. `cached` therefore runs
 # the command $(1) twice: with the cache, and without it for those of the packages $(2) that import os/exec.
 WITH_PROGRAMS = $(patsubst %/,./%,$(sort $(dir $(shell grep -rl --include='*.go' --exclude-dir=$(BIN) '"os/exec"' *))))
-cached = $(call in-two-runs,$(1),$(call folders,$(2)),$(WITH_PROGRAMS))
+# The cache does not see the variables of the property tests either, because those are read before the tests begin.
+OTHER_CASES = $(filter-out 1,$(RAPID_SEED))$(filter-out RAPID_SEED,$(filter RAPID_%,$(.VARIABLES)))
+cached = $(call in-two-runs,$(1) $(if $(OTHER_CASES),-count 1),$(call folders,$(2)),$(WITH_PROGRAMS))
 in-two-runs = status=0; \
 	$(if $(filter-out $(3),$(2)),$(1) $(CHOSEN) -timeout 20m $(filter-out $(3),$(2)) || status=1;) \
 	$(if $(filter $(3),$(2)),$(1) -count 1 $(CHOSEN) -timeout 20m $(filter $(3),$(2)) || status=1;) \
