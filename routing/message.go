@@ -11,7 +11,7 @@ type Message struct {
 	SizeBound int64
 	// Sender is what sender lists say of its sender.
 	Sender SenderSet
-	// ReservedSender replaces Sender at the connectors that have a [Reservation], unless it is empty. Queued mail can so
+	// ReservedSender replaces Sender at the connectors that have a [Reservation], unless it is empty. This lets queued mail
 	// follow a changed reservation, while the lists of all other connectors keep their result.
 	ReservedSender SenderSet
 	// Bucket spreads messages, see [Bucket]; 0: not spread, the sending server

@@ -104,7 +104,7 @@ func (r *run) sender() (mail.Sender, error) {
 }
 
 // Rematch matches queued mail against the senders of the connectors in lists. queued is its present result. The new result
-// depends only on the arrival and on lists, so an undone change puts the mail back. An error is temporary.
+// does not depend on earlier calls, so an undone change puts the mail back. An error is temporary.
 func (c *Categorizer) Rematch(lists *directory.SenderLists, env *mail.Envelope, queued mail.Sender) (mail.Sender, error) {
 	arrival, _ := queued.Split()
 	reserved := lists.Reserved()
@@ -118,31 +118,24 @@ func (c *Categorizer) Rematch(lists *directory.SenderLists, env *mail.Envelope, 
 	naming := []uint64{directory.Sender{Kind: directory.SenderNull}.ID()}
 	if from := env.SentBy(); !from.IsZero() {
 		var err error
-		if naming, _, err = c.namedByAddress(lists, from); err != nil {
+		if naming, err = c.named(lists, from); err != nil {
 			return queued, fmt.Errorf("looking up the sender %s: %w", from, err)
 		}
 	}
 	return mail.RematchedSender(arrival, reserved.Missing(arrival, naming)), nil
 }
 
-// namedByAddress collects the entries that name an address, with or without its tag, or its domain. It also returns the
-// recipient who has the address, if it had to look.
-func (c *Categorizer) namedByAddress(lists *directory.SenderLists, from mail.Address) ([]uint64, *directory.Object, error) {
+// named collects all entries that name the address.
+func (c *Categorizer) named(lists *directory.SenderLists, from mail.Address) ([]uint64, error) {
 	conf := c.dir.Config()
 	ids := lists.Address(from.Key())
 	if ours, _ := conf.Domain(from.Domain); !ours && !lists.Recipients() {
-		return ids, nil, nil
+		return ids, nil
 	}
 	o, key, err := conf.Holder(from, c.dir.Lookup)
 	if key != from.Key() {
 		ids = append(ids, lists.Address(key)...)
 	}
-	return ids, o, err
-}
-
-// named collects all entries that name the address.
-func (c *Categorizer) named(lists *directory.SenderLists, from mail.Address) ([]uint64, error) {
-	ids, o, err := c.namedByAddress(lists, from)
 	if err != nil || o == nil || !lists.Recipients() {
 		return ids, err
 	}

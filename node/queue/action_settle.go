@@ -344,7 +344,8 @@ func (se *settler) redirected(queue string, w *opened, o *Action) *settled {
 		to.Part = 0
 	}
 	due := w.ref.Due
-	if rerouted := o.Verb == VerbRedirect || to.Class.Sender != w.key.Class.Sender; rerouted && t.Failed != 0 {
+	rematched := to.Class.Sender != w.key.Class.Sender
+	if (o.Verb == VerbRedirect || rematched) && t.Failed != 0 {
 		due = se.c.now() // the old host deferred it, so the new one is tried at once
 		t.Failed = 0
 	}
@@ -352,7 +353,7 @@ func (se *settler) redirected(queue string, w *opened, o *Action) *settled {
 	if s == nil {
 		return nil
 	}
-	if o.Verb == VerbThaw {
+	if o.Verb == VerbThaw || rematched {
 		se.ruleSet.applyTo(s)
 	}
 	if len(w.others) > 0 {

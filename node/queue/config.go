@@ -156,7 +156,7 @@ type Config struct {
 
 	// SizeLimits returns the connectors' size limits, sorted (octets); see mail.SizeBound. nil: none.
 	SizeLimits func() []int64
-	// Reservations returns those of the current routing table. It may be nil, must be fast, and must not call the runner.
+	// Reservations returns the connectors' senders in the current routing table. It may be nil, must be fast, and must not call the runner.
 	Reservations func() Reservations
 	// Events receives every tracking event. It may be nil, and must not block.
 	Events func(mail.Event)

@@ -49,6 +49,9 @@ func (r *Runner) Inherit(env *mail.Envelope, content io.Reader, progress []byte,
 			all = &ondisk.Note{Reason: "it is not known whether it stood still before the takeover: " + err.Error()}
 		}
 	}
+	if p.Planned { // The owner's freezes and rules must see the route that the message will take.
+		p.Sender, _ = r.c.Reservations().match(env, p.Sender)
+	}
 	now := r.c.now()
 	d := &details{c: r.c, content: content}
 	p.Parts = regroup(p.Parts, func(s mail.Standing, t *mail.Target, index int) mail.Standing {

@@ -287,7 +287,11 @@ func (rs *ruleSet) applyTo(s *settled) {
 				continue
 			}
 			o := rule.Action
-			o.Match = func(it Item) bool { it.Queue = info; return rule.waiting(it) && !rs.preceded(list[:i], it) }
+			o.Match = func(it Item) bool {
+				it.Queue = info
+				it = rs.c.rematched(it)
+				return rule.waiting(it) && !rs.preceded(list[:i], it)
+			}
 			rs.dispatcher.sched.Act(s.to, *s.next, &o, now)
 		}
 	})
@@ -300,6 +304,7 @@ func (r *Runner) applyRule(ctx context.Context, rule *Rule, earlier []Rule) {
 	}
 	o := rule.Action
 	match := func(it Item) bool {
+		it = r.c.rematched(it)
 		return rule.waiting(it) && !r.preceded(earlier, it) && r.inForce(rule.Name)
 	}
 	tally, err := r.Act(ctx, Selection{ByRule: true, Match: match}, o, false)

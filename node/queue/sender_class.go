@@ -2,6 +2,8 @@ package queue
 
 import (
 	"context"
+	"errors"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -36,6 +38,16 @@ func (r Reservations) classOf(env *mail.Envelope, k ondisk.Key) (class mail.Clas
 		class.Sender, err = r.match(env, class.Sender)
 	}
 	return class, err
+}
+
+// rematched gives a recipient that has yet to move the route that it will take, so that no rule acts on the wrong route.
+func (c *Config) rematched(it Item) Item {
+	if class, _ := c.Reservations().classOf(it.Envelope, it.Key); class != it.Key.Class {
+		it.Key.Class = class
+		it.Hop = c.hop(it.Key)
+		it.Queue.NextHop, it.Queue.Connector = it.Hop.Name, it.Hop.ConnectorName
+	}
+	return it
 }
 
 // routedReservations returns the reservations by which all queues are routed. It reroutes them if rerouteLoop has not seen the
@@ -95,6 +107,9 @@ func (se *settler) rematchAction() *Action {
 	}}
 }
 
+// rematchRetry is long, because each attempt reads all queued mail.
+const rematchRetry = 5 * time.Minute
+
 // rematchLoop matches all queued mail again after a start, a change of the reservations, and the thaw of a queue.
 func (r *Runner) rematchLoop(ctx context.Context) {
 	var retry <-chan time.Time
@@ -108,7 +123,7 @@ func (r *Runner) rematchLoop(ctx context.Context) {
 		retry = nil
 		if err := r.rematchAll(ctx); err != nil && ctx.Err() == nil {
 			r.log.Error("senders_not_applied", zap.Error(err))
-			retry = time.After(time.Minute)
+			retry = time.After(rematchRetry)
 		}
 	}
 }
@@ -120,13 +135,23 @@ func (r *Runner) rematchAll(ctx context.Context) error {
 	if !reserved {
 		return nil
 	}
+	var failure atomic.Pointer[error]
 	misplaced := func(it Item) bool {
-		class, _ := r.c.Reservations().classOf(it.Envelope, it.Key)
+		class, err := r.c.Reservations().classOf(it.Envelope, it.Key)
+		if err != nil {
+			failure.Store(&err)
+		}
 		return class != it.Key.Class
 	}
 	tally, err := r.Act(ctx, Selection{ByRule: true, Match: misplaced}, *r.rematchAction(), false)
 	if tally.Messages > 0 {
 		r.log.Info("senders_applied", zap.Int("messages", tally.Messages))
+	}
+	if lookup := failure.Load(); lookup != nil {
+		err = errors.Join(err, *lookup)
+	}
+	for reason := range tally.Refused {
+		return errors.Join(err, errors.New(reason))
 	}
 	return err
 }

@@ -38,7 +38,9 @@ func (w *tenants) apply() {
 	if w.relays == nil {
 		w.start()
 	} else {
-		w.relays[0].directory <- w.objects()
+		for _, r := range w.relays {
+			r.directory <- w.objects()
+		}
 	}
 	w.wait(5 * time.Second)
 }
@@ -190,6 +192,8 @@ func TestAFrozenQueueKeepsItsMailWhenSendersChange(t *testing.T) {
 			_, err := queues.FreezeQueues(names, ondisk.Note{By: "admin"})
 			must(t, err)
 			w.senders["shop"] = []string{"@shop.example"}
+			// The frozen queue now leads to main, but its mail does not.
+			w.moreObjects = "- {kind: MailRule, name: guard, spec: {match: 'connector = main', action: bounce}}"
 			w.apply()
 			w.do("host shop recovers")
 			w.wait(15 * time.Minute)
@@ -207,4 +211,26 @@ func TestAFrozenQueueKeepsItsMailWhenSendersChange(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestMailAtABridgeheadStaysInItsTenant(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w := newTenants(t)
+		w.nodes = append(w.nodes, "edge")
+		w.senders["shop"] = []string{"scanner@shop.example"}
+		w.extra = map[string]string{"main": "localBridgeheads: [edge]", "shop": "localBridgeheads: [edge]"}
+		w.apply()
+		w.do("host shop at RCPT replies 451 4.2.0 Try later")
+		w.do("mail 5 every 1s from scanner@shop.example")
+		w.senders["shop"] = []string{"@shop.example"}
+		w.apply()
+		w.do("host shop recovers")
+		w.wait(time.Hour)
+		sent := w.deliveries()
+		for n := range 5 {
+			if name := messageName(n + 1); !strings.HasPrefix(sent[name], "shop") {
+				t.Errorf("%s was sent through %q", name, sent[name])
+			}
+		}
+	})
 }

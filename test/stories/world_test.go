@@ -31,6 +31,7 @@ type world struct {
 	nodes         []string
 	connectors    []connector
 	virtualServer string
+	moreObjects   string // entries of a YAML list
 
 	lan       standin.Network // between nodes
 	devices   standin.Network // without delay, so that submitting takes no time
@@ -95,7 +96,7 @@ func (w *world) objects() []*directoryv1.Object {
 	text = strings.NewReplacer(
 		"$password", fmt.Sprintf("{user: %s, passwordFile: %q}", usualSender, secret),
 		"$oauth", fmt.Sprintf("{user: %s, oauth: {tenant: %s, clientId: %s, secretFile: %q}}", usualSender, standin.Tenant, standin.ClientID, secret),
-	).Replace(text)
+	).Replace(text + w.moreObjects)
 	objects := testnode.Objects(w.t, []byte(text))
 	must(w.t, directory.Invalid(directory.Validate(objects)))
 	return objects
