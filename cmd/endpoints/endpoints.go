@@ -3,10 +3,13 @@
 package endpoints
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/postroad/postroad/store/safefile"
 )
@@ -14,6 +17,12 @@ import (
 // FileName is the file's name in the data folder. It exists only while all
 // nodes have been ready at least once.
 const FileName = "endpoints.json"
+
+// `postroad up` writes these files beside [FileName], and [IsDemo] recognises its folder by them.
+const (
+	ProcessesName    = "processes"
+	OrganizationName = "organization.yaml"
+)
 
 // File is the content.
 type File struct {
@@ -80,15 +89,47 @@ func (f *File) Node(name string) (Node, bool) {
 
 // Read loads the file of a data folder.
 func Read(data string) (*File, error) {
-	b, err := os.ReadFile(filepath.Join(data, FileName))
+	path := filepath.Join(data, FileName)
+	b, err := readRegular(path)
 	if err != nil {
 		return nil, err
 	}
 	var f File
-	if err := json.Unmarshal(b, &f); err != nil {
-		return nil, fmt.Errorf("%s: %w", filepath.Join(data, FileName), err)
+	err = json.Unmarshal(b, &f)
+	if err == nil && !slices.ContainsFunc(f.Nodes, func(n Node) bool { return n.AdminSocket != "" }) {
+		err = errors.New("it lists no node")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s is damaged or belongs to another program: %w", path, err)
 	}
 	return &f, nil
+}
+
+// readRegular refuses special files, because opening a named pipe would block.
+func readRegular(path string) ([]byte, error) {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is not a regular file", path)
+	}
+	return safefile.ReadFile(path)
+}
+
+// IsDemo reports whether a folder has the file, and `postroad up` wrote it. Other programs use the same name.
+// A damaged or unreadable file is recognised by the files beside it, or by the keys that it still has.
+func IsDemo(data string) bool {
+	exists := func(name string) bool {
+		_, err := os.Lstat(filepath.Join(data, name))
+		return err == nil
+	}
+	if exists(ProcessesName) && exists(OrganizationName) {
+		return exists(FileName)
+	}
+	text, _ := readRegular(filepath.Join(data, FileName)) // an unreadable file shows no keys
+	for _, key := range []string{`"organization"`, `"etcd"`, `"smtp"`, `"gossip"`, `"admin_socket"`} {
+		if !bytes.Contains(text, []byte(key)) {
+			return false
+		}
+	}
+	return true
 }
 
 // Write replaces the file in one step: a script that waits for it never reads

@@ -71,6 +71,7 @@ func (c *cli) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.node, "node", "",
 		"name of the node that the command is about; in a demo ('postroad up'), the node to connect to (default: the first that answers)")
 	f.StringVar(&c.data, "data", cmp.Or(os.Getenv("POSTROAD_DATA"), "data"), "data folder of a demo started with 'postroad up'")
+	c.dataFlag = f.Lookup("data")
 	f.StringVar(&c.files.CA, "ca", "", "file with the certificate of the cluster's CA, in place of a context")
 	f.StringVar(&c.files.Cert, "cert", "", "file with your certificate, in place of a context")
 	f.StringVar(&c.files.Key, "key", "", "file with the private key for --cert")

@@ -35,7 +35,7 @@ func (d *dialer) chooseContext(given func(flag string) bool) error {
 	if name == "" && !given("data") {
 		name = os.Getenv("POSTROAD_CONTEXT")
 	}
-	if name == "" && !d.leftOpen(given) {
+	if name == "" && !d.leftOpen() {
 		return nil
 	}
 	path, err := contexts.Path()
@@ -64,13 +64,7 @@ func (d *dialer) chooseContext(given func(flag string) bool) error {
 
 // leftOpen says whether neither a certificate nor a demo is named or present. Only then the
 // current context applies. A command that is meant for a demo must never reach real nodes.
-func (d *dialer) leftOpen(given func(flag string) bool) bool {
-	if d.files != (trust.Files{}) || given("data") || os.Getenv("POSTROAD_DATA") != "" {
-		return false
-	}
-	_, err := os.Stat(filepath.Join(d.data, endpoints.FileName))
-	return err != nil
-}
+func (d *dialer) leftOpen() bool { return d.files == (trust.Files{}) && !d.meansDemo() }
 
 func noContext(f *contexts.File, path, name string) error {
 	cure := "add one with 'postroadctl context import FILE'"

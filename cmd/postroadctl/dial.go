@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spf13/pflag"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
@@ -40,6 +41,7 @@ type dialer struct {
 	data        string // --data
 	contextName string // --context
 
+	dataFlag     *pflag.Flag
 	timeoutGiven bool
 	lines        *transport.Lines // measures the line to address
 	address      string           // the "host:port" that was dialled last, or "" for a socket
@@ -53,6 +55,19 @@ func (d *dialer) within(ctx context.Context, limit time.Duration) (context.Conte
 	return d.lines.Within(ctx, d.address, limit)
 }
 
+// meansDemo reports whether the user has named a demo's folder, or ./data holds a demo.
+func (d *dialer) meansDemo() bool {
+	return d.dataFlag.Changed || os.Getenv("POSTROAD_DATA") != "" || endpoints.IsDemo(d.data)
+}
+
+// readDemo loads the addresses of the demo. Another program's file in ./data counts as missing.
+func (d *dialer) readDemo() (*endpoints.File, error) {
+	if !d.meansDemo() {
+		return nil, fmt.Errorf("%s of a demo: %w", filepath.Join(d.data, endpoints.FileName), os.ErrNotExist)
+	}
+	return endpoints.Read(d.data)
+}
+
 // dial connects to the first place of the documented order that is there.
 func (d *dialer) dial(ctx context.Context, warn func([]string)) (*grpc.ClientConn, error) {
 	if d.endpoint != "" {
@@ -64,7 +79,7 @@ func (d *dialer) dial(ctx context.Context, warn func([]string)) (*grpc.ClientCon
 	if d.context != nil {
 		return d.dialContext(ctx, warn)
 	}
-	if f, err := endpoints.Read(d.data); err == nil {
+	if f, err := d.readDemo(); err == nil {
 		by, err := d.identity(f)
 		if err != nil && d.files != trust.Files(f.Admin) {
 			return nil, err
@@ -82,8 +97,10 @@ func (d *dialer) dial(ctx context.Context, warn func([]string)) (*grpc.ClientCon
 			return nil, fmt.Errorf("--node %s: %s has no such node, or it does not answer", d.node, filepath.Join(d.data, endpoints.FileName))
 		}
 		return nil, fmt.Errorf("no node of %s answers; is 'postroad up' still running?", filepath.Join(d.data, endpoints.FileName))
+	} else if errors.Is(err, os.ErrPermission) {
+		return nil, fmt.Errorf("%w; run the command as the owner of that folder, or name a node with --endpoint or --context", err)
 	} else if !errors.Is(err, os.ErrNotExist) {
-		return nil, err
+		return nil, fmt.Errorf("%w; restart 'postroad up', name the demo's folder with --data, or name a node with --endpoint or --context", err)
 	}
 	host := container.Current()
 	if conn := answering(ctx, host.Socket); conn != nil {
@@ -119,7 +136,7 @@ func (d *dialer) noService(socket, config string, knocked error) error {
 		return fmt.Errorf("the node on this host is not running: nothing listens at %s; "+
 			"start it with 'systemctl start postroad', or name another node or socket with --endpoint", socket)
 	case errors.Is(knocked, os.ErrNotExist):
-		return fmt.Errorf("no node found: neither %s nor %s is there; import a context with 'postroadctl context import', "+
+		return fmt.Errorf("no node found: there is no readable %s of a demo, and no %s; import a context with 'postroadctl context import', "+
 			"name a node with --endpoint, or start a demo with 'postroad up'",
 			filepath.Join(d.data, endpoints.FileName), socket)
 	}
@@ -165,7 +182,7 @@ func (d *dialer) dialTo(ctx context.Context, endpoint string) (*grpc.ClientConn,
 		}
 		return d.signed(ctx, conn, socket)
 	}
-	f, err := endpoints.Read(d.data)
+	f, err := d.readDemo()
 	if err != nil {
 		f = &endpoints.File{}
 	}

@@ -94,7 +94,7 @@ func (d *drill) aim(name string) error {
 	if d.c.contextName != "" || os.Getenv("POSTROAD_CONTEXT") != "" && !d.c.cmd.Flags().Changed("data") {
 		return fmt.Errorf("--context or $POSTROAD_CONTEXT is set: %s; name its folder with --data", rule)
 	}
-	f, err := endpoints.Read(d.c.data)
+	f, err := d.c.readDemo()
 	if err != nil {
 		return &failure{fmt.Errorf("%w: %s; start one, or name its folder with --data", err, rule), exitUnavailable}
 	}

@@ -48,6 +48,10 @@ func Run(ctx context.Context, opt Options) error {
 	if err := os.MkdirAll(data, 0o700); err != nil {
 		return fmt.Errorf("--data: %w; choose a folder that you may write to", err)
 	}
+	file := filepath.Join(data, endpoints.FileName)
+	if _, err := os.Lstat(file); err == nil && !endpoints.IsDemo(data) {
+		return fmt.Errorf("%s belongs to another program, and the demo would replace it; choose another folder with --data", file)
+	}
 	unlock, err := lock(c.at.lock())
 	if err != nil {
 		return fmt.Errorf("--data: %w", err)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/postroad/postroad/cmd/endpoints"
 	"github.com/postroad/postroad/node/authority/trust"
 )
 
@@ -13,10 +14,10 @@ import (
 type layout string
 
 func (l layout) lock() string         { return filepath.Join(string(l), "lock") }
-func (l layout) processes() string    { return filepath.Join(string(l), "processes") }
+func (l layout) processes() string    { return filepath.Join(string(l), endpoints.ProcessesName) }
 func (l layout) authority() string    { return filepath.Join(string(l), "ca") }
 func (l layout) etcd() string         { return filepath.Join(string(l), "etcd") }
-func (l layout) organization() string { return filepath.Join(string(l), "organization.yaml") }
+func (l layout) organization() string { return filepath.Join(string(l), endpoints.OrganizationName) }
 func (l layout) node(name string) string {
 	return filepath.Join(string(l), "nodes", name)
 }

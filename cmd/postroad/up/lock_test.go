@@ -82,7 +82,7 @@ func (w writer) Write(b []byte) (int, error) { return w(b) }
 // the old endpoints for its own.
 func TestOldEndpointsGoFirst(t *testing.T) {
 	data := t.TempDir()
-	if err := (&endpoints.File{PID: 1}).Write(data); err != nil {
+	if err := (&endpoints.File{PID: 1, Nodes: []endpoints.Node{{Name: "paris-1"}}}).Write(data); err != nil {
 		t.Fatal(err)
 	}
 	node, err := outlast(t.Context(), layout(data).processes(), silent)
@@ -101,5 +101,19 @@ func TestOldEndpointsGoFirst(t *testing.T) {
 	})})
 	if err != context.Canceled {
 		t.Errorf("it did not wait for the node: %v", err)
+	}
+}
+
+func TestForeignEndpointsAreKept(t *testing.T) {
+	data := t.TempDir()
+	file := filepath.Join(data, endpoints.FileName)
+	if err := os.WriteFile(file, []byte("[]"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	err := Run(ctx, Options{Data: data, Stdout: &strings.Builder{}})
+	if text, _ := os.ReadFile(file); string(text) != "[]" || err == nil || !strings.Contains(err.Error(), "another program") {
+		t.Errorf("the file holds %q, and the error is %v", text, err)
 	}
 }
