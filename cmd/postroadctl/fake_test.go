@@ -69,6 +69,19 @@ type (
 // serve runs the fake on a unix socket and returns its path.
 func (f *fakeNode) serve(t *testing.T) string {
 	t.Helper()
+	s := grpc.NewServer()
+	directoryv1.RegisterDirectoryServiceServer(s, fakeDirectory{f})
+	linkstatev1.RegisterLinkStateServiceServer(s, fakeLinkState{f})
+	nodev1.RegisterNodeServiceServer(s, cmp.Or[nodev1.NodeServiceServer](f.nodes, fakeNodes{f}))
+	queuev1.RegisterQueueServiceServer(s, fakeQueue{f})
+	topologyv1.RegisterTopologyServiceServer(s, fakeTopology{f})
+	trackingv1.RegisterTrackingServiceServer(s, fakeTracking{f})
+	healthv1.RegisterHealthServer(s, health.NewServer())
+	return serveOnSocket(t, s)
+}
+
+func serveOnSocket(t *testing.T, s *grpc.Server) string {
+	t.Helper()
 	// Not t.TempDir: a socket's path has room for 107 octets only.
 	dir, err := os.MkdirTemp("", "ctl")
 	if err != nil {
@@ -80,14 +93,6 @@ func (f *fakeNode) serve(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := grpc.NewServer()
-	directoryv1.RegisterDirectoryServiceServer(s, fakeDirectory{f})
-	linkstatev1.RegisterLinkStateServiceServer(s, fakeLinkState{f})
-	nodev1.RegisterNodeServiceServer(s, cmp.Or[nodev1.NodeServiceServer](f.nodes, fakeNodes{f}))
-	queuev1.RegisterQueueServiceServer(s, fakeQueue{f})
-	topologyv1.RegisterTopologyServiceServer(s, fakeTopology{f})
-	trackingv1.RegisterTrackingServiceServer(s, fakeTracking{f})
-	healthv1.RegisterHealthServer(s, health.NewServer())
 	done := make(chan struct{})
 	go func() { defer close(done); _ = s.Serve(l) }()
 	t.Cleanup(func() { s.Stop(); <-done })

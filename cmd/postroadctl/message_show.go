@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -69,11 +70,14 @@ func onlyMessage(id string, m *queuev1.ShowResponse) (*queuev1.Message, error) {
 }
 
 func (p *printer) printShown(w io.Writer, m *queuev1.ShowResponse) error {
-	var ids []string
+	var ids, hints []string
 	var tables []view.Table
 	for _, o := range m.GetOutlooks() {
 		ids = append(ids, o.GetMessage().GetQueueId())
-		tables = append(tables, view.Outlook(o, time.Now()))
+		t := view.Outlook(o, time.Now())
+		hints = append(hints, t.Notes...)
+		t.Notes = nil
+		tables = append(tables, t)
 	}
 	for _, kept := range m.GetCopies() {
 		ids = append(ids, kept.GetQueueId())
@@ -85,7 +89,9 @@ func (p *printer) printShown(w io.Writer, m *queuev1.ShowResponse) error {
 	case p.format == "name":
 		return printText(w, strings.Join(ids, "\n")+"\n")
 	}
-	return p.printTables(w, tables[0], tables[1:]...)
+	err := p.printTables(w, tables[0], tables[1:]...)
+	p.printSummary(slices.Compact(hints))
+	return err
 }
 
 // showWithHeader has no header to show if only second copies were found.

@@ -134,6 +134,22 @@ func (p *printer) printTables(w io.Writer, main view.Table, details ...view.Tabl
 	return err
 }
 
+// summaryOutput returns the stream for a summary or a hint beside a table. A script would take such a line for a row,
+// so it goes to standard error unless the table goes to a terminal.
+func (p *printer) summaryOutput() io.Writer {
+	if p.columns > 0 {
+		return p.out
+	}
+	return p.stderr
+}
+
+// printSummary prints lines to [printer.summaryOutput].
+func (p *printer) printSummary(lines []string) {
+	for _, line := range lines {
+		fmt.Fprintln(p.summaryOutput(), line)
+	}
+}
+
 // printText prints the text of a view, whose lines have their line ends.
 func printText(w io.Writer, text string) error {
 	_, err := io.WriteString(w, text)

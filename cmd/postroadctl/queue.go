@@ -44,7 +44,8 @@ func queueList(c *cli) *cobra.Command {
 		Long: `List the queues of all nodes, and why mail is queued.
 
 The table leaves out empty queues unless they are frozen. --empty, -o wide and -o json include the
-empty queues. With --filter, the table shows every queue that matches, even an empty one.` + filterHelp(filter.Queues),
+empty queues. With --filter, the table shows every queue that matches, even an empty one.
+If the output goes to a pipe or a file, the totals go to standard error.` + filterHelp(filter.Queues),
 		Example: "  postroadctl queue list --filter 'state = retry and oldest > 2h'\n  postroadctl queue list --filter 'destination ~ *.shop.example'",
 		Args:    needs(),
 		RunE: c.run(func(ctx context.Context, _ []string) error {
@@ -94,12 +95,13 @@ func (p *printer) printQueues(req *queuev1.ListRequest, m *queuev1.ListResponse)
 	t := view.Queues(m, time.Now())
 	switch {
 	case p.format != "table":
+		return p.printTable(p.out, t)
 	case len(t.Rows) == 0:
 		return printText(p.out, strings.Join(slices.Insert(t.Notes, 0, view.NoQueues(req, m)), "\n")+"\n")
-	default:
-		t.Notes = append(view.QueueTotals(req, m), t.Notes...)
 	}
-	return p.printTable(p.out, t)
+	err := p.printTable(p.out, t)
+	p.printSummary(view.QueueTotals(req, m))
+	return err
 }
 
 var errLimit = &failure{errors.New("--limit: must be 1 or more"), exitUsage}

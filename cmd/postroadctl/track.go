@@ -22,7 +22,8 @@ func trackFollow(c *cli) *cobra.Command {
 		Short: "Show what happened to a message, for each recipient",
 		Long: `Show what happened to a message. The output begins with one line for each recipient: the state,
 the node, the connector and the full reply. Failures come first, and at most 50 recipients are
-listed. The events of the message and its bounces on all nodes follow.
+listed. The events of the message and its bounces on all nodes follow. If the output goes to a pipe
+or a file, the lines for the recipients go to standard error.
 
 Name the message by its Message-ID header, its queue ID, or its origin ID, which is its queue ID on
 the first node.`,

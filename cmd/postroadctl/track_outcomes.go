@@ -40,5 +40,5 @@ func (c *cli) printOutcomes(ctx context.Context, trace *trackingv1.FollowRespons
 		outcomes = append(outcomes, summary.GetOutcomes()...)
 	}
 	c.explainQueued(ctx, outcomes)
-	fmt.Fprintln(c.out, view.RecipientOutcomes(m.GetMessages(), trace.GetEvents()))
+	fmt.Fprintln(c.summaryOutput(), view.RecipientOutcomes(m.GetMessages(), trace.GetEvents()))
 }

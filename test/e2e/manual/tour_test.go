@@ -37,7 +37,7 @@ func TestTourOfAPathThatHalfWorks(t *testing.T) {
 		}
 		pattern := "^" + regexp.MustCompile(` ?… ?`).ReplaceAllString(regexp.QuoteMeta(shown), ".*") + "$"
 		harness.Eventually(t, 2*within, func() error {
-			result := harness.Command(t, "", "sh", "-c", here.Replace(command))
+			result := harness.Command(t, "", "sh", "-c", "exec 2>&1; "+here.Replace(command)) // a terminal shows both streams
 			if result.Code != 0 || harness.Matches(harness.OneLine(result.Stdout), pattern) != nil {
 				return fmt.Errorf("%sprints\n%s%s\nbut the page shows\n%s", command, result.Stdout, result.Stderr, example[2])
 			}
