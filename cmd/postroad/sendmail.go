@@ -72,7 +72,8 @@ A line with a single dot ends the message, unless you give -i. An address gets t
 domain if it has no domain, or if its domain is localhost or the name of this host.
 
 Links to this program that are named sendmail, mailq or newaliases behave like the traditional
-commands of those names.
+commands of those names. mailq and -bp end with the totals that Sendmail and Postfix print, and need
+root or the user postroad.
 
 The exit code is 0 if the message is safe on disk, and 1 if it is not. When the program is called
 through one of the links, it uses sendmail's exit codes instead of 1:
@@ -127,7 +128,7 @@ func (o *letterOptions) run(cmd *cobra.Command, args []string) error {
 	case "s":
 		return o.serve(input(cmd), cmd.OutOrStdout())
 	case "p":
-		return o.show(cmd, []string{"queue", "list", "--one"}, []string{"queue", "messages", "--one"})
+		return o.listQueue(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr())
 	case "v":
 		return o.verify(cmd, args)
 	case "i": // Aliases are in the directory.
@@ -245,11 +246,11 @@ func (o *letterOptions) verify(cmd *cobra.Command, args []string) error {
 		}
 		questions = append(questions, []string{"route", "explain", "--", r.Address.String()})
 	}
-	return o.show(cmd, questions...)
+	return o.show(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), questions...)
 }
 
 // show has postroadctl, which stands beside this program, ask the node.
-func (o *letterOptions) show(cmd *cobra.Command, questions ...[]string) error {
+func (o *letterOptions) show(ctx context.Context, stdout, stderr io.Writer, questions ...[]string) error {
 	name := "postroadctl"
 	if self, err := os.Executable(); err == nil {
 		if beside := filepath.Join(filepath.Dir(self), name); isFile(beside) {
@@ -263,8 +264,8 @@ func (o *letterOptions) show(cmd *cobra.Command, questions ...[]string) error {
 		where = []string{"--endpoint", "unix:" + socket}
 	}
 	for _, question := range questions {
-		c := exec.CommandContext(cmd.Context(), name, slices.Concat(where, question)...)
-		c.Stdout, c.Stderr = cmd.OutOrStdout(), cmd.ErrOrStderr()
+		c := exec.CommandContext(ctx, name, slices.Concat(where, question)...)
+		c.Stdout, c.Stderr = stdout, stderr
 		if err := c.Run(); err != nil {
 			return failWith(exitUnavailable, fmt.Errorf("%s: %w", c, err))
 		}

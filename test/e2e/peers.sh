@@ -19,6 +19,8 @@ unpacked="$unpacked libphp-phpmailer"
 installed="postfix libsasl2-modules dovecot-lmtpd swaks libnet-ssleay-perl msmtp fetchmail curl jq openssl python3 procps iproute2 systemd adduser"
 # Programs that call sendmail.
 installed="$installed cron mutt bsd-mailx php-cli libmime-lite-perl git-email logwatch"
+# Nagios's check_mailq, which calls mailq with sudo.
+installed="$installed monitoring-plugins-standard sudo"
 # Directories of people. Without samba-vfs-modules a domain cannot be provisioned.
 installed="$installed slapd samba samba-ad-provision samba-dsdb-modules samba-vfs-modules python3-samba winbind ldb-tools"
 # Clients that sign in to a Windows domain.
