@@ -20,5 +20,8 @@
 // Before the event smtp, only the port for metrics and health answers. Link state, the admin API, the
 // console, doctor and notices all begin with that event, so nobody meets a node that is half made.
 //
+// A fault of node.yaml or of the data folder ends the boot. A fault of a stored object never does, because only a
+// running node can correct it. The faulty part stays closed and is retried, and doctor reports it.
+//
 // Everything a stage does for a message is wired in package pipeline.
 package node

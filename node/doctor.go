@@ -37,10 +37,10 @@ func (n *Node) startDoctor(p *parts, v view, sources admin.Sources, metrics prom
 	e := &examine.Node{Host: n.cfg.host(), Stages: v.stages, Operator: v.Operator, Status: v.Status, Imports: sources.Status}
 	e.LastSent = n.devices.LastSent
 	e.Host.Record = n.record
+	e.ClosedPorts = n.closedPorts
 	e.Started = time.Now()
 	e.Distrusting = func() []*trackingv1.RefusedClient { return n.withCures(v.catalog, n.devices.Distrusting(time.Now())) }
 	if w := n.web.Load(); w != nil {
-		e.ConsolePort = w.unbound
 		e.CheckSignIn = w.sessions.CheckMember
 	}
 	w := examine.NewWatcher(n.cfg.Name, e.Exams, metrics, n.log.Named("doctor"))

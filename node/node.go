@@ -126,6 +126,9 @@ type Node struct {
 	spool atomic.Pointer[spool.Spool]
 	// web is nil until the boot has opened the console, and if the console is off.
 	web atomic.Pointer[webConsole]
+	// reserved and clusterPorts are complete before the boot opens the virtual servers.
+	reserved     []reservation
+	clusterPorts []*clusterPort
 	// stages may be read once ready is closed.
 	stages   *pipeline.Pipeline
 	stopping atomic.Bool
@@ -291,7 +294,7 @@ func (n *Node) start(ctx context.Context, p *parts) error {
 		return err
 	}
 	if err := local.AdoptMaildirs(c, n.cfg.Name, n.cfg.Data, n.log); err != nil {
-		return err
+		n.log.Error("maildirs_not_adopted", zap.Error(err)) // Only local delivery needs the folder, and doctor checks it.
 	}
 	n.startTop(p, observe)
 	n.startDevices(p, c)
@@ -317,6 +320,7 @@ func (n *Node) start(ctx context.Context, p *parts) error {
 		return err
 	}
 	p.run("certificates", n.followIdentity)
+	n.reserved = n.cfg.reservations(self.Spec)
 	pressed := n.watchPressure(p, s, c)
 	pipe, err := n.startPipeline(p, pipelineParts{s, c, tracking, self, observe.registry, pressed, d})
 	if err != nil {
@@ -331,9 +335,9 @@ func (n *Node) start(ctx context.Context, p *parts) error {
 	}
 	p.add("smtp", func() { n.closeServers(pipe) })
 	p.port(func() { n.closeServers(pipe) })
-	if err := pipe.OpenServers(a); err != nil {
-		return err
-	}
+	n.openClusterPorts(p)
+	// As after a live change, a faulty virtual server is logged, reported and retried. Only a running node can correct it.
+	_ = pipe.OpenServers(a)
 	p.open()
 	p.run("virtual servers", pipe.Servers.Run)
 	p.run("acme", func(ctx context.Context) error { return pipe.RunACME(ctx, a) })
@@ -358,7 +362,10 @@ type pipelineParts struct {
 }
 
 func (n *Node) startPipeline(p *parts, with pipelineParts) (*pipeline.Pipeline, error) {
-	l, err := n.listen(p, "gossip", n.deps.Gossip, n.cfg.Gossip, directory.GossipAddress(with.self.Spec))
+	l, err := n.listenForCluster(p, with.catalog.Config, clusterService{
+		name: "gossip", given: n.deps.Gossip, configured: n.cfg.Gossip, field: "gossipAddress", stored: directory.GossipAddress,
+		onOpen: func(net.Addr) {},
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -368,7 +375,7 @@ func (n *Node) startPipeline(p *parts, with pipelineParts) (*pipeline.Pipeline, 
 		Gossip: l, Dial: n.hosts.Dial, Lines: &n.hosts.Lines, Metrics: with.metrics, Logger: n.log,
 		Memory:         n.memory,
 		Forwarder:      n.forwarder,
-		Listen:         n.deps.ListenSMTP,
+		Listen:         n.listenForMail,
 		MaySend:        n.maySend(with.spool),
 		HearsDirectory: with.directory.Connected,
 	})
@@ -376,6 +383,7 @@ func (n *Node) startPipeline(p *parts, with pipelineParts) (*pipeline.Pipeline, 
 		l.Close()
 		return nil, err
 	}
+	pipe.ACME.Listen = n.listenUnreserved
 	pipe.Announce = n.announce
 	n.forwarder.SetLinkState(pipe.Links)
 	n.copies.Store(pipe.Copies)
@@ -398,11 +406,13 @@ func (n *Node) startPipeline(p *parts, with pipelineParts) (*pipeline.Pipeline, 
 }
 
 func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Keys) (*admin.Server, error) {
-	l, err := n.listen(p, "admin API", n.deps.Admin, n.cfg.Admin, directory.AdminAddress(v.self.Spec))
+	l, err := n.listenForCluster(p, v.catalog.Config, clusterService{
+		name: "admin API", given: n.deps.Admin, configured: n.cfg.Admin, field: "adminAddress", stored: directory.AdminAddress,
+		onOpen: func(a net.Addr) { n.forwarder.SetAdminAddress(a.String()) },
+	})
 	if err != nil {
 		return nil, err
 	}
-	n.forwarder.SetAdminAddress(l.Addr().String())
 	web := n.openConsole(p, v)
 	notices := n.newNotifier(v)
 	a, err := admin.New(admin.Config{
@@ -427,27 +437,6 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 	web.serve(p, a)
 	n.reached("admin")
 	return a, nil
-}
-
-// listen gives a listener: l if that is not nil, or one on the configured address,
-// or on the port of the Server object.
-func (n *Node) listen(p *parts, what string, l net.Listener, configured, fromDirectory string) (net.Listener, error) {
-	if l == nil {
-		address := configured
-		if address == "" {
-			_, port, err := net.SplitHostPort(fromDirectory)
-			if err != nil {
-				return nil, fmt.Errorf("%s: address %q of server %s: %w", what, fromDirectory, n.cfg.Name, err)
-			}
-			address = ":" + port
-		}
-		var err error
-		if l, err = net.Listen("tcp", address); err != nil {
-			return nil, fmt.Errorf("%s cannot listen: %w; stop the other program, or set another address in the node's configuration", what, err)
-		}
-	}
-	p.port(func() { _ = l.Close() })
-	return l, nil
 }
 
 // closeServers ends the SMTP sessions: idle ones at once with 421, those within

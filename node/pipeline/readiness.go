@@ -49,6 +49,8 @@ func (p *Pipeline) Readiness() Readiness {
 	case len(r.Closed) == len(servers):
 		r.Clients = r.Closed[0].Clients
 		r.Closed = nil
+	case p.Servers.MainListenerFailed():
+		r.Clients = phrase.VirtualServerFailed
 	}
 	return r
 }

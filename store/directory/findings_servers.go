@@ -107,9 +107,10 @@ func InternalCertificate(v VirtualServer, text string) []Finding {
 	if tls.GetCertificateFile() != "" || len(tls.GetCertificates()) > 0 || tls.GetAcme() != nil {
 		return nil
 	}
+	// There is no command to paste, because naming files that do not exist closes the virtual server at the next restart.
 	return []Finding{{Code: CodeInternalCert, Object: Key{KindVirtualServer, v.Name}, Field: "tls", Text: text,
-		Cure:  "Get a certificate from a public authority with tls.acme, or install one.",
-		Patch: []string{"tls.certificateFile=/etc/postroad/mx.crt", "tls.keyFile=/etc/postroad/mx.key"}}}
+		Cure: "Get a certificate from a public authority with tls.acme. Or copy a certificate and its key to each server, " +
+			"and then name them in tls.certificateFile and tls.keyFile."}}
 }
 
 // keysSharedWithOldTLS finds the keys that serve both old TLS and a virtual server without it.

@@ -37,7 +37,7 @@ func TestCheckGivesTheFindingsOfDoctor(t *testing.T) {
 		{x("authentication: {basicInClear: true}, tls: {required: true}"), ""},
 		{x("authentication: {ldap: {source: ad}}") + source + "['ldap://dc.corp.example']}}", "DirectorySource/ad: plaintext: The passwords of users"},
 		{x("authentication: {ldap: {source: ad}}") + source + "['ldap://127.0.0.1']}}", ""},
-		{x("preset: submission"), "patch VirtualServer x tls.certificateFile=/etc/postroad/mx.crt tls.keyFile=/etc/postroad/mx.key`. [internal-certificate]"},
+		{x("preset: submission"), "and then name them in tls.certificateFile and tls.keyFile. [internal-certificate]"},
 		{x("preset: submission, " + key), ""},
 		{x(devices+"oldDevices: {tls: true}, "+key) + virtualServerWith("z", key), "VirtualServer/z also uses the key /mx.key"},
 		{x(devices+"oldDevices: {bareLineFeeds: true}, "+key) + virtualServerWith("z", key), ""},

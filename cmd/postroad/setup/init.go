@@ -256,7 +256,7 @@ func (f *founder) found(ctx context.Context, l launcher, p progress) error {
 	if err := l.start(ctx, nodeService); err != nil {
 		return err
 	}
-	if err := l.awaitNode(ctx); err != nil {
+	if err := l.awaitListener(ctx); err != nil {
 		return err
 	}
 	f.say("Started the node %s.", a.Server)

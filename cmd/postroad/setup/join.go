@@ -75,7 +75,7 @@ func Join(ctx context.Context, h *Host, token string) error {
 		if err := j.startJoined(ctx, l, own); err != nil {
 			return err
 		}
-		if err := l.awaitNode(ctx); err != nil {
+		if err := l.awaitListener(ctx); err != nil {
 			return err
 		}
 		h.say("Started the node %s.", j.progress.Server)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/postroad/postroad/cmd/postroad/supervise"
 	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node"
 )
 
@@ -98,13 +99,31 @@ func (l launcher) awaitNode(ctx context.Context) error {
 	return nil
 }
 
+// awaitListener is awaitNode for a command that promises a working host. A node starts even without its main SMTP listener.
+func (l launcher) awaitListener(ctx context.Context) error {
+	if err := l.awaitNode(ctx); err != nil {
+		return err
+	}
+	c, err := node.LoadConfig(RunningNodeConfig(l.host.etc()))
+	if err != nil || c.Metrics == "off" {
+		return err
+	}
+	if h, _ := supervise.Ask(ctx, c.Metrics); h.Reason != phrase.VirtualServerFailed {
+		return nil
+	}
+	// These checks print the cause and its fix, so they are expected to fail.
+	_ = newCtlRunner(l.host).command(ctx, "doctor", "--one", "--check", "port-taken,cert-unreadable").Run()
+	return fmt.Errorf("the node cannot open its main SMTP listener, because the port is in use or a certificate cannot be read; the log is %s",
+		l.log(nodeService))
+}
+
 // resume starts a host that was set up before.
 func (l launcher) resume(ctx context.Context) error {
 	l.host.say("This host is already set up. Starting its services.")
 	if err := l.startAll(ctx); err != nil || l.host.Foreground {
 		return err
 	}
-	if err := l.awaitNode(ctx); err != nil {
+	if err := l.awaitListener(ctx); err != nil {
 		return err
 	}
 	newCtlRunner(l.host).doctor(ctx)

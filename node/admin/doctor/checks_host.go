@@ -59,7 +59,8 @@ var hostChecks = []Check{
 	{Code: CertUnreadable, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{CertUnreadable}, Passed: "All certificates and keys can be read.",
 		Impact: Endangers, Title: "a certificate or key cannot be read",
 		Explanation: "A certificate, its key or a CA file is missing, cannot be read by the node's user, or does not match the other " +
-			"files. A running node keeps the certificate that it read earlier, but cannot use the files after a restart."},
+			"files. A running node keeps the certificate that it read earlier, but cannot use the files after a restart. " +
+			"A virtual server then stays closed until its files can be read."},
 	{Code: CertExpired, Area: Host, OfCluster: true, Limit: localLimit, Cheap: true, Causes: []string{ClockWrong, CertExpired},
 		Passed: "No certificate has expired.",
 		Impact: Hurts, Title: "a certificate has expired or is not valid yet",

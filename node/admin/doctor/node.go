@@ -41,7 +41,9 @@ func Status(s *nodev1.StatusResponse, virtualServers []string) (found []Finding)
 		refusal.DependsOn = virtualServers
 		refusal.Paste = "postroadctl virtualserver list"
 		refusal.Cure = "Find the virtual server, and run `postroadctl virtualserver start` with its name."
-		if len(virtualServers) == 1 && why != phrase.VirtualServerFailed {
+		if why == phrase.VirtualServerFailed {
+			refusal.Cure = "Fix the error that this command shows. The virtual server then starts by itself."
+		} else if len(virtualServers) == 1 {
 			_, only, _ := strings.Cut(virtualServers[0], "/")
 			refusal.Cure = "Start the virtual server."
 			refusal.Paste = "postroadctl virtualserver start " + shellWord(only)

@@ -71,7 +71,10 @@ func (n *Node) bindings() (found []doctor.Finding) {
 			found = append(found, doctor.CannotListen("VirtualServer/"+f.VirtualServer, f.Field()+" of the virtual server", f.Binding, f.Err.Error()))
 		}
 	}
-	return append(found, n.ConsolePort...)
+	if n.ClosedPorts != nil {
+		found = append(found, n.ClosedPorts()...)
+	}
+	return found
 }
 
 func (n *Node) slowDisk() []doctor.Finding {

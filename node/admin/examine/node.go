@@ -31,8 +31,8 @@ type Node struct {
 	Imports func(ctx context.Context, source string) ([]*directoryv1.SourceStatus, error)
 	// Distrusting lists the clients that keep giving up at TLS handshakes, with their cures. It may be nil.
 	Distrusting func() []*trackingv1.RefusedClient
-	// ConsolePort has a finding if the web console could not get its port.
-	ConsolePort []doctor.Finding
+	// ClosedPorts has a finding for each of the console, the admin API and link state that lacks its port. It may be nil.
+	ClosedPorts func() []doctor.Finding
 	// CheckSignIn is [grants.Sessions.CheckMember], or nil if the web console is off.
 	CheckSignIn func(ctx context.Context, name string) error
 

@@ -26,7 +26,7 @@ type Port struct {
 func (h Host) FreePorts(ports []Port) Exam {
 	return Exam{[]string{doctor.PortTaken}, func(ctx context.Context) (found []doctor.Finding) {
 		if h.Runs() {
-			return []doctor.Finding{doctor.Skipped(doctor.PortTaken, "The node runs, and has its ports.")}
+			return []doctor.Finding{doctor.Skipped(doctor.PortTaken, "The node runs, so `postroadctl doctor` checks its ports.")}
 		}
 		for _, p := range ports {
 			if err := tryPort(ctx, p.Address); err != nil {

@@ -79,8 +79,11 @@ type port struct {
 	close func()
 }
 
-func openPort(binding string, a *answers) port {
-	l, err := net.Listen("tcp", binding)
+func openPort(listen func(string) (net.Listener, error), binding string, a *answers) port {
+	if listen == nil {
+		listen = func(binding string) (net.Listener, error) { return net.Listen("tcp", binding) }
+	}
+	l, err := listen(binding)
 	if err != nil {
 		return port{err, func() {}}
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"maps"
+	"net"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -39,6 +40,9 @@ type Peers interface {
 // Set keeps the certificates of all host names of one node.
 type Set struct {
 	Config
+	// Listen opens the ports for HTTP-01. It may be nil, and is set before Run.
+	Listen func(binding string) (net.Listener, error)
+
 	peers   Peers
 	account accountKey
 	answers answers
@@ -131,7 +135,7 @@ func (s *Set) keepPorts(wanted map[string]*directoryv1.ACME) {
 	}
 	for b := range bindings {
 		if _, open := ports[b]; !open {
-			ports[b] = openPort(b, &s.answers)
+			ports[b] = openPort(s.Listen, b, &s.answers)
 		}
 	}
 	s.mu.Lock()

@@ -26,14 +26,14 @@ type apiListener struct {
 
 // bindAPI opens and closes listeners until each running virtual server has the api.bindings of its applied settings. A
 // port can move from one virtual server to another, so all closing comes first. A binding that cannot be opened is
-// recorded as a fault.
+// recorded as a fault. As with SMTP, outdated settings get no new listener.
 func (s *Set) bindAPI() {
 	for _, v := range s.running {
 		s.closeAPI(v, v.applied.Spec.GetApi().GetBindings())
 	}
 	for _, v := range s.running {
 		for _, binding := range v.applied.Spec.GetApi().GetBindings() {
-			if v.api[binding] != nil || s.deps.API == nil {
+			if v.api[binding] != nil || s.deps.API == nil || v.outdated.Load() {
 				continue
 			}
 			if err := s.openAPI(v, binding); err != nil {

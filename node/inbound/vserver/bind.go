@@ -48,17 +48,21 @@ type listenPlan struct {
 	idle bool
 }
 
-// bindings returns the bindings on which the virtual server will listen.
+// bindings returns the bindings on which the virtual server will listen. Old settings keep their listeners but get no
+// new one, because they may lack the TLS, authentication or filter that the configuration now asks for.
 func (p *listenPlan) bindings() []string {
 	if p.idle {
 		return nil
+	}
+	if p.keepsOldSettings {
+		return slices.Sorted(maps.Keys(p.v.listeners))
 	}
 	return directory.Bindings(p.settings.Spec)
 }
 
 // moves reports whether the virtual server listens now and will have other bindings.
 func (p *listenPlan) moves() bool {
-	return len(p.v.listeners) > 0 && !slices.Equal(p.bindings(), directory.Bindings(p.v.applied.Spec))
+	return len(p.v.listeners) > 0 && !p.keepsOldSettings && !slices.Equal(p.bindings(), directory.Bindings(p.v.applied.Spec))
 }
 
 // isUnchanged reports whether the virtual server listens now and will keep both its bindings and its list of clients.

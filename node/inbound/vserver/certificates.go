@@ -3,6 +3,7 @@ package vserver
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -70,6 +71,9 @@ func stampOf(f certificateFiles) (fileStamp, error) {
 	key, err := os.Stat(f.key)
 	if err != nil {
 		return fileStamp{}, err
+	}
+	if !cert.Mode().IsRegular() || !key.Mode().IsRegular() { // Opening a named pipe would block all virtual servers.
+		return fileStamp{}, errors.New("both must be regular files")
 	}
 	return fileStamp{cert.ModTime(), key.ModTime(), cert.Size(), key.Size()}, nil
 }

@@ -44,7 +44,7 @@
 //
 // Begin with order.go, which has the lists, and session.go.
 //
-//   - Running: set.go, virtual.go, deps.go, rules.go, status.go, readiness.go and certificates.go.
+//   - Running: set.go, virtual.go, deps.go, rules.go, status.go, readiness.go, main_listener.go and certificates.go.
 //   - Connections: bind.go, socket.go, api.go, turned.go, connectionlimit.go and clientlimit.go.
 //   - The dialogue: list.go, at_connect.go, at_mail.go, at_rcpt.go, at_data.go, envelope.go, extended.go,
 //     contentsteps.go, batch.go, memory.go and oversize.go.

@@ -24,18 +24,28 @@ type listenState struct {
 	stopped bool
 	// listening is nil if the virtual server has no open socket.
 	listening *virtual
+	// nodePortFailed is true if it cannot listen at the server's smtpAddress. Its other bindings may work.
+	nodePortFailed bool
 }
 
 // publishListenStates records which virtual servers listen. The caller holds the Set's lock. Readiness reads the record
 // without that lock, which is held while files are read from a disk that may hang.
 func (s *Set) publishListenStates(all []directory.VirtualServer) {
+	conf := s.deps.Directory.Config()
+	self, _ := conf.ServerByGUID(s.deps.Self)
+	smtpAddress := directory.NodeBinding(self.Spec)
+	var bindings []bindingState
 	gates := make([]listenState, len(all))
 	for i, settings := range all {
 		gates[i] = listenState{name: settings.Name, stopped: s.status[settings.Name].State == StateStopped}
 		if v := s.running[settings.GUID]; v != nil && len(v.listeners) > 0 {
 			gates[i].listening = v
 		}
+		own := s.bindingStates(settings)
+		gates[i].nodePortFailed = closedByFault(bindingsWhere(own, func(b bindingState) bool { return directory.Overlap(b.at, smtpAddress) }))
+		bindings = append(bindings, own...)
 	}
+	s.mainFailed.Store(len(s.faults) > 0 && closedByFault(mainBindings(bindings, smtpAddress, FloatingAddresses(conf, self.Name))))
 	s.listenStates.Store(&gates)
 }
 
@@ -51,6 +61,9 @@ func (s *Set) Readiness() []Readiness {
 	for i, g := range *gates {
 		why := s.refusesAll(g)
 		all[i] = Readiness{VirtualServer: g.name, Clients: why, Nodes: why}
+		if g.nodePortFailed {
+			all[i].Nodes = phrase.VirtualServerFailed
+		}
 		if s.deps.isDrained() {
 			all[i].Clients = "the node is drained"
 		}

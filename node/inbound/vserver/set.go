@@ -61,6 +61,7 @@ type Set struct {
 
 	// listenStates lets Readiness work without the lock.
 	listenStates atomic.Pointer[[]listenState]
+	mainFailed   atomic.Bool
 }
 
 // Fault is an error that keeps a virtual server, or one of its bindings, from working.
@@ -115,7 +116,7 @@ func NewSet(deps Deps) *Set {
 }
 
 // Start starts every virtual server that the configuration has for this node. The error joins the [Fault]s. Virtual
-// servers without a fault run all the same, so the caller chooses whether to go on or to call Shutdown.
+// servers without a fault run all the same, and [Set.Run] retries the others.
 func (s *Set) Start() error {
 	s.mu.Lock()
 	s.started = true
@@ -236,7 +237,7 @@ func (s *Set) prepare(wanted []directory.VirtualServer, conf *directory.Configur
 
 // These are the intervals of Run.
 const (
-	// portRetryInterval is how often a binding that has failed is tried again.
+	// portRetryInterval is how often a binding or a protocol log that could not be opened is tried again.
 	portRetryInterval = 10 * time.Second
 	// filePollInterval is how often certificate files and protocol logs are looked at.
 	filePollInterval = time.Second
@@ -248,11 +249,11 @@ func (s *Set) Run(ctx context.Context) error {
 	var elapsed time.Duration
 	pace.Every(ctx, filePollInterval, func() {
 		s.renewCertificates()
-		s.pollLogFaults()
+		logUnopened := s.pollLogFaults()
 		elapsed += filePollInterval
 		// A fault without a binding, such as a missing file, is retried each time, and a busy port less often.
 		isDue := func(f *Fault) bool { return f.Binding == "" || elapsed%portRetryInterval == 0 }
-		if slices.ContainsFunc(s.Faults(), isDue) {
+		if slices.ContainsFunc(s.Faults(), isDue) || logUnopened && elapsed%portRetryInterval == 0 {
 			s.Update()
 		}
 	})
@@ -285,12 +286,14 @@ func (s *Set) renewCertificates() {
 	}
 }
 
-// pollLogFaults updates the status when a protocol log has begun to fail or works again.
-func (s *Set) pollLogFaults() {
+// pollLogFaults updates the status when a protocol log has begun to fail or works again. It reports whether a log could
+// not be opened.
+func (s *Set) pollLogFaults() (unopened bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	changed := false
 	for _, v := range s.running {
+		unopened = unopened || v.logFault != nil
 		if text := errorText(v.writeFault()); text != v.reportedWriteFault {
 			v.reportedWriteFault = text
 			changed = true
@@ -299,6 +302,7 @@ func (s *Set) pollLogFaults() {
 	if changed {
 		s.refreshStatus()
 	}
+	return unopened
 }
 
 // errorText returns the text of an error, or "" for nil.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
-	"strings"
 )
 
 // This file receives mail on a turned connection. This node has opened it to fetch mail from a provider, and after ATRN
@@ -16,7 +16,7 @@ import (
 var ErrNotRunning = errors.New("the virtual server does not run")
 
 // ServeTurned serves a turned connection by the rules of the named virtual server. An empty name means the first
-// running one in the order of names. The provider's recipients are judged like those of any client. This node has
+// one by name that is not stopped. The provider's recipients are judged like those of any client. This node has
 // chosen to call it, so connection control and the demands for TLS and AUTH do not apply. ServeTurned returns after the
 // end of the connection, with the number of accepted messages.
 func (s *Set) ServeTurned(ctx context.Context, name string, conn net.Conn) (int, error) {
@@ -28,19 +28,21 @@ func (s *Set) ServeTurned(ctx context.Context, name string, conn net.Conn) (int,
 	return v.engine.ServeTurned(ctx, conn), nil
 }
 
-// runningByName returns the running virtual server of a name, or for "" the one whose name sorts first. It returns nil
-// if there is none, or if the Set is shut down.
+// runningByName returns the running virtual server of a name. For "" it takes the first name that is not stopped, even
+// if that virtual server has failed, because the next one has other filters. It returns nil if the virtual server does
+// not run, or if the Set is shut down.
 func (s *Set) runningByName(name string) *virtual {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := make([]*virtual, 0, len(s.running))
-	for _, v := range s.running {
-		if name == "" || v.name == name {
-			list = append(list, v)
+	for _, candidate := range slices.Sorted(maps.Keys(s.status)) {
+		if name == "" && s.status[candidate].State != StateStopped {
+			name = candidate
 		}
 	}
-	if len(list) == 0 || s.closed {
-		return nil
+	for _, v := range s.running {
+		if v.name == name && !s.closed {
+			return v
+		}
 	}
-	return slices.MinFunc(list, func(a, b *virtual) int { return strings.Compare(a.name, b.name) })
+	return nil
 }

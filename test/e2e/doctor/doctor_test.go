@@ -169,7 +169,10 @@ func (s *site) doesNotStart() {
 		{"a typing error in node.yaml", "config-invalid", func() { s.overwrite(node+".yaml", config+"metrcis: off\n") }},
 		{"the key is missing", "cert-unreadable", func() { s.remove("ca/oslo-1.key") }},
 		{"the certificate is another node's", "cert-wrong-name", func() { s.overwrite(node+".yaml", strings.ReplaceAll(config, "ca/oslo-1", "ca/mail")) }},
-		{"the admin port is taken", "port-taken", func() { s.occupy(node, ":6910") }},
+		{"the admin port of node.yaml is taken", "port-taken", func() {
+			s.overwrite(node+".yaml", config+"admin: ':6910'\n")
+			s.occupy(node, ":6910")
+		}},
 	} {
 		s.subtest(c.name, func() {
 			c.harm()

@@ -47,6 +47,11 @@ func TestInternetHost(t *testing.T) {
 		"/root/.config/postroad/contexts.yaml", "/etc/postroad/organization.yaml", "/etc/postroad/etcd.env", "/etc/postroad/node.yaml")
 	h.refuses(line+" --domain other.test", "nothing is overwritten")
 	h.start(line).says("Started etcd").stop()
+	// A run that continues an earlier one has no check of the ports before the node starts.
+	postfix, err = h.Listen(t.Context(), "tcp", "127.0.0.1:25")
+	harness.Must(t, err)
+	harness.Must(t, h.run(line).Says(1, "cannot listen on :25", "cannot open its main SMTP listener", "!"+setUp))
+	harness.Must(t, postfix.Close())
 	h.failsAtEach(line, "/etc/postroad/setup.json")
 	p := h.start(line).says(setUp)
 	harness.Has(t, p.out.String(), "IN A", h.Addr.String(), "10 mail.example.test.", "v=spf1 mx ~all", "v=DMARC1", "v=DKIM1")
