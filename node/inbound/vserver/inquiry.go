@@ -62,11 +62,14 @@ func (o Obstacle) IsOfRecipient() bool {
 }
 
 // Inquire calls the function [Inquire] with this node's dependencies. Only for its own virtual servers does the node
-// know its addresses, routes, mailboxes, free space, and whether a second copy can be stored.
+// know its faults, addresses, routes, mailboxes, free space, and whether a second copy can be stored.
 func (s *Set) Inquire(ctx context.Context, settings directory.VirtualServer, q Question) Prospect {
 	server, _ := s.deps.Directory.Config().Server(settings.Spec.GetServer())
 	deps := Deps{Self: server.GUID, Directory: s.deps.Directory}
 	if server.GUID == s.deps.Self {
+		if setting := s.faultySetting(settings.Name); setting != "" {
+			return Prospect{Obstacles: []Obstacle{{Refusal: *refusalBy(setting, denyNotRunning())}}}
+		}
 		deps.IsOwnAddress = s.deps.IsOwnAddress
 		deps.Precheck = s.deps.Precheck
 		deps.Full = s.deps.Full

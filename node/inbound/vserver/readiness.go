@@ -24,6 +24,8 @@ type listenState struct {
 	stopped bool
 	// listening is nil if the virtual server has no open socket.
 	listening *virtual
+	// faultySetting is the setting that keeps it from listening, or empty.
+	faultySetting string
 	// nodePortFailed is true if it cannot listen at the server's smtpAddress. Its other bindings may work.
 	nodePortFailed bool
 }
@@ -38,8 +40,14 @@ func (s *Set) publishListenStates(all []directory.VirtualServer) {
 	gates := make([]listenState, len(all))
 	for i, settings := range all {
 		gates[i] = listenState{name: settings.Name, stopped: s.status[settings.Name].State == StateStopped}
-		if v := s.running[settings.GUID]; v != nil && len(v.listeners) > 0 {
+		switch v := s.running[settings.GUID]; {
+		case v != nil && len(v.listeners) > 0:
 			gates[i].listening = v
+		case gates[i].stopped:
+		case v == nil || v.outdated.Load():
+			gates[i].faultySetting = "tls"
+		default:
+			gates[i].faultySetting = "bindings"
 		}
 		own := s.bindingStates(settings)
 		gates[i].nodePortFailed = closedByFault(bindingsWhere(own, func(b bindingState) bool { return directory.Overlap(b.at, smtpAddress) }))
@@ -69,6 +77,18 @@ func (s *Set) Readiness() []Readiness {
 		}
 	}
 	return all
+}
+
+// faultySetting returns the setting that keeps a virtual server from listening, or "".
+func (s *Set) faultySetting(name string) string {
+	if gates := s.listenStates.Load(); gates != nil {
+		for _, g := range *gates {
+			if g.name == name {
+				return g.faultySetting
+			}
+		}
+	}
+	return ""
 }
 
 // refusesAll returns why a virtual server refuses both clients and nodes, or "" if it does not.

@@ -1,0 +1,79 @@
+//go:build integration
+
+package start
+
+import (
+	"fmt"
+	"net"
+	"net/http/httptest"
+	"path/filepath"
+	"testing"
+
+	"github.com/postroad/postroad/test/e2e/harness"
+)
+
+func TestMissingCertificateIsReportedAndRetried(t *testing.T) {
+	t.Parallel()
+	r := newRelay(t)
+	r.restart()
+	cert := filepath.Join(t.TempDir(), "crt")
+	key := filepath.Join(t.TempDir(), "key")
+	r.ctl("patch", "VirtualServer", "submission", "tls.certificateFile="+cert, "tls.keyFile="+key).OK(t)
+	r.settle()
+	harness.Must(t, r.ctl("node", "restart", "relay", "--force").Says(1, "without its virtual server submission", cert))
+	r.awaitReadiness(true)
+	r.relaysMail()
+
+	r.ctl("patch", "VirtualServer", "mx", "tls.certificateFile="+cert, "tls.keyFile="+key).OK(t)
+	r.restart("POSTROAD_TEST_NOTICE_SPEED=20")
+	r.awaitReadiness(false)
+	if c, err := net.Dial("tcp", r.Node("relay").SMTP); err == nil {
+		c.Close()
+		t.Error("the listener has opened without its certificate")
+	}
+	alerts := new(harness.Notices)
+	receiver := httptest.NewServer(alerts)
+	defer receiver.Close()
+	r.AtNode("relay", object("Channel", "type: webhook, urlFile: "+harness.TempFile(t, receiver.URL)), "apply", "-f", "-").OK(t)
+	harness.Shows(t, within, func() string { return fmt.Sprint(alerts.Standing()) }, "cert-unreadable", cert)
+	harness.Has(t, r.ctl("route", "explain", "pat@partner.test", "--client", "127.0.0.1").Stdout, "by tls: 421")
+
+	harness.Certificate(t, "relay.example.test", cert, key)
+	r.awaitReadiness(true)
+	r.relaysMail()
+}
+
+func TestNodeIsNotReadyWhileItsMainPortIsTaken(t *testing.T) {
+	t.Parallel()
+	r := newRelay(t)
+	n := r.Node("relay")
+	other := harness.Listen(t, n.SMTP)
+	r.restart()
+	harness.Postroad(t, "health", "--config", n.Config).OK(t)
+	harness.Must(t, harness.Postroad(t, "health", "--ready", "--config", n.Config).Says(1, "cannot start"))
+	harness.Has(t, r.ctl("virtualserver", "list").Stdout, "failed", "running")
+	r.Sendmail("relay", "cron@example.test", "Subject: by sendmail\n\n", "pat@partner.test").OK(t)
+	r.receives("by sendmail")
+
+	other.Close()
+	r.awaitReadiness(true)
+	r.relaysMail()
+}
+
+func TestPortsOfTheNodeWin(t *testing.T) {
+	t.Parallel()
+	r := newRelay(t)
+	r.restart()
+	n := r.Node("relay")
+	for _, patch := range [][]string{
+		{"VirtualServer", "submission", fmt.Sprintf("bindings=[%q, %q, %q, %q]", n.Metrics, n.Admin, n.Gossip, r.Endpoints().Etcd.Address)},
+		{"Server", "relay", "adminAddress=" + n.Metrics},
+	} {
+		r.ctl(append([]string{"patch"}, patch...)...).OK(t)
+		r.restart()
+		r.awaitReadiness(true)
+		r.relaysMail()
+		harness.Has(t, harness.OneLine(r.ctl("doctor", "--check", "port-taken").Stdout), "reserved for metrics in node.yaml", "!already in use")
+		r.undo()
+	}
+}
