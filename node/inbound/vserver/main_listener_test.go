@@ -44,7 +44,8 @@ func TestMainListenerFailed(t *testing.T) {
 			p := newPorts()
 			p.set(c.busy, true)
 			s, _ := newTestSet(t, p, c.specs...)
-			if err := s.Start(); s.MainListenerFailed() != c.want {
+			err := s.Start()
+			if s.MainListenerFailed() != c.want {
 				t.Errorf("want %v with the faults: %v", c.want, err)
 			}
 		})
