@@ -9,7 +9,7 @@ import "fmt"
 type breakage struct {
 	// change is a new object, or a patch of the Server.
 	change string
-	// check is the check of doctor that reports the fault. It is empty if no check names the field's value on a quiet relay.
+	// check is the check of doctor that reports the fault. It is empty if doctor does not warn of the fault on a quiet relay.
 	check string
 }
 
@@ -19,6 +19,11 @@ var notOfTheHost = map[string]string{
 	"DKIMKey.privateKeyFile":                     "postroadctl reads it, and the path is not stored",
 	"VirtualServer.filtering.unfilteredBindings": "it only refers to entries of bindings",
 	"VirtualServer.ndrCopyTo":                    "it is a mail address",
+
+	"DirectorySource.credentials.oauth.secretFile":         "validation refuses OAuth for LDAP",
+	"DirectorySource.credentials.oauth.certificateFile":    "validation refuses OAuth for LDAP",
+	"DirectorySource.credentials.oauth.keyFile":            "validation refuses OAuth for LDAP",
+	"DirectorySource.credentials.oauth.serviceAccountFile": "validation refuses OAuth for LDAP",
 }
 
 func object(kind, spec string) string {
@@ -113,9 +118,6 @@ func breakages() map[string]breakage {
 		all["SMTPConnector.credentials."+field] = breakage{connector(credentials), check}
 		all["SMTPConnector.dequeue.credentials."+field] = breakage{connector("dequeue: {method: ATRN, host: '$PROVIDER', " + credentials + "}"), check}
 		all["VirtualServer.outbound.credentials."+field] = breakage{listener("smartHost: '$PROVIDER', outbound: {" + credentials + "}"), check}
-		if field != "passwordFile" { // LDAP reads none of these files, but validation accepts them.
-			all["DirectorySource.credentials."+field] = breakage{source(credentials), ""}
-		}
 	}
 	return all
 }
