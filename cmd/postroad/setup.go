@@ -84,7 +84,7 @@ func reconfigureCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reconfigure",
 		Short: "Change the provider, its secret, or another setting of init",
-		Long: `Change settings that "postroad init" has made, while the node runs. Run the command as root.
+		Long: `Change settings that "postroad init" has made, without a restart. Run the command as root.
 
 Give only the flags that change. A flag that you leave out keeps its value, and the value none removes
 a setting. With another --provider, the user, tenant, client ID, region and smart host of the old
@@ -94,6 +94,9 @@ The command first authenticates with the new provider or secret. If that fails, 
 prints the same diff, warnings and route preview as "postroadctl patch", makes the whole change at
 once, and retries queued mail. It refuses a change that would bounce queued mail, unless you add
 --force. If the node reaches the provider through a proxy, give this command the same HTTPS_PROXY.
+
+While the node is stopped, the command needs only etcd, and names the checks that it skips. A change
+that could bounce queued mail then needs --force.
 
 A field that somebody has changed with postroadctl or in the console keeps its value. If a flag
 asks for another value, the command names both values and changes nothing, unless you add --overwrite.

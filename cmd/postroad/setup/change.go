@@ -70,11 +70,12 @@ func (c *change) follow(ctx context.Context, given Answers) ([]directory.Change,
 		return nil, err
 	}
 	ctx = context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: now.contextOwner(), Command: c.command})
-	if err := c.check(ctx, p, next); err != nil {
+	planned, err := c.check(ctx, p, next)
+	if err != nil {
 		return nil, err
 	}
 	if c.review != nil {
-		if err := c.review.show(ctx, p); err != nil || c.dryRun {
+		if err := c.review.show(ctx, p, planned); err != nil || c.dryRun {
 			return nil, err
 		}
 	}
@@ -101,13 +102,13 @@ func (c *change) settle(ctx context.Context) error {
 	return c.host.writeProgress(*c.progress)
 }
 
-// check lets the store and the test refuse a plan before anything is written.
-func (c *change) check(ctx context.Context, p plan, next Answers) error {
+// check lets the store and the test refuse a plan before anything is written. It returns the changes of the dry run.
+func (c *change) check(ctx context.Context, p plan, next Answers) (changes []directory.Change, err error) {
 	var connector *directoryv1.Object
 	if !p.isEmpty() {
-		changes, err := c.store.ApplyAndDelete(ctx, p.want, p.unwanted, true)
+		changes, err = c.store.ApplyAndDelete(ctx, p.want, p.unwanted, true)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if c.preview != nil {
 			c.preview(changes)
@@ -119,15 +120,14 @@ func (c *change) check(ctx context.Context, p plan, next Answers) error {
 		}
 	}
 	if c.test == nil || connector == nil && next.providerSecret == "" {
-		return nil
+		return changes, nil
 	}
 	if connector == nil {
-		var err error
 		if connector, err = c.store.Get(ctx, directory.KindSMTPConnector, connectorName); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return c.test(ctx, connector, next.copies())
+	return changes, c.test(ctx, connector, next.copies())
 }
 
 // commit writes the copies of a new identity and a new channel first. Nothing reads those files until the objects name them.
@@ -158,7 +158,7 @@ func (c *change) commit(ctx context.Context, p plan, next Answers) (changes []di
 
 // write stores a plan in one transaction. The node's apply cannot delete, so a plan with a deletion goes straight to etcd.
 func (c *change) write(ctx context.Context, p plan) ([]directory.Change, error) {
-	if c.review != nil && len(p.unwanted) == 0 {
+	if c.review != nil && !c.review.nodeDown && len(p.unwanted) == 0 {
 		return c.review.apply(ctx, p.want)
 	}
 	return c.store.ApplyAndDelete(ctx, p.want, p.unwanted, false)

@@ -46,7 +46,7 @@ type reconfigurer struct {
 	renewed []string
 }
 
-// Reconfigure changes what the flags of `postroad init` have set up, while the node runs. A flag that is left out keeps its value.
+// Reconfigure changes what the flags of `postroad init` have set up. A flag that is left out keeps its value.
 // It tests a new provider or secret first, and changes nothing if that fails.
 func Reconfigure(ctx context.Context, h *Host, given Answers, options ReconfigureOptions) error {
 	r := &reconfigurer{Host: h, options: options}

@@ -25,6 +25,8 @@ type machine struct {
 	root string   // the root folder
 	env  []string // of its commands, besides HOME
 	stop func()   // ends the command of start
+	// supervisor is the process ID of the command that start runs.
+	supervisor int
 }
 
 func (m *machine) write(t *testing.T, path, text string) {
@@ -53,6 +55,7 @@ func (m *machine) start(t *testing.T, line string) string {
 	log := new(strings.Builder)
 	cmd.Stdout, cmd.Stderr = out, log
 	harness.Must(t, m.Start(cmd))
+	m.supervisor = cmd.Process.Pid
 	m.stop = sync.OnceFunc(func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		_ = cmd.Wait()
