@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/internal/container"
+	"github.com/postroad/postroad/node/authority/trustsync"
 	"github.com/postroad/postroad/node/cluster/reach"
 	"github.com/postroad/postroad/node/observe/pressure"
 	"github.com/postroad/postroad/node/observe/track"
@@ -99,6 +100,7 @@ func (n *Node) followDirectory(ctx context.Context, p *parts, c *catalog.Catalog
 		return nil, err
 	}
 	p.add("directory", func() { n.closed("directory", d.Close()) })
+	d.ProtectEssentialServers(trustsync.IssuerIn(n.identity))
 	d.KeepToCluster(n.cfg.Data, n.cfg.Etcd.Endpoints) // before the first request, which a foreign member might answer
 	p.run("catalog's following", func(ctx context.Context) error { return c.Follow(ctx, d) })
 	p.run("members of etcd", func(ctx context.Context) error {

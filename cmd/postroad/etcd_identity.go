@@ -13,6 +13,7 @@ import (
 	"github.com/postroad/postroad/node/authority/grants"
 	"github.com/postroad/postroad/node/authority/member"
 	"github.com/postroad/postroad/node/authority/trust"
+	"github.com/postroad/postroad/node/authority/trustsync"
 	"github.com/postroad/postroad/node/observe/pressure"
 	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -45,7 +46,9 @@ func isForeign(f trust.Files) bool {
 
 // localDirectory is the directory inside a member's process.
 func localDirectory(l member.Local) *etcd.Directory {
-	return etcd.Over(l.Client, l.Identity.Name.Organization, l.Log)
+	d := etcd.Over(l.Client, l.Identity.Name.Organization, l.Log)
+	d.ProtectEssentialServers(trustsync.IssuerIn(l.Identity))
+	return d
 }
 
 func changeService(l member.Local) changev1.ChangeServiceServer {

@@ -237,7 +237,8 @@ func deleteCommand(c *cli) *cobra.Command {
 		Use:   "delete KIND NAME",
 		Short: "Delete a configuration object",
 		Long: `Delete an object of the configuration. The command is refused while other objects refer to that
-object.`,
+object. It also refuses the Server of the issuer of certificates, and that of the only etcd member.
+To remove a host, use 'postroadctl node remove'.`,
 		Args: func(cmd *cobra.Command, args []string) error { return needs("KIND", "NAME")(cmd, kindAndName(args)) },
 		RunE: c.run(func(ctx context.Context, args []string) error {
 			args = kindAndName(args)

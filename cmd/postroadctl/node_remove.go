@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"slices"
 	"strings"
 	"time"
 
@@ -27,6 +25,7 @@ import (
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	trustv1 "github.com/postroad/postroad/proto/postroad/trust/v1"
 	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/directory/essential"
 	"github.com/postroad/postroad/store/directory/layout"
 )
 
@@ -160,9 +159,10 @@ func (r *removal) inspect(ctx context.Context, l layout.Layout, server *director
 		}
 	}
 	refuse(len(mailboxes) > 0, "It has mailboxes, such as %s. Give them another mailbox.homeServer, and copy their mail there.", strings.Join(mailboxes, ", "))
-	refuse(asked.GetRenewal().GetIssuer() == r.name, "It issues the organisation's certificates. Choose another issuer with 'postroadctl ca issuer OTHER'.")
-	refuse(r.member != nil && r.member.GetRole() != "learner" && verify.Voters(nodes.GetEtcd()) == 1,
-		"It runs the only member of etcd. Add another with 'postroadctl node add NAME --etcd'.")
+	cluster := essential.Cluster{Issuer: asked.GetRenewal().GetIssuer(), Members: nodes.GetEtcd()}
+	for _, reason := range cluster.Reasons(r.name, r.member) {
+		refuse(true, "%s", reason)
+	}
 	refuse(asked.GetName() == r.name,
 		"It is the node that this command is connected to. Run the command on another host, or name another node with --endpoint.")
 	refuse(r.lost && r.answers, "It answers, so it is not lost. Leave out --lost. If it is compromised, first shut it out with 'postroadctl ca withdraw'.")
@@ -176,31 +176,17 @@ func (r *removal) inspect(ctx context.Context, l layout.Layout, server *director
 	return nil
 }
 
-// findMember also knows members that were set up by hand, which have names of their own. An
-// address that several servers share says nothing about whose member is there.
+// findMember prefers the member that --member names.
 func (r *removal) findMember(ctx context.Context, l layout.Layout, server *directory.Object, members []*directoryv1.Member) error {
 	if r.memberName != "" {
-		if r.member = verify.MemberOf(members, r.memberName, nil); r.member == nil {
+		if r.member = essential.MemberOf(members, r.memberName, nil); r.member == nil {
 			return &failure{fmt.Errorf("--member %s: etcd has no such member; 'postroadctl node list' shows the members", r.memberName), exitNotFound}
 		}
 		return nil
 	}
-	hostOf := func(o *directory.Object) string {
-		host, _, _ := net.SplitHostPort(directory.AdminAddress(o.GetServer()))
-		return host
-	}
-	others := slices.DeleteFunc(l.Of(directory.KindServer), func(o *directory.Object) bool { return o == server })
-	members = slices.DeleteFunc(slices.Clone(members), func(m *directoryv1.Member) bool {
-		return slices.ContainsFunc(others, func(o *directory.Object) bool { return o.GetMetadata().GetName() == m.GetName() })
-	})
-	r.member = verify.MemberOf(members, r.name, nil)
-	if r.member != nil || len(members) == 0 || slices.ContainsFunc(others, func(o *directory.Object) bool { return hostOf(o) == hostOf(server) }) {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, questionWithin/2)
 	defer cancel()
-	addresses, _ := net.DefaultResolver.LookupHost(ctx, hostOf(server)) // the name of a lost host may be gone too
-	r.member = verify.MemberOf(members, r.name, append(addresses, hostOf(server), server.GetServer().GetFqdn()))
+	r.member = essential.FindMember(ctx, members, server, l)
 	return nil
 }
 

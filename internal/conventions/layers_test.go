@@ -167,7 +167,7 @@ var rules = []rule{
 	{pkg: "node/mail/srs", imports: []string{"node/mail"}, not: impure},
 
 	// admin serves the API. client, view, draw and verify are for every front end.
-	{pkg: "node/admin", imports: []string{"node/admin/bounces", "internal/container", "internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/authority/grants", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/observe/livelog", "node/mail", "node/mail/journey", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "store/directory/vocabulary", "internal/syntax"}},
+	{pkg: "node/admin", imports: []string{"node/admin/bounces", "internal/container", "internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/authority/grants", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/observe/livelog", "node/mail", "node/mail/journey", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "store/directory/essential", "store/directory/vocabulary", "internal/syntax"}},
 	{pkg: "node/admin/bounces", imports: []string{"node/cluster/topo", "node/mail", "node/route", "proto/", "store/directory", "internal/syntax"}},
 	{pkg: "node/admin/client", imports: []string{"node/authority/trust", "node/admin/verify", "proto/", "store/directory", "store/directory/vocabulary", "store/directory/document", "store/directory/layout", "internal/syntax"}},
 	{pkg: "node/admin/console", imports: []string{"node/admin/manual", "node/mail/rewrite", "internal/container", "internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/authority/grants", "node/authority/judge", "node/authority/trust", "node/mail", "node/mail/journey", "node/mail/codes", "node/observe/track", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
@@ -191,9 +191,10 @@ var rules = []rule{
 	{pkg: "store/counts", imports: []string{"store/safefile"}},
 	{pkg: "store/directory", imports: []string{"node/mail/header", "filter", "node/mail", "node/mail/provider", "node/mail/access", "node/mail/rewrite", "node/mail/srs", "proto/", "store/people", "store/textfile", "internal/syntax"}, not: []string{"net/http", "context", "log/slog", "go.uber.org/zap"}},
 	{pkg: "store/directory/document", imports: []string{"proto/", "store/directory", "store/textfile", "internal/syntax"}},
+	{pkg: "store/directory/essential", imports: []string{"proto/", "store/directory"}},
 	{pkg: "store/directory/layout", imports: []string{"node/mail", "proto/", "store/directory"}, not: []string{"os", "context", "go.uber.org/zap"}},
 	{pkg: "store/directory/vocabulary", imports: []string{"filter", "proto/", "store/directory"}, not: impure},
-	{pkg: "store/etcd", imports: []string{"internal/tcpline", "proto/", "store/directory", "store/directory/vocabulary", "store/etcd/protocol", "store/safefile"}},
+	{pkg: "store/etcd", imports: []string{"internal/tcpline", "proto/", "store/directory", "store/directory/essential", "store/directory/vocabulary", "store/etcd/protocol", "store/safefile"}},
 	{pkg: "store/etcd/protocol", imports: []string{"proto/", "store/directory"}},
 	{pkg: "store/export", imports: []string{"proto/", "store/people", "store/textfile", "internal/syntax"}, not: impure},
 	{pkg: "store/ldap", imports: []string{"proto/", "store/directory", "store/people", "store/textfile"}},

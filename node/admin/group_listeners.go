@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/postroad/postroad/node/admin/verify"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/directory/essential"
 	"github.com/postroad/postroad/store/directory/vocabulary"
 )
 
@@ -97,7 +97,7 @@ func (c coverage) judge(older []*nodev1.StatusResponse, members func() []*direct
 		}
 	}
 	all := members()
-	hosts := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return verify.MemberOf(all, name, nil) == nil })
+	hosts := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return essential.MemberOf(all, name, nil) == nil })
 	for _, o := range c.spreading {
 		inGroup := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return c.groups[name] != o.GetVirtualServer().GetRoutingGroup() })
 		problem := func(format string, nodes []string) directory.Problem {

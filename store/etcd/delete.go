@@ -38,11 +38,11 @@ func (d *Directory) tryDelete(ctx context.Context, r *record, key directory.Key,
 	if has := current.GetMetadata().GetRevision(); revision != 0 && revision != has {
 		return directory.Change{}, 0, fmt.Errorf("%s: %w (revision %d was read, %d is current)", key, directory.ErrConflict, revision, has)
 	}
-	if err := d.checkUnused(ctx, p, key); err != nil {
-		return directory.Change{}, 0, err
-	}
 	change := directory.Change{Action: directoryv1.Action_ACTION_DELETED, Before: current, After: nil}
 	p.changes = []directory.Change{change}
+	if err := d.checkDeletable(ctx, p, key); err != nil {
+		return directory.Change{}, 0, err
+	}
 	if err := d.checkMounted(ctx, p); err != nil {
 		return directory.Change{}, 0, err
 	}
@@ -101,6 +101,21 @@ func (d *Directory) currentAt(ctx context.Context, s *state, key directory.Key) 
 		return nil, fmt.Errorf("%s: %w", key, directory.ErrNotFound)
 	}
 	return d.object(ctx, key, clientv3.WithRev(s.revision))
+}
+
+// checkDeletable gives both refusals at once, so that nobody deletes the listeners of a Server that must stay anyway.
+func (d *Directory) checkDeletable(ctx context.Context, p *plan, key directory.Key) error {
+	problems, err := d.essentialDeletions(ctx, p)
+	if err != nil {
+		return err
+	}
+	if err = d.checkUnused(ctx, p, key); err == nil {
+		return directory.Invalid(problems)
+	}
+	for _, problem := range problems {
+		err = errors.Join(err, problem)
+	}
+	return err
 }
 
 // checkUnused refuses to delete what other objects name.

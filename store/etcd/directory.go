@@ -89,6 +89,7 @@ type Directory struct {
 	salt           lastSalt
 	own            ownCluster
 	commission     Commission
+	issuerIn       func(trustRecord []byte) string // nil: any Server may be deleted
 }
 
 // Open makes a client. It does not connect: a node must start while etcd is

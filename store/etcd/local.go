@@ -48,6 +48,7 @@ type Commission struct {
 func (d *Directory) For(ctx context.Context, c Commission) (*Directory, error) {
 	one := Over(d.client, "", d.log)
 	one.keys = d.keys
+	one.issuerIn = d.issuerIn
 	one.commission = c
 	if c.Follows != "" {
 		one.refused.Store(&refusal{identity: c.Follows})

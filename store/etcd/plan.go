@@ -191,6 +191,11 @@ func (d *Directory) complete(ctx context.Context, p *plan, written []*directoryv
 	if err := d.hashedHomes(ctx, p); err != nil {
 		return err
 	}
+	if problems, err := d.essentialDeletions(ctx, p); err != nil {
+		return err
+	} else if len(problems) > 0 {
+		return directory.Invalid(problems)
+	}
 	return d.validate(ctx, p)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/postroad/postroad/cmd/contexts"
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/authority/trust"
+	"github.com/postroad/postroad/node/authority/trustsync"
 	"github.com/postroad/postroad/store/etcd"
 )
 
@@ -28,7 +29,11 @@ func (f *founder) connect(ctx context.Context, a Answers, admin contexts.Context
 	if err != nil {
 		return nil, err
 	}
-	return etcd.Open(ctx, etcd.Config{Endpoints: []string{"https://" + a.At(portEtcd)}, TLS: id.EtcdTLS(), Organization: a.Organization, Dial: f.dial})
+	d, err := etcd.Open(ctx, etcd.Config{Endpoints: []string{"https://" + a.At(portEtcd)}, TLS: id.EtcdTLS(), Organization: a.Organization, Dial: f.dial})
+	if err == nil {
+		d.ProtectEssentialServers(trustsync.IssuerIn(id))
+	}
+	return d, err
 }
 
 // openAsAdministrator waits until etcd answers to the stored context.

@@ -3,9 +3,7 @@ package verify
 import (
 	"fmt"
 	"slices"
-	"strings"
 
-	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/routing"
 )
@@ -46,32 +44,3 @@ func SpaceOf(s *topologyv1.SpaceChange) string {
 
 // OffTheMap reports whether a route is that of a routing group that does not exist yet.
 func OffTheMap(e *topologyv1.Exit) bool { return e.GetReason() == routing.ReasonOffTheMap }
-
-// MemberOf finds the etcd member of a server: the one with its name, or else the only one at an
-// address of its host. It returns nil if there is none.
-func MemberOf(members []*directoryv1.Member, server string, hosts []string) *directoryv1.Member {
-	var there []*directoryv1.Member
-	for _, m := range members {
-		if strings.EqualFold(m.GetName(), server) {
-			return m
-		}
-		host := strings.Trim(m.GetAddress()[:max(0, strings.LastIndex(m.GetAddress(), ":"))], "[]")
-		if slices.ContainsFunc(hosts, func(h string) bool { return strings.EqualFold(h, host) }) {
-			there = append(there, m)
-		}
-	}
-	if len(there) != 1 {
-		return nil
-	}
-	return there[0]
-}
-
-// Voters counts the members of etcd that are not known to be learners.
-func Voters(members []*directoryv1.Member) (n int) {
-	for _, m := range members {
-		if m.GetRole() != "learner" && m.GetName() != "" { // a member without a name has never started
-			n++
-		}
-	}
-	return n
-}

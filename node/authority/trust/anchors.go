@@ -234,7 +234,19 @@ func (id *Identity) Anchors() []*x509.Certificate {
 // Issuer returns the newest host authority that is not withdrawn, and the server that has its key.
 // It returns nil if the organisation has none.
 func (id *Identity) Issuer() (authority *x509.Certificate, server string) {
+	return id.now.Load().anchors.issuer()
+}
+
+// IssuerAfter returns the server that Issuer would name once the holder has learned a record.
+func (id *Identity) IssuerAfter(r Record) string {
 	a := id.now.Load().anchors
+	r.Authorities = a.vouchedFor(r.Authorities, time.Now())
+	merged, _ := a.record.Merge(r)
+	_, server := newAnchors(a.configured, merged).issuer()
+	return server
+}
+
+func (a *anchors) issuer() (authority *x509.Certificate, server string) {
 	hosts := a.live(a.hosts)
 	if len(hosts) == 0 {
 		return nil, ""

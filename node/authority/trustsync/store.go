@@ -38,6 +38,14 @@ func Encode(r trust.Record) ([]byte, error) {
 	return json.Marshal(r)
 }
 
+// IssuerIn returns a function that names the issuer by a stored record, which the holder may not have learned yet.
+func IssuerIn(id *trust.Identity) func(stored []byte) string {
+	return func(stored []byte) string {
+		r, _ := Decode(stored) // If it is damaged, the holder's own copy decides.
+		return id.IssuerAfter(r)
+	}
+}
+
 // Read returns the record that etcd has.
 func Read(ctx context.Context, s Store) (trust.Record, error) {
 	stored, err := s.TrustRecord(ctx)
