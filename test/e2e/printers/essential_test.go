@@ -21,7 +21,9 @@ func TestEssentialServersAreNotDeleted(t *testing.T) {
 	refuses := func(command string, texts ...string) {
 		t.Helper()
 		for _, flag := range []string{" --dry-run", ""} {
-			harness.Must(t, s.run(t, "postroadctl "+command+flag).Says(1, append(texts, "postroadctl node remove")...))
+			harness.Eventually(t, time.Minute, func() error { // The member of etcd restarts after `ca issuer`.
+				return s.run(t, "postroadctl "+command+flag).Says(1, append(texts, "postroadctl node remove")...)
+			})
 		}
 	}
 	const issuer, onlyMember = "ca issuer", "only member of etcd"
@@ -40,9 +42,7 @@ func TestEssentialServersAreNotDeleted(t *testing.T) {
 	s.run(t, "postroadctl delete Server relay2 --dry-run").OK(t)
 	harness.Eventually(t, time.Minute, func() error { return s.run(t, "postroadctl node list").Err() })
 	s.run(t, "postroadctl ca issuer relay2").OK(t)
-	harness.Eventually(t, time.Minute, func() error { // The member of etcd may restart with its new certificate.
-		return s.run(t, "postroadctl delete Server relay2").Says(1, issuer, "!"+onlyMember)
-	})
+	refuses("delete Server relay2", issuer, "!"+onlyMember)
 	refuses("directory undo --force "+revision, issuer)
 	refuses("delete Server relay", onlyMember, "!"+issuer)
 	refuses("--endpoint unix:/run/postroad/admin.sock delete Server relay", onlyMember)
