@@ -195,8 +195,8 @@ func TestDoctorNamesAProxyThatRefuses(t *testing.T) {
 	shows(t, c, "doctor --check smart-host", "FAIL", "through the proxy 127.0.0.1", "password in HTTPS_PROXY", "!mistyped")
 }
 
-// A node of the previous release sends through Graph, but would ignore a sender policy, so it must be named.
-func TestThePreviousReleaseKnowsGraphButNoSenderPolicy(t *testing.T) {
+// A node of the previous release sends through Graph, and knows sender policies, so apply does not warn of it.
+func TestThePreviousReleaseKnowsGraphAndSenderPolicies(t *testing.T) {
 	w := newWorld(t)
 	c := harness.Up(t, oneRelay+secondServer)
 	c.Terminate(c.Node("second").PID)
@@ -210,5 +210,5 @@ func TestThePreviousReleaseKnowsGraphButNoSenderPolicy(t *testing.T) {
 
 	withPolicy := strings.Replace(w.connector(), "preset:", "senderPolicy: {replaceWith: "+mailbox+"}, preset:", 1)
 	applied = c.AtNode("relay", withPolicy, "apply", "-f", "-").OK(t)
-	harness.Has(t, harness.OneLine(applied.Stdout+applied.Stderr), "senderPolicy", "does not know it: second")
+	harness.Has(t, harness.OneLine(applied.Stdout+applied.Stderr), "changed", "!does not know it")
 }

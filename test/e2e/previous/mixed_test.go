@@ -39,7 +39,8 @@ var cases = []struct {
 	{"outdated-member", outdatedMember},
 	{"backup-and-restore", backupAndRestore},
 	{"newer-setting", newerSetting},
-	{"settings-of-this-release", settingsOfThisRelease},
+	{"newest-settings", newestSettings},
+	{"essential-server", essentialServer},
 	{"connector-test", connectorTest},
 	{"renamed-group", renamedGroup},
 }

@@ -29,22 +29,17 @@ func foundedByCurrent(t *testing.T) {
 	goBackAfterKill(t, p)
 }
 
-// Old members do not report which peers they reach, and that must not block a restart.
+// The members of both releases report which peers they reach, and a node of either allows a restart.
 func mayStopBesideOldMembers(p pair) {
-	p.shows(p.here, "doctor --all --restart --may-stop "+p.here.Name, "Enough members work without this host", "It is unknown whether the members")
-	p.shows(p.here, "doctor --all --restart --may-stop "+p.there.Name, "!It is unknown whether the members")
-	p.shows(p.there, "doctor --restart --may-stop "+p.here.Name)
+	for _, two := range [][2]*host{{p.here, p.here}, {p.here, p.there}, {p.there, p.here}} {
+		p.shows(two[0], "doctor --all --restart --may-stop "+two[1].Name, "etcd keeps its quorum without this host", "!It is unknown whether the members")
+	}
 }
 
 // The previous release reads the setup.json of this one, and recovers queued mail from a padded log.
 func goBackAfterKill(t *testing.T, p pair) {
-	// An old member of etcd refuses to remove a setting that it does not know.
-	p.replace(p.there, current)
-	p.replace(p.far, current)
+	// Going back needs no preparation, so this setting and forwarding stay.
 	p.change(p.here, "patch SMTPConnector internet senderPolicy.replaceWith=devices@example.test")
-	// These are the steps of docs/upgrade.md.
-	p.change(p.here, "patch Organization forwarding=false")
-	p.change(p.here, "patch SMTPConnector internet senderPolicy=")
 
 	const to = "later-killed@partner.test"
 	ids := []string{"first@desk.test", "second@desk.test", "third@desk.test"}

@@ -3,25 +3,24 @@
 package previous
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/postroad/postroad/test/e2e/harness"
 )
 
-// An upgraded node names the node that would ignore a setting of this release.
-func settingsOfThisRelease(t *testing.T, p pair) {
-	for field, object := range map[string]string{
-		"forwarding=true": "Organization example",
-		"senderPolicy.replaceWith=devices@example.com": "SMTPConnector internet",
-	} {
-		r := p.ask(p.here, "patch %s %s --dry-run", object, field)
-		if p.here.release == current {
-			harness.Must(t, r.Matches(0, `does not work on these nodes.*`+p.there.Name))
-		} else if r.Err() == nil || !strings.Contains(r.Stderr, "has no field") {
-			t.Errorf("the previous postroadctl does not refuse %s as unknown:\n%s%s", field, r.Stdout, r.Stderr)
-		}
+// Both releases know the newest settings, so neither warns of the other. newerSetting has the warning.
+func newestSettings(t *testing.T, p pair) {
+	patch := p.ask(p.here, "patch SMTPConnector internet senderPolicy.replaceWith=devices@example.com --dry-run")
+	harness.Must(t, patch.Says(0, "replaceWith", "!does not work on these nodes"))
+}
+
+// An upgraded member of etcd keeps the founder's Server, whichever node is asked. `node remove` of both releases still gives all its reasons.
+func essentialServer(t *testing.T, p pair) {
+	founder := p.hosts[0].Name
+	if p.member() == current {
+		harness.Must(t, p.ask(p.here, "delete Server %s", founder).Says(1, "only member of etcd", "node remove"))
 	}
+	harness.Must(t, p.ctl(p.there.release, p.here, "", "node remove "+founder).Says(4, "It has mailboxes", "ca issuer", "only member of etcd"))
 }
 
 // A member of etcd of either release renames a routing group, and all nodes follow.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -16,20 +17,26 @@ import (
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/authority/trust"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
+	"github.com/postroad/postroad/store/directory/vocabulary"
 	"github.com/postroad/postroad/test/e2e/harness"
 )
 
 // member returns the release of the only member of etcd.
 func (p pair) member() release { return p.hosts[0].release }
 
-// An upgraded node names the member of etcd that still runs the previous release.
+// A node names the member of etcd only if that member knows fewer settings. Two releases may know the same.
 func outdatedMember(t *testing.T, p pair) {
-	if p.here.release == previous {
-		p.shows(p.here, "doctor --all --check etcd-outdated", "0 warnings, 1 passed") // No member is older than this node.
-		return
+	knows := func(h *host, folder string) vocabulary.Vocabulary {
+		node, err := nodev1.NewNodeServiceClient(p.dial(h, folder)).Status(t.Context(), &nodev1.StatusRequest{Vocabulary: true})
+		harness.Must(t, err)
+		return vocabulary.Of(node)
 	}
-	want := map[release]string{previous: "WARN etcd-outdated", current: "0 warnings, 1 passed"}[p.member()]
-	harness.Has(t, harness.OneLine(p.ask(p.here, "doctor --all --check etcd-outdated").Stdout), want)
+	want := "WARN etcd-outdated"
+	if knows(p.hosts[0], "member").Covers(knows(p.here, "node")) {
+		want = "0 warnings, 1 passed"
+	}
+	harness.Shows(t, within, func() string { return harness.OneLine(p.ask(p.here, "doctor --all --check etcd-outdated").Stdout) }, want)
 }
 
 // A backup by the postroadctl of the other release brings a withdrawn API key back.
@@ -47,13 +54,14 @@ func backupAndRestore(t *testing.T, p pair) {
 // No program drops a field of a later release unnoticed.
 func newerSetting(t *testing.T, p pair) {
 	name := p.name("newer")
-	conn := p.dial(p.here)
+	conn := p.dial(p.here, "api")
 	spec := &directoryv1.Schedule{Open: []string{"Mon 08:00-17:00"}}
 	spec.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 9999, protowire.VarintType), 1))
 	o := &directoryv1.Object{Metadata: &directoryv1.Metadata{Name: name}, Spec: &directoryv1.Object_Schedule{Schedule: spec}}
-	_, err := client.Apply(t.Context(), within, conn, &directoryv1.ApplyRequest{Objects: []*directoryv1.Object{o}, Edited: true})
+	applied, err := client.Apply(t.Context(), within, conn, &directoryv1.ApplyRequest{Objects: []*directoryv1.Object{o}, Edited: true})
 	harness.Must(t, err)
 	defer p.change(p.here, "delete Schedule %s", name)
+	harness.Must(t, harness.Matches(strings.Join(applied.GetWarnings(), "\n"), `does not work on these nodes.*`+p.there.Name))
 
 	refusal := []string{"Schedule/" + name + " has the field number 9999", "is too old", "upgrade"}
 	refuses := func(r harness.Result) {
@@ -76,10 +84,10 @@ func newerSetting(t *testing.T, p pair) {
 	}
 }
 
-// dial opens the admin API of a host as the administrator.
-func (p pair) dial(at *host) *grpc.ClientConn {
+// dial opens the admin API of a host as the administrator, whose certificate it exports to a new folder.
+func (p pair) dial(at *host, folder string) *grpc.ClientConn {
 	p.t.Helper()
-	folder := "/home/ada/" + p.name("api")
+	folder = "/home/ada/" + p.name(folder)
 	p.hosts[0].Run(p.t, "", "postroadctl context export "+folder).OK(p.t)
 	in := func(file string) string { return p.hosts[0].Path(folder + "/" + file) }
 	id, err := trust.Load(trust.Files{CA: in("ca.crt"), Cert: in("user.crt"), Key: in("user.key")})
