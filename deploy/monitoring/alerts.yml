@@ -291,7 +291,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The node {{ $labels.instance }} could neither deliver nor bounce a message.'
-          description: 'Read the files in the folder badmail of the data folder. They may include journal reports.'
+          description: 'Run `postroadctl doctor --check badmail`, which says where the mail is kept. It may include journal reports.'
           manual: /usr/share/doc/postroad/rules.md#journal-mail-to-an-archive
 
       - alert: PostroadBouncesSuppressed

@@ -55,6 +55,12 @@ func (p *Pipeline) Folders() map[string]pickup.Waiting {
 	return map[string]pickup.Waiting{pickup.Folder: p.pickup.Waiting(), pickup.Replay: p.replay.Waiting()}
 }
 
+// DiskReserve is the free disk space below which the node refuses mail.
+func (p *Pipeline) DiskReserve() int64 {
+	self, _ := p.Catalog.Config().Server(p.Self.Name)
+	return max(directory.Pressure(self.Spec.GetBackPressure()).GetDiskSizeHigh(), int64(p.Spool.MinFree()))
+}
+
 // submitNew is Submit for a file with a message that is new to the organisation.
 func (p *Pipeline) submitNew(ctx context.Context, s *mail.Submission, content io.Reader) error {
 	conf := p.Catalog.Config()

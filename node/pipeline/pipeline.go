@@ -188,7 +188,7 @@ func New(c Config) (*Pipeline, error) {
 	p.tokens = signin.NewTokens(c.TokenTransport, c.Logger.Named("deliver"))
 	p.tokens.Place = container.Here()
 	p.Rollbacks = rollback.Open(c.Spool, c.Logger.Named("spool"))
-	limits := func() failed.Limits { return failed.LimitsOf(c.Catalog.Config(), c.Self.Name, c.Data) }
+	limits := func() failed.Limits { return failed.LimitsOf(c.Catalog.Config(), c.Self.Name, c.Data, p.DiskReserve()) }
 	p.Failed = failed.New(filepath.Join(c.Data, "failed"), limits, c.Logger.Named("reports"))
 	p.wireCopies()
 	p.API = p.newAPI()
@@ -366,7 +366,8 @@ func (p *Pipeline) wireOut() {
 	p.Reports = report.New(report.Config{
 		Submitter: p.submit, Directory: c.Catalog.Config, Postmaster: categorize.Postmaster, Genuine: p.Category.Genuine,
 		Hostname: c.Self.Spec.GetFqdn(), Server: c.Self.Name, Badmail: filepath.Join(c.Data, "badmail"), Counts: filepath.Join(c.Data, "reports"),
-		Addressee: p.departure.ReportsTo, KeepFailed: p.keepFailed, Logger: c.Logger.Named("reports"),
+		Addressee: p.departure.ReportsTo, KeepFailed: p.keepFailed, HasFailed: p.Failed.Has, Skipped: filepath.Join(c.Data, "refused-bounces"),
+		Logger: c.Logger.Named("reports"),
 	}, c.Metrics)
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/postroad/postroad/node/outbound/failed"
 )
 
-// keepFailed keeps a message for [Pipeline.Resend]. Our own reports go to badmail instead.
+// keepFailed keeps a message for [Pipeline.Resend]. Our own reports are never sent again.
 func (p *Pipeline) keepFailed(env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, content mail.Content, suppressed bool) (bool, error) {
 	if env.System || !p.Catalog.Config().FailedMail().Keep {
 		return false, nil

@@ -102,6 +102,9 @@ func (sp *space) judge(free uint64) {
 	}
 }
 
+// MinFree is Options.MinFree, or its default.
+func (sp *space) MinFree() uint64 { return sp.least }
+
 // admit returns an error unless size bytes of new mail fit without using the reserve.
 func (sp *space) admit(size int64) error {
 	if err := sp.admitChange(); err != nil {

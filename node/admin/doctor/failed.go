@@ -33,8 +33,9 @@ var failedChecks = []Check{
 			"read no bounces, and their mail is then lost unnoticed. Set it to false to silence this check."},
 	{Code: Badmail, Area: Cluster, Limit: LongestLimit, Passed: "No badmail has arrived in the last seven days.",
 		Impact: Endangers, Title: "mail could be neither delivered nor bounced",
-		Explanation: "In the last seven days, the node has put mail into a badmail folder, because it could neither deliver nor bounce it. " +
-			"Most badmail is a bounce that was refused, so a sender does not know that a message has failed."},
+		Explanation: "In the last seven days, the node could neither deliver nor bounce some mail. " +
+			"Most such mail is a bounce that was refused, so a sender does not know that a message has failed. The mail is in a badmail folder, " +
+			"unless it is a bounce whose original was kept as failed mail and `badmailDirectory` is not set."},
 }
 
 // FailedMail is what a node knows of the mail that has failed on it.
@@ -97,6 +98,20 @@ func (f FailedMail) Judge() (found []Finding) {
 		Cure: "`postroadctl queue messages failed" + on + "` lists the mail, and `postroadctl queue delete failed --no-ndr --reason TEXT" + on +
 			"` discards it. Fix the cause, then send it again:",
 		Paste: "postroadctl message resend --all" + on, Remedy: &Remedy{Kind: Resend, Node: f.Node}})
+}
+
+// BouncesRefused is the finding for the undeliverable bounces that have skipped badmail, and that a file counts.
+func BouncesRefused(file string, messages int, reason string) Finding {
+	const (
+		list = "postroadctl queue messages failed"
+		fix  = "Tell the senders, or give them addresses that accept bounces. The warning ends after seven days, or when this file is deleted. " +
+			"List the original messages before they expire:"
+	)
+	return Finding{Code: Badmail, Result: Warn, Object: file,
+		Text: fmt.Sprintf("In the last seven days, %s could be neither delivered nor bounced. "+
+			"Each was a bounce whose original was kept as failed mail, so none is in the badmail folder."+string(phrase.LastError)+"%s",
+			syntax.Count(messages, "message"), sentence(reason)),
+		Cure: fix, Paste: list}
 }
 
 // BadmailFound is the finding for a folder with recent badmail. reason is that of the newest message.

@@ -41,5 +41,12 @@ func (n *Node) badmail(ctx context.Context) (found []doctor.Finding) {
 			found = append(found, doctor.Undecided(doctor.Badmail, "The folder cannot be read: "+err.Error()+"."))
 		}
 	}
+	file := n.Stages.Reports.Skipped
+	skipped, err := badmail.ReadSkipped(file)
+	if err != nil {
+		found = append(found, doctor.Undecided(doctor.Badmail, "The count of refused bounces cannot be read: "+err.Error()+"."))
+	} else if count := skipped.Since(time.Now().Add(-doctor.BadmailAge)); count > 0 {
+		found = append(found, doctor.BouncesRefused(file, count, skipped.Reason))
+	}
 	return found
 }

@@ -59,6 +59,10 @@ type Input struct {
 	// may not go to its sender, into a notice to this address. Zero: none, and reports
 	// come from postmaster at ReportingMTA.
 	Postmaster mail.Address
+
+	// KeptOn is set if the message is a bounce that skips badmail. That server has kept its original as the failed message KeptID.
+	KeptOn string
+	KeptID mail.ID
 }
 
 // MaxReturn is the largest message in octets that comes back whole; of larger

@@ -73,6 +73,11 @@ func (w *writer) opening() string {
 		}
 		return "Your message was handed to a server that does not report deliveries, for " + them + ". You will hear no more unless something goes wrong."
 	}
+	if w.in.KeptOn != "" {
+		return "A bounce could not be delivered to " + them + ", so the sender may not know that a message has failed. The server " + w.in.KeptOn +
+			" has kept the original message as failed mail, with the ID " + w.in.KeptID.String() +
+			". Until it expires, \"postroadctl queue messages failed\" lists it. You get this notice as the postmaster."
+	}
 	if w.in.Envelope.From.IsZero() {
 		return "A message that has no sender, as reports have none, could not be delivered to " + them +
 			" and cannot be returned to anybody. It is kept in the badmail folder of this server; you are told as its postmaster."

@@ -2,9 +2,7 @@ package failed
 
 import (
 	"cmp"
-	"math"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
@@ -106,17 +104,4 @@ func readdress(e *mail.Envelope, m *Message, fix *rewrite.Correction) {
 			}
 		}
 	}
-}
-
-// LimitsOf leaves new mail the space below which the node would slow it down.
-func LimitsOf(conf *directory.Configuration, server, data string) Limits {
-	settings := conf.FailedMail()
-	var disk syscall.Statfs_t
-	if err := syscall.Statfs(data, &disk); err != nil || disk.Blocks == 0 { // an unknown size is no reason to delete mail
-		return Limits{MaxAge: settings.MaxAge, Bytes: math.MaxInt64, Spare: math.MaxInt64 / 2}
-	}
-	self, _ := conf.Server(server)
-	block := int64(disk.Bsize)
-	reserve := directory.Pressure(self.Spec.GetBackPressure()).GetDiskSizeMedium()
-	return Limits{MaxAge: settings.MaxAge, Bytes: int64(disk.Blocks) * block / 100 * settings.MaxDiskPercent, Spare: int64(disk.Bavail)*block - reserve}
 }

@@ -42,14 +42,6 @@ const (
 	trimEvery  = 10 * time.Second
 )
 
-// Limits say how much a Store may keep.
-type Limits struct {
-	MaxAge time.Duration
-	// Bytes is the share of the disk. Spare is the free space that new mail does not need; it is
-	// negative if the Store has to give space back.
-	Bytes, Spare int64
-}
-
 // Store is the folder of failed mail. It is safe for many goroutines.
 type Store struct {
 	folder string
@@ -153,6 +145,15 @@ func (s *Store) Load(id mail.ID) (*Message, error) {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return m, nil
+}
+
+// Has reports whether a message is kept, with a readable record and its content.
+func (s *Store) Has(id mail.ID) bool {
+	m, err := s.Load(id)
+	if err == nil {
+		_, err = os.Stat(m.path)
+	}
+	return err == nil
 }
 
 // IDs yields the messages from an ID on, in order. It ends with the message that is the last now, so

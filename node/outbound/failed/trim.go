@@ -22,7 +22,7 @@ func (s *Store) trim(need int64) bool {
 	s.mu.Lock()
 	bytes := s.bytes + need
 	count := len(s.index) + 1
-	room := min(limits.Bytes, s.bytes+limits.Spare)
+	room := limits.room(s.bytes)
 	most := MaxMessages
 	var oldest []entry
 	switch {

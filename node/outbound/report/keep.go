@@ -13,20 +13,40 @@ import (
 
 // keep stores a message whose recipients have failed. After an error the message stays in its queue and may still arrive,
 // so the copy that can be sent again is the last thing that is written. unreported indexes the targets whose bounce was suppressed.
-func (r *Writer) keep(env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, content mail.Content, unreported []int) (err error) {
+func (r *Writer) keep(env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, content mail.Content, unreported []int) (kept bool, err error) {
 	suppressed := len(unreported) > 0
 	noticed := env.From.IsZero() && len(unreported) < len(targets)
 	if noticed { // the postmaster's notice points to the badmail folder
 		err = r.keepAsBadmail(env, targets, outcomes, content)
 	}
-	kept := false
 	if err == nil && r.KeepFailed != nil {
 		kept, err = r.KeepFailed(env, targets, outcomes, content, suppressed)
 	}
 	if err == nil && suppressed && !kept && !noticed {
 		err = r.keepAsBadmail(env, pick(targets, unreported), pick(outcomes, unreported), content)
 	}
-	return err
+	return kept, err
+}
+
+// skipBadmail records an undeliverable bounce without storing it.
+func (r *Writer) skipBadmail(env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, kept original) error {
+	r.skippedLock.Lock()
+	defer r.skippedLock.Unlock()
+	why := reasons(targets, outcomes)
+	if err := badmail.Skip(r.Skipped, strings.Join(why, "; "), time.Now()); err != nil {
+		return err
+	}
+	r.metrics.kept.Inc()
+	r.Logger.Warn("bounce_undeliverable", zap.Stringer("id", env.ID), zap.Stringer("original", kept.id),
+		zap.String("server", kept.server), zap.Strings("why", why))
+	return nil
+}
+
+func reasons(targets []mail.Target, outcomes []mail.Outcome) (why []string) {
+	for i, t := range targets {
+		why = append(why, t.Address.String()+": "+outcomes[i].Status.String()+" "+outcomes[i].Text)
+	}
+	return why
 }
 
 func (r *Writer) keepAsBadmail(env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, content mail.Content) error {
@@ -40,10 +60,9 @@ func (r *Writer) keepAsBadmail(env *mail.Envelope, targets []mail.Target, outcom
 	defer rd.Close()
 	copied := *env
 	copied.Recipients = nil
-	var why []string
-	for i, t := range targets {
+	why := reasons(targets, outcomes)
+	for _, t := range targets {
 		copied.Recipients = append(copied.Recipients, mail.Recipient{Address: t.Address})
-		why = append(why, t.Address.String()+": "+outcomes[i].Status.String()+" "+outcomes[i].Text)
 	}
 	folder := cmp.Or(r.Directory().Undeliverable(r.Server, env.VirtualServer).BadmailDirectory, r.Badmail)
 	if err := badmail.Keep(folder, &copied, strings.Join(why, "; "), rd, time.Now()); err != nil {

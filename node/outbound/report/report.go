@@ -42,6 +42,7 @@ type Config struct {
 	Hostname   string
 	Server     string // name of this node's Server object
 	Badmail    string // folder where the configuration names none
+	Skipped    string // file that counts the bounces that have skipped badmail
 	Counts     string // file that keeps the counts of the rate limits over a restart
 	Logger     *zap.Logger
 
@@ -50,6 +51,8 @@ type Config struct {
 	// KeepFailed keeps failed mail so that it can be sent again, and reports whether it is on disk with all these
 	// recipients. suppressed says that a rate limit has stopped its bounce. nil: nothing keeps failed mail.
 	KeepFailed func(_ *mail.Envelope, _ []mail.Target, _ []mail.Outcome, _ mail.Content, suppressed bool) (kept bool, _ error)
+	// HasFailed reports whether a message is in this node's failed mail now. nil: no bounce skips badmail.
+	HasFailed func(mail.ID) bool
 }
 
 // Writer writes delivery status notifications. They are submitted like any message, in the
@@ -60,6 +63,7 @@ type Writer struct {
 	metrics *reportMetrics
 
 	badmailLocks [64]sync.Mutex // by message
+	skippedLock  sync.Mutex
 }
 
 // New goes on with the counts of the last run, so that a restart gives a flood of reports no new
@@ -77,29 +81,77 @@ func (r *Writer) Report(kind dsn.Kind, env *mail.Envelope, targets []mail.Target
 	if env.IsProbe() {
 		return nil, nil // NOTIFY=NEVER is lost at a virtual server that does not offer DSN.
 	}
-	var all []spool.Incoming
+	var earlier original // of a bounce that has failed itself
+	if kind == dsn.Failure {
+		earlier = r.keptOriginal(env, content)
+	}
+	var drafts []draft
 	var unreported []int
 	for _, p := range r.split(env, targets, outcomes, content) {
 		about := *env
 		about.From, about.Local = p.to, env.Local || p.named
 		for kind, list := range byKind(kind, pick(targets, p.indexes), pick(outcomes, p.indexes)) {
-			in, suppressed, err := r.one(kind, &about, list, content)
+			more, suppressed, err := r.one(kind, &about, list, content, earlier)
 			if err != nil {
-				discard(all)
 				return nil, err
 			}
-			all = append(all, in...)
+			drafts = append(drafts, more...)
 			if suppressed {
 				unreported = append(unreported, p.indexes...)
 			}
 		}
 	}
 	if kind != dsn.Failure {
+		return r.prepare(drafts, original{})
+	}
+	if earlier.isKept() {
+		all, err := r.prepare(drafts, earlier) // the notice to the postmaster may be refused too
+		if err == nil {
+			err = r.skipBadmail(env, targets, outcomes, earlier)
+		}
+		if err != nil {
+			discard(all)
+			return nil, err
+		}
 		return all, nil
 	}
-	if err := r.keep(env, targets, outcomes, content, unreported); err != nil {
+	// The message is kept last (see keep), so its bounces are prepared again if they turn out to claim too much.
+	var expected original
+	if r.Directory().FailedMail().Keep && !env.System {
+		expected = original{env.ID, r.Server}
+	}
+	all, err := r.prepare(drafts, expected)
+	if err != nil {
+		return nil, err
+	}
+	kept, err := r.keep(env, targets, outcomes, content, unreported)
+	if err != nil {
 		discard(all)
 		return nil, err
+	}
+	if expected.isKept() && !kept {
+		discard(all)
+		return r.prepare(drafts, original{})
+	}
+	return all, nil
+}
+
+// draft is a report that is not in the spool yet.
+type draft struct {
+	envelope mail.Envelope
+	text     []byte
+}
+
+// prepare writes the bodies of all reports, or of none.
+func (r *Writer) prepare(drafts []draft, kept original) (all []spool.Incoming, _ error) {
+	for _, d := range drafts {
+		text := io.MultiReader(strings.NewReader(kept.field()), bytes.NewReader(d.text))
+		in, err := r.Submitter.Prepare(&mail.Submission{Envelope: &d.envelope, By: r.Hostname}, text)
+		if err != nil {
+			discard(all)
+			return nil, err
+		}
+		all = append(all, in)
 	}
 	return all, nil
 }
@@ -125,14 +177,14 @@ func byKind(kind dsn.Kind, targets []mail.Target, outcomes []mail.Outcome) map[d
 }
 
 // one makes one report. It is suppressed if it was due, and a bound was reached.
-func (r *Writer) one(kind dsn.Kind, env *mail.Envelope, list []dsn.Recipient, content mail.Content) (all []spool.Incoming, suppressed bool, err error) {
-	original, complete, err := head(content)
+func (r *Writer) one(kind dsn.Kind, env *mail.Envelope, list []dsn.Recipient, content mail.Content, kept original) (_ []draft, suppressed bool, err error) {
+	returned, complete, err := head(content)
 	if err != nil {
 		return nil, false, err
 	}
 	// The sender may be forged, even a subject can be spam, and the report carries our signature.
 	if env.Quarantine != "" || authenticate.ParseSummary(env.Authentication).Failed() {
-		original, complete = nil, false
+		returned, complete = nil, false
 	}
 	conf := r.Directory()
 	now := time.Now()
@@ -143,8 +195,8 @@ func (r *Writer) one(kind dsn.Kind, env *mail.Envelope, list []dsn.Recipient, co
 	in := dsn.Input{
 		Kind: kind, Envelope: env, Recipients: list,
 		ReportingMTA: r.Hostname, Organization: conf.Organization().Name,
-		ID: newID(now), Now: now, Original: original, Complete: complete, Postmaster: postmaster,
-		HeaderOnly: conf.Organization().Spec.GetReturnHeadersOnly(),
+		ID: newID(now), Now: now, Original: returned, Complete: complete, Postmaster: postmaster,
+		HeaderOnly: conf.Organization().Spec.GetReturnHeadersOnly(), KeptID: kept.id, KeptOn: kept.server,
 	}
 	text, report, ok := dsn.Report(in)
 	if !ok {
@@ -158,40 +210,29 @@ func (r *Writer) one(kind dsn.Kind, env *mail.Envelope, list []dsn.Recipient, co
 		return nil, true, nil
 	}
 	report.Local = report.Local || r.Genuine != nil && r.Genuine(env)
-	second := report
-	incoming, err := r.Submitter.Prepare(&mail.Submission{Envelope: &report, By: r.Hostname}, bytes.NewReader(text))
-	if err != nil {
-		return nil, false, err
-	}
+	drafts := []draft{{report, text}}
 	if kind != dsn.Failure {
-		return []spool.Incoming{incoming}, false, nil
+		return drafts, false, nil
 	}
 	if conf.Undeliverable(r.Server, env.VirtualServer).NDRCopyHeadersOnly {
 		in.HeaderOnly = true
 		text, _, _ = dsn.Report(in)
 	}
-	copies, err := r.copy(conf, second, text)
-	if err != nil {
-		incoming.Body.Discard()
-		return nil, false, err
-	}
-	return append([]spool.Incoming{incoming}, copies...), false, nil
+	return append(drafts, r.copy(conf, env, report, text)...), false, nil
 }
 
 // copy makes the copy of a bounce that goes to the address in ndrCopyTo.
-func (r *Writer) copy(conf *directory.Configuration, report mail.Envelope, text []byte) ([]spool.Incoming, error) {
+func (r *Writer) copy(conf *directory.Configuration, failed *mail.Envelope, report mail.Envelope, text []byte) []draft {
 	to, err := mail.ParseAddress(conf.Undeliverable(r.Server, report.VirtualServer).NDRCopyTo)
-	if err != nil || slices.ContainsFunc(report.Recipients, func(t mail.Recipient) bool { return t.Address.Key() == to.Key() }) {
-		return nil, nil
+	same := func(t mail.Recipient) bool { return t.Address.Key() == to.Key() }
+	wouldLoop := failed.System && slices.ContainsFunc(failed.Recipients, same) // each refused copy would cause the next
+	if err != nil || wouldLoop || slices.ContainsFunc(report.Recipients, same) {
+		return nil
 	}
 	report.ID, report.Origin = mail.ID{}, mail.ID{}
 	report.Visited, report.Local = nil, true
 	report.Recipients = []mail.Recipient{{Address: to, Notify: mail.NotifyNever}}
-	in, err := r.Submitter.Prepare(&mail.Submission{Envelope: &report, By: r.Hostname}, bytes.NewReader(text))
-	if err != nil {
-		return nil, err
-	}
-	return []spool.Incoming{in}, nil
+	return []draft{{report, text}}
 }
 
 // head reads as much of the original as a report may return.
@@ -280,7 +321,7 @@ func newReportMetrics(r prometheus.Registerer) *reportMetrics {
 			Help: "Bounces and other reports that the node wrote, by kind."}, []string{"kind"}),
 		suppressed: promauto.With(r).NewCounterVec(prometheus.CounterOpts{Name: "postroad_reports_suppressed_total",
 			Help: "Bounces and other reports that were not sent because a rate limit was reached."}, []string{"kind", "bound"}),
-		kept: promauto.With(r).NewCounter(prometheus.CounterOpts{Name: "postroad_badmail_total", Help: "Messages put into the badmail folder."}),
+		kept: promauto.With(r).NewCounter(prometheus.CounterOpts{Name: "postroad_badmail_total", Help: "Messages that could be neither delivered nor bounced."}),
 	}
 	for _, bound := range []string{dsn.BySender, dsn.BySource, dsn.ByTotal} { // an alert rule sees no increase in a new series
 		m.suppressed.WithLabelValues(dsn.Failure.String(), bound)
