@@ -47,6 +47,7 @@ var hostChecks = []Check{
 		Impact: Hurts, Title: "the disk is short of space",
 		Explanation: "The disk of the data folder is short of space or inodes. The check warns when the node slows mail down, and fails " +
 			"when the node refuses mail. The limits are `backPressure` of the Server and `minFree` in `node.yaml`."},
+	folderFillsDiskCheck,
 	{Code: DiskSlow, Area: Host, OfCluster: true, Limit: localLimit, Cheap: true, NodeWide: true, Passed: "No node reports a slow disk.",
 		Impact: Hurts, Title: "the disk is slow",
 		Explanation: "The disk of a node's spool has repeatedly needed two seconds or more for a sync. The node still accepts mail, but other " +

@@ -80,6 +80,7 @@ func (w *world) exams() []Exam {
 		{[]string{doctor.LMTP}, w.lmtpServers},
 		{[]string{doctor.LMTPUser}, w.storeUsers},
 		{[]string{doctor.MailFolder}, w.mailFolders},
+		{[]string{doctor.FolderFillsDisk}, w.growth},
 		{[]string{doctor.PolicyService}, w.policyServices},
 		{[]string{doctor.DovecotAuth}, w.authSockets},
 		{[]string{doctor.LDAP}, w.sources},
