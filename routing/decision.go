@@ -59,6 +59,8 @@ type Decision struct {
 	// Waits is a connector without which the message cannot move (Unreachable), of
 	// several the first; zero where none can be named.
 	Waits GUID
+	// Drained are the hard-drained connectors with StrictDrain that leave the message without a route (Unreachable).
+	Drained []GUID
 	// Exit is the connector by which mail for an address outside would leave if nothing were down,
 	// disabled or drained and the message were not too large; of several the first. It is set only
 	// where Connector is not, and zero where none can be named.

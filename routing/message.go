@@ -84,11 +84,13 @@ func (c *Connector) restricts() bool {
 
 // off says whether an administrator has taken the connector out of use. Its own
 // bridgeheads have mail for a drained one that may not go another way: to them
-// it is the last resort.
+// it is the last resort, unless the drain is strict.
 func (t *Table) off(c *Connector) barrier {
 	switch {
 	case c.Disabled:
 		return barDisabled
+	case c.Drain == DrainHard && c.StrictDrain:
+		return barDrained
 	case c.Drain == DrainHard && !slices.ContainsFunc(c.Bridgeheads, func(b Bridgehead) bool { return b.Server == t.top.Self }):
 		return barDrained
 	}

@@ -77,9 +77,11 @@ func (c *cursor) next() *level {
 
 // barredIn is [question.barred] for a connector of a level. A reserved connector that is disabled or
 // drained counts as down, or its senders' mail would leave with the credentials of another one.
+// So does a connector with a strict drain, or a less specific one would bypass its TLS policy.
 func (q *question) barredIn(l *level, conn int32) barrier {
 	bar := q.barred(conn, true)
-	if l.reservation != nil && (bar == barDisabled || bar == barDrained) {
+	paused := bar == barDisabled || bar == barDrained
+	if paused && (l.reservation != nil || q.t.strictlyDrained(conn)) {
 		return q.t.top.Connectors[conn].bars(q.m)
 	}
 	return bar

@@ -22,6 +22,9 @@ func (t *Table) toAddress(typ, address string, m *Message, rec *recorder) Decisi
 		d = t.selectConnector(typ, address, m.asLastResort(), rec)
 		rec.lastResort(d)
 	}
+	if d.Kind == NoRoute || d.Kind == Unreachable {
+		return t.withDrainedChoice(d, typ, address, m)
+	}
 	return d
 }
 
@@ -71,7 +74,7 @@ func (t *Table) selectConnector(typ, address string, m *Message, rec *recorder) 
 		}
 	}
 	if stuck != nil {
-		return q.stuck(stuck)
+		return q.withDrainedExits(q.stuck(stuck), x.match(address, m.Sender))
 	}
 	return q.missing(q.nothing(typ, x.match(address, m.reservedSender())))
 }

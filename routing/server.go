@@ -53,7 +53,7 @@ func (t *Table) toGroup(i, group int32, m *Message, rec *recorder) Decision {
 	}
 	d, ok := q.reach(group)
 	if !ok {
-		return q.unreachable(group)
+		return q.withDrainedEdges(q.unreachable(group), group)
 	}
 	if s := &t.top.Servers[i]; rec != nil && s.Up && s.Refusal != "" {
 		q.note("server " + s.Name + " " + s.closed() + "; the message will wait at another server of its group")

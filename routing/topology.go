@@ -74,7 +74,8 @@ const (
 	DrainNone Drain = iota
 	DrainSoft       // used only if nothing else is left
 	// DrainHard: not used; a server still sends what it holds, and so does a
-	// bridgehead of a drained connector if it has no other way.
+	// bridgehead of a drained connector if it has no other way, unless the
+	// connector has StrictDrain.
 	DrainHard
 )
 
@@ -155,7 +156,10 @@ type Connector struct {
 	Fallback bool
 	Disabled bool
 	Drain    Drain
-	Spread   Spread
+	// StrictDrain makes [DrainHard] bar the connector's own bridgeheads too. Its mail
+	// then takes another route or waits, and uses a less specific connector only with Fallback.
+	StrictDrain bool
+	Spread      Spread
 	// Weight is its share among equally cheap connectors, see [Score].
 	Weight int
 	// Weights are the shares of bridgeheads, local and remote; missing: 1.

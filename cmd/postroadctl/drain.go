@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/user"
@@ -49,14 +50,17 @@ func connectorDrain(c *cli) *cobra.Command {
 		Long: `Keep new mail away from a connector. The command first shows which mail will take another route.
 
 By default the drain is hard: no mail uses the connector. Mail that was waiting for it takes another
-route or, if there is none, waits as currently unreachable. With --soft, the connector is used only
-if no other route is left.
+route or, if there is none, waits as currently unreachable. So does new mail. A less specific
+connector is another route only if this one has 'fallback: less-specific'. A transfer that has begun
+is completed, and alerts by mail still use the connector if they have no other route. With --soft,
+the connector is used only if no other route is left.
 
 The drain is stored in the connector's object, and lasts until 'connector undrain'.
 
-With --wait, the command ends when no mail waits for the connector or when --timeout has passed.
-Without --timeout it waits indefinitely. The exit code is 0 if no mail is left, 6 if mail is left
-(the command says why), and 5 if one of the connector's bridgeheads does not answer.`,
+With --wait, the command ends when no mail waits for the connector, when a hard drain leaves the
+remaining mail without a route, or when --timeout has passed. Without --timeout there is no time
+limit. The exit code is 0 if no mail is left, 6 if mail is left (the command says why), and 5 if one
+of the connector's bridgeheads does not answer.`,
 		Example: "  postroadctl connector drain paris-oslo --soft --reason 'line is being measured'",
 	})
 }
@@ -182,7 +186,9 @@ func (p *progress) once() error {
 	if err := p.print(b); err != nil {
 		return err
 	}
-	if !b.Empty() {
+	if b.NoRoute {
+		fmt.Fprintln(p.out, view.DrainNoRoute(p.drain.GetName(), b))
+	} else if !b.Empty() {
 		fmt.Fprintf(p.out, "--wait follows it until it is empty; `postroadctl queue list --busy` shows it at any time\n")
 	}
 	return nil
@@ -213,6 +219,9 @@ func (p *progress) follow() error {
 			}
 			if b.Empty() {
 				return nil
+			}
+			if b.NoRoute {
+				return &failure{errors.New(view.DrainNoRoute(p.drain.GetName(), b)), exitPartial}
 			}
 			last = b
 		}

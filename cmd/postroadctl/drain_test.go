@@ -51,6 +51,10 @@ func TestFollowDrain(t *testing.T) {
 	gone := status.Error(codes.Unavailable, "the node cannot be reached")
 	lost := &queuev1.ListResponse{Missing: map[string]string{"paris-1": "connection refused"}}
 	server := &topologyv1.DrainResponse{Kind: "Server", Name: "paris-1", Nodes: []string{"paris-1"}}
+	hard := &topologyv1.DrainResponse{Kind: "SMTPConnector", Name: "k", After: "hard"}
+	stopped := &queuev1.Queue{Node: "paris-1", Connector: "primary", Messages: 2, LastError: "451 later", WaitingFor: "a route",
+		Causes: []*queuev1.Cause{{Kind: queuev1.CauseKind_CAUSE_KIND_NO_ROUTE, Name: "k"}}}
+	noRoute := &queuev1.ListResponse{Queues: []*queuev1.Queue{stopped}}
 	for name, k := range map[string]struct {
 		drain    *topologyv1.DrainResponse
 		pictures []any
@@ -64,6 +68,9 @@ func TestFollowDrain(t *testing.T) {
 		"stays":             {server, []any{waiting(5), waiting(3)}, "30s", exitPartial, []string{"3 messages left"}},
 		"silent":            {server, []any{lost}, "30s", exitUnavailable, []string{"no answer from paris-1: connection refused"}},
 		"unreachable":       {server, []any{gone}, "30s", exitUnavailable, nil},
+		"no route": {hard, []any{&queuev1.ListResponse{Queues: append(waiting().Queues, stopped)}, noRoute}, "", exitPartial,
+			[]string{"9 messages left", "2 messages left\n", "waits for a route"}},
+		"a node outlasts the drain of a connector": {server, []any{noRoute, waiting()}, "", exitOK, []string{"2 messages left", "paris-1 is empty"}},
 		"connector": {&topologyv1.DrainResponse{Kind: "SMTPConnector", Name: "k", Nodes: []string{"other"}}, []any{waiting(5), &queuev1.ListResponse{}}, "", exitOK,
 			[]string{"7 messages left", "k is empty"}},
 	} {

@@ -24,6 +24,7 @@
 //	hop.go         the translation of a decision into a hop, and the hops for probes
 //	outbound.go    the options of a hop, from the virtual server and the connector
 //	gate.go        the schedules of connectors
+//	drain.go       mail that the drain of a connector leaves without a route
 //	handover.go    mail that a smart host refuses from one bridgehead and may accept from another
 //	inside.go      the next server for a server that has only hashes of the recipients
 //	unresolved.go  the hop for recipients that the directory does not know

@@ -213,16 +213,18 @@ var clusterChecks = []Check{
 		Passed: "Every server is up in link state.",
 		Impact: Hurts, Title: "the other nodes see the server as down",
 		Explanation: "According to link state, a server is down or has never been heard of. No mail is routed through it."},
-	{Code: GroupCutOff, Area: Cluster, Limit: LongestLimit, Causes: []string{HostHidden, NodeSilent, GroupUnjoined, LinkOneWay, LinkDown, ServerDown},
+	{Code: GroupCutOff, Area: Cluster, Limit: LongestLimit, Causes: []string{HostHidden, NodeSilent, GroupUnjoined, LinkOneWay, LinkDown, ServerDown, Drained},
 		Passed: "Every routing group reaches every other.",
 		Impact: Hurts, Title: "a routing group is cut off",
-		Explanation: "No working route leads from one routing group to another, so the mail between them is queued."},
+		Explanation: "No working route leads from one routing group to another, so the mail between them is queued. " +
+			"The check only warns if ending the drain of a connector would restore the route."},
 	{Code: NoWayOut, Area: Cluster, Limit: LongestLimit,
-		Causes: []string{HostHidden, SmartHostRecovered, NodeSilent, GroupUnjoined, LinkDown, ServerDown, GroupCutOff},
+		Causes: []string{HostHidden, SmartHostRecovered, NodeSilent, GroupUnjoined, LinkDown, ServerDown, GroupCutOff, Drained},
 		Passed: "Every routing group has a route to the Internet.",
 		Impact: Hurts, OfWarning: Advice, Title: "no route leads to the Internet",
 		Explanation: "A routing group reaches no working connector for the address space `*`. If the organisation has no such " +
-			"connector at all, as may be intended for an inside relay, this is only a warning."},
+			"connector at all, as may be intended for an inside relay, this is only a warning. " +
+			"The same holds if ending the drain of a connector would restore the route."},
 	{Code: NodesDisagree, Area: Cluster, Limit: LongestLimit, Causes: []string{HostHidden, EtcdUnreachable, DirectoryRefused, NodeSilent, PortClosed,
 		PathMTU, LinkDown, ServerDown, GroupUnjoined, DiskSlow}, Passed: "All nodes have the same link state and configuration.",
 		Impact: Endangers, Title: "the nodes disagree about routes or the configuration",
@@ -263,7 +265,8 @@ var clusterChecks = []Check{
 			MailFolder, ProviderHold, DiskSlow, LinkDegraded, BusyClient},
 		Impact: Hurts, Title: "mail has stalled",
 		Explanation: "Mail stays queued, and the finding gives the last error of its queue. For your own nodes, mailbox stores and smart hosts, the " +
-			"check warns after a minute and fails after 15 minutes. For other people's mail hosts it warns after an hour and never fails, " +
+			"check warns after a minute and fails after 15 minutes. These times also apply to mail that a drained connector keeps queued. " +
+			"For other people's mail hosts it warns after an hour and never fails, " +
 			"because greylisting and dead domains are normal. The same holds for single messages that a healthy smart host defers. " +
 			"A transfer that stalls on large packets (MTU) fails at once. The check " +
 			"also warns, after the same times, if nothing has failed but mail is waiting for a reply, a connection or its turn. A transfer " +

@@ -185,7 +185,7 @@ func (c ClusterFacts) finding(v validation, d verify.Detail, names dependencies)
 		Code: v.code, Result: v.result, Text: v.lead + sentence(cmp.Or(d.Text, d.Reason)), Cure: v.cure, Paste: v.paste, Remedy: pageOf(v.code),
 		DependsOn: names.in(d.String()),
 	}
-	if d.StillWorks || f.Code == NoWayOut && len(names["*"]) == 0 {
+	if d.StillWorks || d.Drained || f.Code == NoWayOut && len(names["*"]) == 0 {
 		f.Result = Warn
 	}
 	if d.Bridgehead != "" {

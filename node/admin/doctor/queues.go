@@ -36,6 +36,8 @@ type Queue struct {
 	Quarantine bool
 	// Unrouted says that no route leads to the destination.
 	Unrouted bool
+	// DrainedFor is how long drains of connectors have left the queue without a route. It is 0 if that is unknown.
+	DrainedFor time.Duration
 	// OutboundDisabled says that the queue is frozen only by `node outbound disable`.
 	OutboundDisabled bool
 	// HeldUp is how long mail that is due has waited without a failure and without a limit that explains it. HeldUpBy says for what.
@@ -60,12 +62,15 @@ func Queues(node string, queues []Queue, freezes []*queuev1.StandingFreeze, m *t
 		return off
 	}
 	names := dependenciesOf(m)
+	drained := map[*topologyv1.Connector][]Queue{}
 	for _, q := range queues {
 		f := Finding{Result: Warn, Object: "queue " + cmp.Or(q.GetDestination(), q.GetId()),
 			Text:  fmt.Sprintf("%s for %s", syntax.CountOf(q.GetMessages(), "message waits", "messages wait"), sentence(q.GetWaitingFor())),
 			Paste: "postroadctl queue messages " + shellWord(q.GetId()) + " --node " + shellWord(node)}
-		switch {
+		switch by := q.drainedBy(m); {
 		case q.GetMessages() == 0:
+		case by != nil:
+			drained[by] = append(drained[by], q)
 		case q.Quarantine:
 			f.Code = MailQuarantined
 			f.Cure = "Look at the messages, then release or delete them."
@@ -81,6 +86,11 @@ func Queues(node string, queues []Queue, freezes []*queuev1.StandingFreeze, m *t
 			f.Code = MailFrozen
 			f.Cure = "Look at the messages, then thaw or delete them."
 			frozen = append(frozen, f)
+		}
+	}
+	for _, c := range m.GetConnectors() {
+		if len(drained[c]) > 0 {
+			stalled = append(drainedMail(c, drained[c], names), stalled...)
 		}
 	}
 	return slices.Concat(off, aside, largest(frozen), largest(stalled))

@@ -106,7 +106,11 @@ func (n *Node) mayForwardEtcd(conf *directory.Configuration) bool {
 }
 
 func (n *Node) queues(m *topologyv1.ShowResponse) []doctor.Finding {
-	return doctor.Queues(n.Host.Name, n.Operator.WaitingQueues(), n.Operator.Freezes(), m)
+	queues := n.Operator.WaitingQueues()
+	for i, q := range queues {
+		queues[i].DrainedFor = drainedFor(n.Stages.Catalog.Config(), verify.DrainedConnectors(q.Queue), time.Now())
+	}
+	return doctor.Queues(n.Host.Name, queues, n.Operator.Freezes(), m)
 }
 
 // degraded quotes whole replies, which link state has shortened. It copies the map, because the other exams are reading it.

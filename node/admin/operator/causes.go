@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 )
@@ -8,6 +9,21 @@ import (
 func causesOf(all []schedule.Cause) (out []*queuev1.Cause) {
 	for _, c := range all {
 		out = append(out, causeOf(c))
+	}
+	return out
+}
+
+// drainCauses has a cause for each connector whose drain leaves a queue without a route.
+func (qs *mailQueues) drainCauses(q schedule.Info) (out []*queuev1.Cause) {
+	if q.Kind != schedule.KindUnreachable && q.Kind != schedule.KindReroute {
+		return nil
+	}
+	key, err := ondisk.ParseName(q.Name)
+	if err != nil { // The empty queue of this kind is always listed, and has no key.
+		return nil
+	}
+	for _, name := range qs.routes.Drained(key.Destination, key.Class, key.Visited) {
+		out = append(out, &queuev1.Cause{Kind: queuev1.CauseKind_CAUSE_KIND_NO_ROUTE, Name: name})
 	}
 	return out
 }

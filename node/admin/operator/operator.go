@@ -44,7 +44,7 @@ func New(p *pipeline.Pipeline) *Operator {
 		mailQueues: &mailQueues{
 			node: p.Self.Name, runner: p.Queues, stored: p.Spool.Stats, orders: p.Rules, folders: p.Folders, keeperOf: copies.keeperOf,
 			log: p.Logger.Named("queue"), failed: failedMail{p},
-			probeDown: p.ProbeDown,
+			probeDown: p.ProbeDown, routes: p.Table,
 		},
 		topology: &topology{
 			node: p.Self.Name, self: p.Self.GUID, catalog: p.Catalog, links: p.Links, table: p.Table, stages: p,
@@ -58,6 +58,7 @@ type mailQueues struct {
 	node     string
 	runner   *queue.Runner
 	orders   *pipeline.Rules
+	routes   *live.Table
 	folders  func() map[string]pickup.Waiting
 	keeperOf func(mail.ID) (node string, wanted bool)
 	stored   func() spool.Stats

@@ -55,7 +55,7 @@ func (qs *mailQueues) describe(q schedule.Info) *queuev1.Queue {
 		LastError: q.LastError, LastAttemptUnixMs: mail.Millis(q.LastAttempt), NextAttemptUnixMs: mail.Millis(q.NextAttempt),
 		Class: q.Class, Connections: int32(q.Connections), ConnectionWindow: int32(q.Window), Bytes: q.Bytes, LastHost: q.LastHost,
 		FrozenBy: q.Frozen.By, FrozenReason: q.Frozen.Reason, FrozenUnixMs: q.Frozen.At,
-		FrozenAs: q.Pattern, Site: siteOf(q.Site), Advice: adviceOf(q), Causes: causesOf(q.Causes),
+		FrozenAs: q.Pattern, Site: siteOf(q.Site), Advice: adviceOf(q), Causes: append(causesOf(q.Causes), qs.drainCauses(q)...),
 	}
 }
 

@@ -23,6 +23,8 @@ type Backlog struct {
 	Copies []string
 	// Events is the number of events that a drained server still has for webhooks.
 	Events int64
+	// NoRoute says that mail is left, and that all of it stays queued for as long as a connector is drained.
+	NoRoute bool
 }
 
 // Empty reports whether the drain is known to be complete.
@@ -31,8 +33,9 @@ func (b *Backlog) Empty() bool { return b.Left == 0 && b.Events == 0 && len(b.Si
 // BacklogOf picks the mail that concerns a drain from the queues of all nodes.
 func BacklogOf(d *topologyv1.DrainResponse, m *queuev1.ListResponse, at time.Time) *Backlog {
 	b := &Backlog{At: at, Silent: make(map[string]string)}
+	stopped := func(q *queuev1.Queue) bool { return slices.Contains(DrainedConnectors(q), d.GetName()) }
 	for _, q := range m.GetQueues() {
-		ours := q.GetConnector() == d.GetName()
+		ours := q.GetConnector() == d.GetName() || stopped(q)
 		if d.GetKind() == "Server" {
 			ours = q.GetNode() == d.GetName()
 		}
@@ -45,6 +48,8 @@ func BacklogOf(d *topologyv1.DrainResponse, m *queuev1.ListResponse, at time.Tim
 	if d.GetKind() == "Server" {
 		b.addCopies(d.GetName(), m.GetSecondCopies())
 		b.Events = m.GetWebhookEvents()[d.GetName()]
+	} else if d.GetAfter() == "hard" && b.Left > 0 {
+		b.NoRoute = !slices.ContainsFunc(b.Queues, func(q *queuev1.Queue) bool { return !stopped(q) })
 	}
 	for _, n := range d.GetNodes() {
 		if why, ok := m.GetMissing()[n]; ok {
@@ -52,6 +57,16 @@ func BacklogOf(d *topologyv1.DrainResponse, m *queuev1.ListResponse, at time.Tim
 		}
 	}
 	return b
+}
+
+// DrainedConnectors names the connectors whose hard drain leaves a queue without a route.
+func DrainedConnectors(q *queuev1.Queue) (names []string) {
+	for _, c := range q.GetCauses() {
+		if c.GetKind() == queuev1.CauseKind_CAUSE_KIND_NO_ROUTE && c.GetName() != "" {
+			names = append(names, c.GetName())
+		}
+	}
+	return names
 }
 
 // addCopies adds the second copies that a drained server keeps for other servers.

@@ -59,6 +59,8 @@ type Detail struct {
 	Reason, Text string
 	// StillWorks marks a failure that does no harm yet.
 	StillWorks bool
+	// Drained marks a failure that ends with the drain of a connector.
+	Drained bool
 }
 
 // String returns the detail as one line.

@@ -16,14 +16,15 @@ import (
 // links together.
 func Map(top routing.Topology) []Check {
 	m := newMap(top)
+	undrained := m.undrained()
 	unused, waiting, spare := m.unused()
 	return []Check{
 		{Name: ServersUp, Failures: m.dead(), Remarks: m.drained()},
 		refusals(top),
 		{Name: LinksUp, Failures: m.down()},
-		{Name: GroupsReachable, Failures: m.islands()},
+		{Name: GroupsReachable, Failures: markDrained(m.islands(), undrained.islands())},
 		{Name: GroupsJoined, Failures: m.unjoined()},
-		{Name: GroupsHaveExit, Failures: m.wayOut()},
+		{Name: GroupsHaveExit, Failures: markDrained(m.wayOut(), undrained.wayOut())},
 		{Name: LinksLeadBack, Failures: m.oneWay()},
 		{Name: ConnectorsUsable, Failures: unused, Warnings: waiting, Remarks: spare},
 	}
@@ -69,6 +70,27 @@ func newMap(top routing.Topology) *orgMap {
 	m.now = m.distances(m.up)
 	m.plan = m.distances(func(c *routing.Connector) bool { return !c.Disabled })
 	return m
+}
+
+// undrained returns the map as it would be if no connector were drained hard.
+func (m *orgMap) undrained() *orgMap {
+	if !slices.ContainsFunc(m.top.Connectors, func(c routing.Connector) bool { return c.Drain == routing.DrainHard }) {
+		return m
+	}
+	top := m.top
+	top.Connectors = slices.Clone(top.Connectors)
+	for i := range top.Connectors {
+		top.Connectors[i].Drain = routing.DrainNone
+	}
+	return newMap(top)
+}
+
+// markDrained marks the failures that the map without drains does not have.
+func markDrained(failures, undrained []Detail) []Detail {
+	for i, f := range failures {
+		failures[i].Drained = !slices.ContainsFunc(undrained, func(d Detail) bool { return d.Object == f.Object })
+	}
+	return failures
 }
 
 // up: at least one bridgehead lives and says that the link works.

@@ -66,11 +66,20 @@ func DrainLeftover(b *verify.Backlog) string {
 	return syntax.CountOf(b.Left, "message is", "messages are") + " left: " + why
 }
 
+// DrainNoRoute says what becomes of the mail that a drained connector leaves without a route.
+func DrainNoRoute(connector string, b *verify.Backlog) string {
+	return fmt.Sprintf("%s queued, because no other route is available; `postroadctl connector undrain %s` sends the mail",
+		syntax.CountOf(b.Left, "message stays", "messages stay"), connector)
+}
+
 func eventsLeft(b *verify.Backlog) string {
 	return syntax.CountOf(b.Events, "event waits", "events wait") + " for a webhook; `postroadctl doctor` says whether its receiver fails"
 }
 
 func queueObstacle(q *queuev1.Queue) string {
+	if len(verify.DrainedConnectors(q)) > 0 { // Its last error is older than the drain.
+		return fmt.Sprintf("mail for %s waits for %s", Dash(q.GetDestination()), q.GetWaitingFor())
+	}
 	return fmt.Sprintf("%s for %s: %s", q.GetKind(), Dash(q.GetDestination()),
 		cmp.Or(q.GetLastError(), q.GetWaitingFor(), Word(q.GetState().String(), "STATE_")))
 }
@@ -79,7 +88,7 @@ func queueObstacle(q *queuev1.Queue) string {
 func drainRate(first, b *verify.Backlog) string {
 	gone := first.Left - b.Left
 	took := b.At.Sub(first.At)
-	if gone <= 0 || took < time.Second/2 {
+	if gone <= 0 || b.NoRoute || took < time.Second/2 {
 		return ""
 	}
 	perSecond := float64(gone) / took.Seconds()

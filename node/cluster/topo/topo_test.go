@@ -111,7 +111,8 @@ func TestConfigurationAlone(t *testing.T) {
 		t.Error("oslo-1 has no virtual server and so its defaults: it may send without a connector")
 	}
 	want := routing.Connector{
-		GUID: guid("paris-oslo"), Name: "paris-oslo", Group: guid("paris"),
+		StrictDrain: true,
+		GUID:        guid("paris-oslo"), Name: "paris-oslo", Group: guid("paris"),
 		Targets: []routing.Edge{{Group: guid("oslo"), Cost: 7}},
 		MaxSize: 1024, Priorities: routing.AllowLow | routing.AllowHigh, NoSystem: true, OnLinkDown: routing.Hold, Weight: 1,
 		Bridgeheads: []routing.Bridgehead{{Server: guid("paris-1"), Up: true}, {Server: guid("paris-2"), Up: true}},
@@ -126,7 +127,8 @@ func TestConfigurationAlone(t *testing.T) {
 	}
 	out := connector(t, top, "internet")
 	want = routing.Connector{
-		GUID: guid("internet"), Name: "internet", Kind: routing.SMTPConnector, Group: guid("paris"),
+		StrictDrain: true,
+		GUID:        guid("internet"), Name: "internet", Kind: routing.SMTPConnector, Group: guid("paris"),
 		Targets: []routing.Edge{{Group: guid("oslo"), Cost: 9}},
 		AddressSpaces: []routing.AddressSpace{
 			{Type: "SMTP", Pattern: "*", Cost: 1}, {Type: "SMTP", Pattern: "*.xn--bcher-kva.example", Cost: 5}, {Type: "X400", Pattern: "C=US;A=x", Cost: 1},

@@ -543,7 +543,8 @@ type Cause struct {
 	// The part of the sentence that states this cause. A front end may put its own words in that place.
 	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
 	// The name of the rule, the client or the provider's account. For a schedule, it names the
-	// schedule and its connector.
+	// schedule and its connector. For a queue without a route, it names a connector whose hard drain
+	// keeps the mail queued. The queue has one cause for each such connector.
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	// Who ordered the freeze.
 	By string `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
