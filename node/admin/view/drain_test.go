@@ -42,3 +42,12 @@ func TestDrainOfKeeper(t *testing.T) {
 		}
 	}
 }
+
+func TestQueueTotalsPromiseNoRetryDuringADrain(t *testing.T) {
+	lines := QueueTotals(nil, &queuev1.ListResponse{Queues: []*queuev1.Queue{
+		{Kind: UnreachableKind, Messages: 1, Causes: []*queuev1.Cause{{Kind: queuev1.CauseKind_CAUSE_KIND_NO_ROUTE, Name: "internet"}}},
+	}})
+	if len(lines) != 2 || lines[1] != "A drain keeps mail queued. End it with `postroadctl connector undrain internet`." {
+		t.Errorf("the totals are %q", lines)
+	}
+}

@@ -73,7 +73,11 @@ func QueueTotals(req *queuev1.ListRequest, m *queuev1.ListResponse) (lines []str
 		lead = "In the listed queues: "
 	}
 	lines = []string{lead + strings.Join(parts, ", ") + "."}
-	lacksFix := func(q *queuev1.Queue) bool { return q.GetAdvice() == "" }
+	drainedBy := func(q *queuev1.Queue) string { return cmp.Or(verify.DrainedConnectors(q)...) }
+	if names := distinctOfQueues(by[queueUnrouted], drainedBy); len(names) > 0 {
+		lines = append(lines, "A drain keeps mail queued. End it with `postroadctl connector undrain "+names[0]+"`.")
+	}
+	lacksFix := func(q *queuev1.Queue) bool { return q.GetAdvice() == "" && drainedBy(q) == "" }
 	if slices.ContainsFunc(slices.Concat(by[queueDeferred], by[queueUnrouted]), lacksFix) {
 		lines = append(lines, retriesByItself)
 	}
