@@ -42,7 +42,7 @@ func (t *Table) withDrainedChoice(d Decision, typ, address string, m *Message) D
 		return d
 	}
 	typ = upperType(typ)
-	cur := t.spaces[typ].match(canonical(typ, address), m.Sender)
+	cur := t.spaces[typ].match(canonical(typ, address), m.reservedSender())
 	for l := cur.next(); l != nil; l = cur.next() {
 		if !slices.ContainsFunc(l.spaces, func(s space) bool { return s.conn == conn }) {
 			continue

@@ -74,7 +74,7 @@ func (t *Table) selectConnector(typ, address string, m *Message, rec *recorder) 
 		}
 	}
 	if stuck != nil {
-		return q.withDrainedExits(q.stuck(stuck), x.match(address, m.Sender))
+		return q.withDrainedExits(q.stuck(stuck), x.match(address, m.reservedSender()))
 	}
 	return q.missing(q.nothing(typ, x.match(address, m.reservedSender())))
 }

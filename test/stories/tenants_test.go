@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/postroad/postroad/node/admin/operator"
+	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
@@ -231,6 +233,31 @@ func TestMailAtABridgeheadStaysInItsTenant(t *testing.T) {
 			if name := messageName(n + 1); !strings.HasPrefix(sent[name], "shop") {
 				t.Errorf("%s was sent through %q", name, sent[name])
 			}
+		}
+	})
+}
+
+func TestADrainHoldsTheMailThatFollowsChangedSenders(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w := newTenants(t)
+		w.senders["shop"], w.extra["shop"] = []string{"scanner@shop.example"}, "drain: hard"
+		w.apply()
+		w.do("mail from scanner@shop.example")
+		w.senders["shop"] = []string{"@shop.example"}
+		w.apply()
+		var drained []string
+		for _, q := range operator.New(w.relays[0].Pipeline).WaitingQueues() {
+			if q.GetMessages() > 0 {
+				drained = append(drained, verify.DrainedConnectors(q.Queue)...)
+			}
+		}
+		if sent := w.deliveries(); len(sent) > 0 || !slices.Equal(drained, []string{"shop"}) {
+			t.Fatalf("sent %v, and the queues wait for the drain of %v", sent, drained)
+		}
+		clear(w.extra)
+		w.apply()
+		if got := w.deliveries()["m1"]; got != "shop" {
+			t.Errorf("sent through %q", got)
 		}
 	})
 }
