@@ -34,8 +34,8 @@ INTEGRATION = $(sort $(dir $(TAGGED_FILES)))
 END_TO_END := ./test/e2e/... ./test/bench
 
 # These folders start first, because they would leave the processors idle at the end. `make test-all` names the slowest ones.
-LONGEST := $(addprefix ./test/e2e/,setup doctor hosts firewalls pods secondcopy console year)
-# These folders measure links or wait for deadlines, so the pool exceeds JOBS beside them only on a mostly idle machine.
+LONGEST := $(addprefix ./test/e2e/,setup pods console doctor firewalls hosts secondcopy year movein printers previous start)
+# These folders measure links or wait for deadlines, so the pool needs more idle time to add a folder beside them.
 QUIET := $(addprefix ./test/e2e/,delays detours hosts sickhost slowhosts wan)
 
 # These tests of the end-to-end folders hold the code against kept files and tables. Changes outdate
@@ -52,9 +52,8 @@ SERIAL := ./internal/conventions ./docs/reference ./linkstate/sim ./node/cluster
 # The race detector shuffles goroutines, and the transcripts of the stories depend on the order of simultaneous events.
 RACE = $(filter-out $(shell $(GO) list $(TAGS) $(SERIAL) ./test/stories),$(UNIT))
 
-# Integration and end-to-end tests mostly wait for timers, so more packages run at once than there are cores.
-# The pool adds more while the processors are idle.
-JOBS ?= $(shell echo $$(($$(nproc) + 2)))
+# So many integration and end-to-end folders always run at once. The pool adds more while the processors are idle.
+JOBS ?= $(shell nproc)
 
 # `make lint` vets everything. The vet of `go test` would analyze all dependencies a second time.
 TEST = $(GO) test -vet=off
@@ -140,13 +139,13 @@ sandboxed: $(TOOLS)/sandbox ## the same without root, installed programs or a ne
 unit integration fixtures end-to-end pooled: COUNT = 1
 
 # `pool` runs the packages $(1). Outside the end-to-end folders, it runs only the tests with the build tag.
-# The folder setup is by far the longest, and its tests mostly wait.
+# The folder setup is by far the longest, so it runs more tests at once.
 pool = tagged='^($(TAGGED_TESTS))$$'; for folder in $(call folders,$(1)); do \
 		case $$folder in \
 		./test/e2e/*|./test/bench) tests='$(if $(RUN),,-skip $(FIXTURES))';; \
 		*) tests="-run $$tagged";; \
 		esac; \
-		[ $$folder != ./test/e2e/setup ] || tests="$$tests -parallel $(JOBS)"; \
+		[ $$folder != ./test/e2e/setup ] || tests="$$tests -parallel $$(($(JOBS) + 2))"; \
 		echo $(TEST) $(TAGS) "$$tests" $(CHOSEN) -timeout 20m $$folder; \
 	done | $(GO) run ./test/pool -jobs $(JOBS) -quiet '$(QUIET)'
 

@@ -1,6 +1,6 @@
 // Pool runs the tests of many folders side by side, and starts more of them while the processors are idle.
 //
-//	printf 'go test %s\n' ./test/e2e/setup ./test/e2e/wan | pool -jobs 4 -quiet ./test/e2e/wan
+//	printf 'go test %s\n' ./test/e2e/setup ./test/e2e/wan | pool -jobs 2 -quiet ./test/e2e/wan
 //
 // Each line of the input is a command whose last word is its folder. The words are passed on without a shell. The commands
 // start in that order, and all of them run even if one fails. `go test -p` cannot do this: a number that is safe for folders

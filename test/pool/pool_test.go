@@ -15,10 +15,10 @@ func TestTheLoadDecidesHowManyJobsRun(t *testing.T) {
 		want  int
 	}{
 		"busy":                   {0.1, false, 3},
-		"idle":                   {1, false, 6},
-		"half idle":              {0.5, false, 6},
-		"half idle, a quiet job": {0.5, true, 3},
-		"idle, a quiet job":      {1, true, 6},
+		"idle":                   {1, false, 9},
+		"some idle":              {0.2, false, 9},
+		"some idle, a quiet job": {0.2, true, 3},
+		"idle, a quiet job":      {1, true, 9},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			jobs := make([]job, 20)

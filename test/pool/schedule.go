@@ -10,11 +10,11 @@ type job struct {
 
 const (
 	// interval is long enough for the load of the last job to show.
-	interval = 3 * time.Second
+	interval = 2 * time.Second
 	// A further job needs this share of idle processor time, and more if it is a quiet job or would run beside one.
-	idleForMore, idleForQuiet = 0.3, 0.6
+	idleForMore, idleForQuiet = 0.15, 0.3
 	// maxFactor bounds the jobs, because many that wait can become busy at the same moment.
-	maxFactor = 2
+	maxFactor = 3
 )
 
 // schedule runs all jobs, and reports whether they have passed. base jobs run whatever the load is. idle returns the idle
