@@ -48,6 +48,9 @@ func (r *rescue) carryOut(ctx context.Context, l launcher, steps []step) error {
 		if err := r.awaitNodes(ctx, l, steps); err != nil {
 			return err
 		}
+		if err := l.awaitListener(ctx); err != nil { // The recovery goes on, because the fix may need a working cluster.
+			r.say("Warning: %v.", err)
+		}
 	}
 	if r.progress.Recovering {
 		r.progress.Recovering, r.progress.Done = false, true

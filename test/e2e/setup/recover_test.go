@@ -205,7 +205,12 @@ func TestRecoverFromBackup(t *testing.T) {
 	second.refuses(recoverLine+" --yes", "--backup")
 	second.refuses(recoverLine+" --yes --backup /root/old.zip.age", "--foreground")
 	a.running["paris-2"].stop().OK(t)
+	otherMTA, err := second.Listen(t.Context(), "tcp", ":25")
+	harness.Must(t, err)
 	p := second.start(recoverLine + " --yes --backup /root/old.zip.age --foreground").says(recovered)
+	harness.Has(t, harness.OneLine(p.out.String()), "Warning: the node cannot open its main SMTP listener")
+	harness.Must(t, otherMTA.Close())
+	harness.Eventually(t, time.Minute, func() error { return second.run("sudo postroad health --ready").Err() })
 	a.running["paris-2"] = p
 	harness.Must(t, harness.Contains(p.out.String(), "Recipient/bob", "that the backup lacks: eve"))
 	second.prints(advised(t, p.out.String(), "postroadctl group bridgeheads"), "")
