@@ -84,7 +84,7 @@ func (s *Store) hasRoom(size int64) bool {
 	limits := s.limits()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	room := min(limits.Bytes-s.bytes, limits.Spare)
+	room := limits.room(s.bytes) - s.bytes
 	return len(s.index) < MaxMessages && size <= room && charge(size) <= room
 }
 

@@ -76,3 +76,13 @@ func TestMailThatCannotBeHandedOverStays(t *testing.T) {
 	leaver.has(1, 3)
 	heir.has(2, 9)
 }
+
+func TestASmallDiskInheritsAsMuchAsItKeeps(t *testing.T) {
+	leaver, heir := newRig(t), newRig(t)
+	heir.limits.Spare, heir.limits.Floor = -1<<30, leastCharge
+	leaver.keep(1, "scan", "a")
+	leaver.keep(2, "scan", "b")
+	if given, err := leaver.HandOver(t.Context(), heir.Inherit); given != 1 || err == nil {
+		t.Errorf("%d messages were given to an heir with room for one: %v", given, err)
+	}
+}
