@@ -265,7 +265,7 @@ var storeChecks = []Check{
 	{Code: MailFolder, Area: FiltersAndStores, Limit: answerLimit, Cheap: true, Causes: []string{DataFolder, DiskFull},
 		Passed: "The maildir and drop folders can be written.",
 		Impact: Hurts, Title: "a mail folder cannot be written",
-		Explanation: "The node must be able to write to the folder of its maildirs and to each drop directory, or to create them. " +
+		Explanation: "The node must be able to write to the folder of its maildirs, each drop directory and each `badmailDirectory`, or to create them. " +
 			"Under systemd, a folder outside the data folder must also be listed in `ReadWritePaths`."},
 	{Code: DovecotAuth, Area: FiltersAndStores, Limit: answerLimit, Causes: []string{DovecotAuth}, Passed: "Dovecot's authentication sockets answer.",
 		Impact: Hurts, Title: "Dovecot cannot check passwords",

@@ -16,7 +16,8 @@ var folderFillsDiskCheck = Check{Code: FolderFillsDisk, Area: Host, Limit: Longe
 	Impact: Endangers, Title: "a folder is filling its disk",
 	Explanation: "Some folders can outgrow their disk: badmail, `filtered`, `pickup`, `replay`, `spool/quarantine`, mailboxes, drop folders, " +
 		"tracking and protocol logs. The check warns when less than a quarter of a disk's usable space or inodes is left, and these folders " +
-		"take more than is left. The free space that the node needs to accept mail does not count as usable."}
+		"take more than is left. The free space that the node needs to accept mail does not count as usable. " +
+		"Only `doctor` and a Channel run this check, so with Prometheus alone, watch the free space of these disks."}
 
 // Capacity is the space or the inodes of one disk.
 type Capacity struct {

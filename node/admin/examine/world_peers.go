@@ -183,18 +183,26 @@ func (w *world) mailFolders(context.Context) []doctor.Finding {
 		if e.Hop.Kind == mail.HopLocal && !w.self.Spec.GetHashedRecipients() {
 			path = w.Stages.MaildirRoot()
 		}
-		if path == "" {
-			continue
+		if path != "" {
+			all = append(all, mailFolderState(e.Object.String(), path))
 		}
-		s := doctor.MailFolderState{Object: e.Object.String(), Path: path}
-		if err := takesFiles(path); err != nil {
-			s.Fault = err.Error()
-			s.ReadOnly = errors.Is(err, syscall.EROFS)
-			s.User = UserName()
+	}
+	for _, v := range w.conf.VirtualServersOf(w.self.Name) {
+		if path := v.Spec.GetBadmailDirectory(); path != "" {
+			all = append(all, mailFolderState("VirtualServer/"+v.Name, path))
 		}
-		all = append(all, s)
 	}
 	return doctor.JudgeMailFolders(all)
+}
+
+func mailFolderState(object, path string) doctor.MailFolderState {
+	s := doctor.MailFolderState{Object: object, Path: path}
+	if err := takesFiles(path); err != nil {
+		s.Fault = err.Error()
+		s.ReadOnly = errors.Is(err, syscall.EROFS)
+		s.User = UserName()
+	}
+	return s
 }
 
 // takesFiles returns why no file can be made in a folder, which delivery creates if it is missing.

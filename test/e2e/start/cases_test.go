@@ -73,7 +73,7 @@ func breakages() map[string]breakage {
 
 		"VirtualServer.bindings":                          {object("VirtualServer", "server: relay, bindings: ['$TAKEN']"), "port-taken"},
 		"VirtualServer.api.bindings":                      {listener("preset: submission, api: {bindings: ['$TAKEN']}"), "port-taken"},
-		"VirtualServer.badmailDirectory":                  {listener("badmailDirectory: $BROKEN"), ""},
+		"VirtualServer.badmailDirectory":                  {listener("badmailDirectory: $BROKEN"), "mail-folder"},
 		"VirtualServer.protocolLog.directory":             {listener("protocolLog: {enabled: true, directory: $BROKEN}"), "object-degraded"},
 		"VirtualServer.milters.address":                   {listener(milters), "milter"},
 		"VirtualServer.checks.policyService.address":      {listener("checks: [{policyService: {address: $BROKEN}}]"), "policy-service"},
