@@ -71,6 +71,7 @@ func recipients(to string) ([]age.Recipient, error) {
 	if bytes.Contains(text, []byte(private)) {
 		return nil, errors.New("this is a private key, which is needed only to restore")
 	}
+	//lint:ignore SA1019 Existing keys are X25519, and the age of Debian 12 reads no post-quantum key.
 	return age.ParseRecipients(bytes.NewReader(trimLines(text)))
 }
 

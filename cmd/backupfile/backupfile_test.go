@@ -1,5 +1,7 @@
 package backupfile
 
+//lint:file-ignore SA1019 Existing keys are X25519, and the age of Debian 12 reads no post-quantum key.
+
 import (
 	"bytes"
 	"io"

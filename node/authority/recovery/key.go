@@ -19,6 +19,7 @@ type Key struct{ identity *age.X25519Identity }
 
 // NewKey makes a recovery key.
 func NewKey() (Key, error) {
+	//lint:ignore SA1019 Existing keys are X25519, and the age of Debian 12 reads no post-quantum key.
 	identity, err := age.GenerateX25519Identity()
 	return Key{identity}, err
 }
@@ -73,6 +74,7 @@ func (k Key) unseal(sealed io.Reader) ([]byte, error) {
 
 // sealer encrypts to the public half of a key. The result is complete only after Close.
 func sealer(w io.Writer, public string) (io.WriteCloser, error) {
+	//lint:ignore SA1019 Existing keys are X25519, and the age of Debian 12 reads no post-quantum key.
 	recipient, err := age.ParseX25519Recipient(public)
 	if err != nil {
 		return nil, err
