@@ -3915,8 +3915,9 @@ type VirtualServer struct {
 	// see its content. The sender's bounce is not affected.
 	NdrCopyHeadersOnly bool `protobuf:"varint,440,opt,name=ndr_copy_headers_only,json=ndrCopyHeadersOnly,proto3" json:"ndr_copy_headers_only,omitempty"`
 	// The folder for messages that can be neither delivered nor returned to their sender.
+	// If you set it, the folder also gets refused bounces whose original is kept as failed mail.
 	// Default: "badmail" in the data folder. Range: an absolute path. Example:
-	// /var/spool/badmail.
+	// /var/lib/postroad/badmail.
 	BadmailDirectory string `protobuf:"bytes,31,opt,name=badmail_directory,json=badmailDirectory,proto3" json:"badmail_directory,omitempty"`
 	// Another mail system of yours that receives the mail for unknown recipients in your domains, for
 	// example during a migration. That system must not send such mail back, or the mail loops.
