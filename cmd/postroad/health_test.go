@@ -49,7 +49,7 @@ func TestHealthOfEachState(t *testing.T) {
 					t.Errorf("with --ready=%v: %q, %v", mustBeReady, text, err)
 				}
 			}
-			if err := supervise.Started(t.Context(), address); (err == nil) != tc.live {
+			if _, err := supervise.Started(t.Context(), address); (err == nil) != tc.live {
 				t.Errorf("the wait for the start gives %v", err)
 			}
 		})

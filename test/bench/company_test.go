@@ -170,7 +170,10 @@ func (c *company) powerCut() {
 		}
 	}
 	for _, n := range nodes {
-		harness.Eventually(c.b, time.Minute, func() error { return supervise.Started(c.b.Context(), n.Metrics) })
+		harness.Eventually(c.b, time.Minute, func() error {
+			_, err := supervise.Started(c.b.Context(), n.Metrics)
+			return err
+		})
 	}
 	c.started("after a power cut", began)
 }

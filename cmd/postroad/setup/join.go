@@ -110,7 +110,7 @@ func (j *joiner) startJoined(ctx context.Context, l launcher, own *issuerv1.Toke
 	if err := l.start(ctx, nodeService); err != nil {
 		return err
 	}
-	if err := l.awaitNode(ctx); err != nil {
+	if _, err := l.awaitNode(ctx); err != nil {
 		return err
 	}
 	if err := j.redeem(ctx, own); err != nil || !exists(j.etc("etcd.env")) {

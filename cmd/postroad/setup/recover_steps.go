@@ -236,7 +236,7 @@ func (r *rescue) writeEtcd(ctx context.Context, l launcher, steps []step) error 
 
 // awaitNodes tells the nodes where etcd is, and waits until this host's node works with it.
 func (r *rescue) awaitNodes(ctx context.Context, l launcher, steps []step) error {
-	if err := l.awaitNode(ctx); err != nil {
+	if _, err := l.awaitNode(ctx); err != nil {
 		return err
 	}
 	redirect := func(ctx context.Context, conn *grpc.ClientConn) error {

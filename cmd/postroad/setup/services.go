@@ -87,28 +87,32 @@ func await(ctx context.Context, try func(context.Context) error) error {
 	return pace.Retry(ctx, 100*time.Millisecond, nil, try)
 }
 
-// awaitNode waits until the node has started.
-func (l launcher) awaitNode(ctx context.Context) error {
+// awaitNode waits until the node has started, and returns its health at that moment.
+func (l launcher) awaitNode(ctx context.Context) (h supervise.Health, err error) {
 	c, err := node.LoadConfig(RunningNodeConfig(l.host.etc()))
 	if err != nil || c.Metrics == "off" {
+		return supervise.Health{Unknown: true}, err
+	}
+	err = await(ctx, func(ctx context.Context) (err error) {
+		h, err = supervise.Started(ctx, c.Metrics)
 		return err
+	})
+	if err != nil {
+		return h, fmt.Errorf("the node did not become ready: %w; 'postroad doctor' looks for the cause, and the log is %s", err, l.log(nodeService))
 	}
-	if err := await(ctx, func(ctx context.Context) error { return supervise.Started(ctx, c.Metrics) }); err != nil {
-		return fmt.Errorf("the node did not become ready: %w; 'postroad doctor' looks for the cause, and the log is %s", err, l.log(nodeService))
-	}
-	return nil
+	return h, nil
 }
 
 // awaitListener is awaitNode for a command that promises a working host. A node starts even without its main SMTP listener.
 func (l launcher) awaitListener(ctx context.Context) error {
-	if err := l.awaitNode(ctx); err != nil {
+	h, err := l.awaitNode(ctx)
+	if err != nil {
 		return err
 	}
-	c, err := node.LoadConfig(RunningNodeConfig(l.host.etc()))
-	if err != nil || c.Metrics == "off" {
-		return err
+	if h.Unknown {
+		l.host.say("It is unknown whether the node accepts mail, because it does not report its health. Check with 'postroadctl virtualserver list'.")
 	}
-	if h, _ := supervise.Ask(ctx, c.Metrics); h.Reason != phrase.VirtualServerFailed {
+	if h.Reason != phrase.VirtualServerFailed {
 		return nil
 	}
 	// These checks print the cause and its fix, so they are expected to fail.

@@ -17,7 +17,7 @@ type Health struct {
 	Phase node.Phase
 	// Reason is why the node takes no mail. It is empty if the node takes mail, or if Unknown is set.
 	Reason string
-	// Unknown says that the node has started, but is too old to say whether it takes mail.
+	// Unknown says that the node does not say whether it takes mail, for example because it is too old.
 	Unknown bool
 }
 
@@ -44,10 +44,10 @@ func Ask(ctx context.Context, metrics string) (Health, error) {
 
 // Started returns an error unless the node with this metrics address has started and is not withdrawn.
 // The node need not take mail, because a drain or a full disk outlasts a restart.
-func Started(ctx context.Context, metrics string) error {
+func Started(ctx context.Context, metrics string) (Health, error) {
 	h, err := Ask(ctx, metrics)
 	if err == nil && h.Phase != node.Started {
-		return errors.New(h.Reason)
+		return h, errors.New(h.Reason)
 	}
-	return err
+	return h, err
 }
