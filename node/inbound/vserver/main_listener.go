@@ -46,15 +46,25 @@ func mainBindings(all []bindingState, smtpAddress netip.AddrPort, floating []*no
 	isFloating := func(b bindingState) bool {
 		return slices.ContainsFunc(floating, func(a *nodev1.FloatingAddress) bool { return a.GetAddress() == b.at.Addr().String() })
 	}
-	for _, isPreferred := range []func(bindingState) bool{
+	all = narrow(all,
 		func(b bindingState) bool { return b.at.Port() == directory.PortSMTP && isReachable(b) },
-		func(b bindingState) bool { return b.at.Port() == smtpAddress.Port() },
+		func(b bindingState) bool { return b.at.Port() == smtpAddress.Port() })
+	// keepalived must move an address at which nothing listens, whichever clients it is meant for.
+	servesFloating := func(b bindingState) bool { return isFloating(b) || len(floating) > 0 && !b.at.Addr().IsValid() }
+	if serving := bindingsWhere(all, servesFloating); closedByFault(serving) {
+		return serving
+	}
+	return narrow(all,
 		func(b bindingState) bool { return len(b.Spec.GetClients()) == 0 },
 		isFloating,
 		func(b bindingState) bool { return directory.Overlap(b.at, smtpAddress) },
 		isReachable,
-		func(b bindingState) bool { return directory.TakesNodes(b.Spec) },
-	} {
+		func(b bindingState) bool { return directory.TakesNodes(b.Spec) })
+}
+
+// narrow applies each preference in turn, unless it would leave no binding.
+func narrow(all []bindingState, preferences ...func(bindingState) bool) []bindingState {
+	for _, isPreferred := range preferences {
 		if preferred := bindingsWhere(all, isPreferred); len(preferred) > 0 {
 			all = preferred
 		}

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -53,10 +54,25 @@ func TestMainListenerFailed(t *testing.T) {
 }
 
 func TestFloatingAddressIsTheMainListener(t *testing.T) {
-	own := bindingState{at: directory.ParseBinding("192.0.2.1:25"), open: true}
-	shared := bindingState{at: directory.ParseBinding("192.0.2.25:25")}
-	if !closedByFault(mainBindings([]bindingState{own, shared}, own.at, []*nodev1.FloatingAddress{{Address: "192.0.2.25"}})) {
-		t.Error("the node would keep an address at which it does not listen")
+	const own, floating, printer = "192.0.2.1:25", "192.0.2.25:25", "10.0.0.9"
+	at := func(binding string, open bool, clients ...string) bindingState {
+		return bindingState{directory.VirtualServer{Spec: &directoryv1.VirtualServer{Clients: clients}}, directory.ParseBinding(binding), open}
+	}
+	for name, c := range map[string]struct {
+		bindings []bindingState
+		failed   bool
+	}{
+		"closed":                          {[]bindingState{at(own, true), at(floating, false)}, true},
+		"closed, and only for printers":   {[]bindingState{at(own, true), at(floating, false, printer)}, true},
+		"its wildcard is closed":          {[]bindingState{at(own, true), at(":25", false)}, true},
+		"other clients still reach it":    {[]bindingState{at(":25", true), at(floating, false, printer)}, false},
+		"only its port 587 is closed":     {[]bindingState{at(own, true), at("192.0.2.25:587", false)}, false},
+		"only the node's address is lost": {[]bindingState{at(own, false), at(floating, true)}, false},
+	} {
+		main := mainBindings(c.bindings, directory.ParseBinding(own), []*nodev1.FloatingAddress{{Address: "192.0.2.25"}})
+		if closedByFault(main) != c.failed {
+			t.Errorf("%s: want %v", name, c.failed)
+		}
 	}
 }
 
