@@ -31,7 +31,8 @@ func (p *Pipeline) callOut(ctx context.Context, to mail.Address) mail.Outcome {
 	case len(r.Targets) != 1 || r.Shared: // a group exists, and so does a recipient who takes no mail from the postmaster
 		return passes
 	}
-	hop := p.Table.Route.Hop(r.Targets[0].Destination, mail.Class{Sender: r.Sender, Priority: mail.PriorityNormal}, nil)
+	dest, class := r.Targets[0].Destination, mail.Class{Sender: r.Sender, Priority: mail.PriorityNormal}
+	hop := p.Table.DespiteDrains(dest, class, nil).Hop(dest, class, nil)
 	switch {
 	case hop.Kind == mail.HopFail || hop.Kind == mail.HopUnreachable:
 		return mail.Defer(hop.Status, hop.Reason)

@@ -58,10 +58,9 @@ func (m noticeMailer) Ways(e *mail.Envelope) (ways []channel.Way, err error) {
 
 // hop leads straight to the home server of a mailbox, past the queues of the nodes between.
 func (m noticeMailer) hop(to mail.Destination, class mail.Class, visited []mail.GUID) mail.Hop {
-	hop := m.p.Table.Router().Hop(to, class, visited)
-	if len(m.p.Table.Drained(to, class, visited)) > 0 { // A drain must not stop the alert about the mail that it stops.
-		hop = m.p.Table.WithSoftDrains().Gated(to, class, visited)
-	}
+	router := m.p.Table.Router()
+	router.Route = router.DespiteDrains(to, class, visited)
+	hop := router.Hop(to, class, visited)
 	if hop.Kind == mail.HopNode && to.Place == mail.PlaceServer {
 		if home, ok := m.p.Table.Node(to.Server, mail.GUID{}); ok {
 			return home

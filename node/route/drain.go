@@ -19,17 +19,24 @@ func (r *Route) Drained(dest mail.Destination, class mail.Class, visited []mail.
 	return names
 }
 
-// WithSoftDrains returns a copy of the current routes in which every drain of a connector is soft. It builds a routing table.
-func (r *Route) WithSoftDrains() *Route {
-	s := r.current.Load()
-	topology := s.topology
+// DespiteDrains returns the routes for alerts and callouts, which a drain must not stop. These are r itself, unless a hard
+// drain leaves this mail without a route.
+func (r *Route) DespiteDrains(dest mail.Destination, class mail.Class, visited []mail.GUID) *Route {
+	if len(r.Drained(dest, class, visited)) == 0 {
+		return r
+	}
+	soft := new(Route)
+	soft.holds.Store(r.holds.Load())
+	soft.current.Store(r.current.Load().withSoftDrains())
+	return soft
+}
+
+// softenDrains returns a copy of a topology in which every drain of a connector is soft.
+func softenDrains(topology routing.Topology) routing.Topology {
 	topology.Connectors = slices.Clone(topology.Connectors)
 	for i := range topology.Connectors {
 		c := &topology.Connectors[i]
 		c.Drain = min(c.Drain, routing.DrainSoft)
 	}
-	soft := new(Route)
-	soft.holds.Store(r.holds.Load())
-	soft.Update(topology, s.config)
-	return soft
+	return topology
 }

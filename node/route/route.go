@@ -48,6 +48,8 @@ type snapshot struct {
 	unheard map[routing.GUID]bool
 	// withExitsUp returns the result of tableWithExitsUp, which is built when mail first needs it.
 	withExitsUp func() *routing.Table
+	// withSoftDrains is built once, because any client can cause a callout that needs it.
+	withSoftDrains func() *snapshot
 }
 
 // New returns a Route with an empty table, so all mail for other hosts waits until the first Update.
@@ -87,6 +89,7 @@ func newSnapshot(topology routing.Topology, config *directory.Configuration) *sn
 		unheard:     make(map[routing.GUID]bool),
 		withExitsUp: sync.OnceValue(func() *routing.Table { return tableWithExitsUp(topology) }),
 	}
+	s.withSoftDrains = sync.OnceValue(func() *snapshot { return newSnapshot(softenDrains(topology), config) })
 	s.self, _ = config.ServerByGUID(directory.GUID(topology.Self))
 	if s.self.Spec == nil { // The configuration does not have this server.
 		s.self.Spec = new(directoryv1.Server)
