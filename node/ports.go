@@ -46,6 +46,12 @@ func (c Config) reservations(self *directoryv1.Server) []reservation {
 	})
 }
 
+// Reserves reports whether node.yaml needs the port of a binding. An SMTP socket that has outlived a restart must then close.
+func (c Config) Reserves(binding string) bool {
+	// The Server is not known yet. With signIn, its console has the widest address.
+	return checkReservations(binding, c.reservations(&directoryv1.Server{SignIn: true})) != nil
+}
+
 // checkReservations returns an error if a binding overlaps a reserved address.
 func checkReservations(binding string, reserved []reservation) error {
 	for _, r := range reserved {

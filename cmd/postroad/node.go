@@ -73,6 +73,7 @@ func runNode(ctx context.Context, c node.Config, path string, manager *systemd.M
 	}
 	if manager != nil {
 		ports := manager.Ports(os.Getenv, os.Getpid())
+		ports.ReleaseIf(c.Reserves)
 		deps.ListenSMTP = ports.Listen
 		deps.Manager = releasing{manager, ports}
 		deps.ReleasePorts = ports.Release

@@ -36,7 +36,7 @@ installed version of the program and read node.yaml again. Under systemd, they a
 Before each node, the command waits as 'doctor --may-stop NODE --restart --wait' does. It goes on
 when the member votes again, and the node is ready, up in link state and connected to the keepers
 of second copies. --timeout limits each wait, and is 5 minutes by default. After a failure, the
-remaining nodes are left alone. A virtual server that does not come back counts as a failure.
+remaining nodes are left alone. A listener that does not come back counts as a failure.
 
 Nothing is restarted if one of the nodes does not answer, is too old for this command, or has an
 invalid node.yaml. In a strict organisation, the command needs an administrator's context.`,
@@ -184,13 +184,13 @@ func (r *rollingRestart) restartMember(ctx context.Context, node string, old *di
 func (r *rollingRestart) restartNode(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, questionWithin)
 	defer cancel()
-	before, _ := r.failedListeners(ctx, name) // Without an answer, each failure counts as new.
+	before, _ := r.virtualServers(ctx, name) // Without an answer, each failure counts as new.
 	old, err := nodev1.NewNodeServiceClient(r.conn).Restart(ctx, &nodev1.RestartRequest{Node: name, By: operator()})
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(r.progress, "%s: restarting the node\n", name)
-	var after map[string]string
+	var after map[string]*nodev1.ObjectStatus
 	err = r.awaitCluster(func(ctx context.Context) error {
 		nodes, m, err := r.survey(ctx)
 		now := verify.Named(nodes.GetNodes(), name)
@@ -202,31 +202,45 @@ func (r *rollingRestart) restartNode(ctx context.Context, name string) error {
 		case now == nil || now.GetStartedUnixMs() == old.GetStartedUnixMs():
 			return notYet(name + " has not stopped yet")
 		}
-		if after, err = r.failedListeners(ctx, name); err != nil {
+		if after, err = r.virtualServers(ctx, name); err != nil {
 			return err
 		}
 		fmt.Fprintf(r.progress, "%s: back with version %s\n", name, now.GetVersion())
 		return nil
 	})
-	for _, listener := range sortedKeys(after) {
-		if _, known := before[listener]; !known { // The next nodes would probably lose it too.
-			return fmt.Errorf("%s has started without its virtual server %s: %s", name, listener, after[listener])
+	for _, server := range sortedKeys(after) {
+		if lost := lostListener(before[server], after[server]); lost != "" { // The next nodes would probably lose it too.
+			return fmt.Errorf("%s has started without %s: %s", name, lost, after[server].GetReason())
 		}
 	}
 	return err
 }
 
-// failedListeners returns the reason for each virtual server of a node that does not listen, by name.
-func (r *rollingRestart) failedListeners(ctx context.Context, node string) (map[string]string, error) {
+// lostListener names the part of a virtual server that a fault has closed since before, or returns "".
+func lostListener(before, after *nodev1.ObjectStatus) string {
+	server := "its virtual server " + after.GetName()
+	if after.GetState() == "failed" && before.GetState() != "failed" {
+		return server
+	}
+	for _, address := range before.GetAddresses() {
+		if after.GetState() == "degraded" && !slices.Contains(after.GetAddresses(), address) {
+			return "the address " + address + " of " + server
+		}
+	}
+	return ""
+}
+
+// virtualServers returns the state of a node's virtual servers, by name.
+func (r *rollingRestart) virtualServers(ctx context.Context, node string) (map[string]*nodev1.ObjectStatus, error) {
 	resp, err := nodev1.NewNodeServiceClient(r.conn).Objects(ctx, &nodev1.ObjectsRequest{Kind: directory.KindVirtualServer, AllNodes: true})
 	if why, missing := resp.GetMissing()[node]; missing {
 		return nil, notYet(node + " does not answer: " + why)
 	}
-	reasons := map[string]string{}
+	servers := map[string]*nodev1.ObjectStatus{}
 	for _, o := range resp.GetObjects() {
-		if o.GetNode() == node && o.GetState() == "failed" {
-			reasons[o.GetName()] = o.GetReason()
+		if o.GetNode() == node {
+			servers[o.GetName()] = o
 		}
 	}
-	return reasons, err
+	return servers, err
 }

@@ -122,6 +122,10 @@ func (p *Ports) take(match func(name string) bool) (taken []port) {
 // nameOf avoids the colon, which separates names in LISTEN_FDNAMES.
 func nameOf(binding string) string { return namePrefix + strings.ReplaceAll(binding, ":", "_") }
 
+func bindingOf(name string) string {
+	return strings.ReplaceAll(strings.TrimPrefix(name, namePrefix), "_", ":")
+}
+
 // Listen gives the socket that an earlier process had for a binding, or opens one. Closing the
 // listener closes the port. Its method Leave keeps the port open for the next process.
 func (p *Ports) Listen(binding string) (net.Listener, error) {
@@ -134,9 +138,8 @@ func (p *Ports) Listen(binding string) (net.Listener, error) {
 	}
 	l, err := net.Listen("tcp", binding)
 	if errors.Is(err, syscall.EADDRINUSE) { // perhaps by the socket of a binding that has changed since
-		for _, held := range p.take(func(n string) bool { return strings.HasSuffix(n, name[strings.LastIndexByte(name, '_'):]) }) {
-			p.release(held)
-		}
+		port := binding[strings.LastIndexByte(binding, ':'):]
+		p.ReleaseIf(func(other string) bool { return strings.HasSuffix(other, port) })
 		l, err = net.Listen("tcp", binding)
 	}
 	if err != nil {
@@ -153,8 +156,11 @@ func (p *Ports) Listen(binding string) (net.Listener, error) {
 
 // Release closes the ports that no virtual server serves. Call it when the node has started, and
 // when it ends by a failure: clients must not wait for a node that may not come back.
-func (p *Ports) Release() {
-	for _, held := range p.take(func(string) bool { return true }) {
+func (p *Ports) Release() { p.ReleaseIf(func(string) bool { return true }) }
+
+// ReleaseIf is Release for the ports whose binding matches.
+func (p *Ports) ReleaseIf(match func(binding string) bool) {
+	for _, held := range p.take(func(name string) bool { return match(bindingOf(name)) }) {
 		p.release(held)
 	}
 }

@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"net"
 	"net/http/httptest"
+	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/postroad/postroad/test/e2e/harness"
@@ -76,4 +79,41 @@ func TestPortsOfTheNodeWin(t *testing.T) {
 		harness.Has(t, harness.OneLine(r.ctl("doctor", "--check", "port-taken").Stdout), "reserved for metrics in node.yaml", "!already in use")
 		r.undo()
 	}
+}
+
+// A running node keeps its old ports while a new one is taken, and a restart closes them.
+func TestRestartStopsAtALostPort(t *testing.T) {
+	t.Parallel()
+	r := newRelay(t)
+	r.restart()
+	values := r.placeholders()
+	for _, second := range []string{values["FREE2"], values["TAKEN"]} {
+		r.ctl("patch", "VirtualServer", "submission", fmt.Sprintf("bindings=[%q, %q]", values["FREE"], second)).OK(t)
+		r.settle()
+		harness.AwaitPort(t, values["FREE2"])
+	}
+	harness.Must(t, r.ctl("node", "restart", "relay", "--force").Says(1, "submission", values["FREE2"]))
+	// The fault remains, but this restart makes nothing worse.
+	r.ctl("node", "restart", "relay", "--force").OK(t)
+}
+
+// systemd passes the SMTP sockets of the previous process, although node.yaml may have been given one of their ports since.
+func TestPortsOfTheNodeWinOverAnInheritedSocket(t *testing.T) {
+	t.Parallel()
+	r := newRelay(t)
+	n := r.Node("relay")
+	notify, err := net.ListenPacket("unixgram", filepath.Join(t.TempDir(), "n"))
+	harness.Must(t, err)
+	defer notify.Close()
+	socket, err := harness.Listen(t, n.Metrics).(*net.TCPListener).File()
+	harness.Must(t, err)
+	defer socket.Close()
+	cmd := exec.Command("sh", "-c", `LISTEN_PID=$$ exec "$@"`, "sh", harness.Binary(t, "postroad"), "node", "--config", n.Config)
+	cmd.ExtraFiles = []*os.File{socket}
+	cmd.Env = append(cmd.Environ(), "NOTIFY_SOCKET="+notify.LocalAddr().String(),
+		"LISTEN_FDS=1", "LISTEN_FDNAMES=smtp-"+strings.ReplaceAll(n.Metrics, ":", "_"))
+	r.node = harness.Start(t, cmd)
+	r.settle()
+	r.awaitReadiness(true)
+	r.relaysMail()
 }
