@@ -7,14 +7,17 @@ import (
 	"fmt"
 	"os"
 	"os/user"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
@@ -38,7 +41,7 @@ restarts.
 
 With --wait, the command ends when the node's queues are empty or when --timeout has passed. Without
 --timeout it waits indefinitely. The exit code is 0 if the queues are empty, 6 if mail is left (the
-command says why), and 5 if the node does not answer.`,
+command says why), and 5 if the node does not answer or has not applied the drain.`,
 		Example: "  postroadctl node drain paris-1 --reason 'new disks' --wait --timeout 30m\n  postroadctl node drain paris-1 --dry-run",
 	})
 }
@@ -52,15 +55,15 @@ func connectorDrain(c *cli) *cobra.Command {
 By default the drain is hard: no mail uses the connector. Mail that was waiting for it takes another
 route or, if there is none, waits as currently unreachable. So does new mail. A less specific
 connector is another route only if this one has 'fallback: less-specific'. A transfer that has begun
-is completed, and alerts by mail still use the connector if they have no other route. With --soft,
-the connector is used only if no other route is left.
+is completed. Alerts by mail and callouts still use the connector if they have no other route. With
+--soft, the connector is used only if no other route is left.
 
 The drain is stored in the connector's object, and lasts until 'connector undrain'.
 
 With --wait, the command ends when no mail waits for the connector, when a hard drain leaves the
 remaining mail without a route, or when --timeout has passed. Without --timeout there is no time
 limit. The exit code is 0 if no mail is left, 6 if mail is left (the command says why), and 5 if one
-of the connector's bridgeheads does not answer.`,
+of the connector's bridgeheads does not answer or has not applied the drain.`,
 		Example: "  postroadctl connector drain paris-oslo --soft --reason 'line is being measured'",
 	})
 }
@@ -158,9 +161,40 @@ type progress struct {
 
 	first   *verify.Backlog
 	printed string
+	applied bool // by all nodes of the drain
+}
+
+// applyWithin is enough for a change to reach a healthy node, so the usual drain prints no warning.
+const applyWithin = 2 * time.Second
+
+// unaware returns the nodes of the drain that are not known to have applied it.
+func (p *progress) unaware() ([]string, error) {
+	deadline := time.Now().Add(applyWithin)
+	for !p.applied {
+		ctx, cancel := context.WithTimeout(p.cmd.Context(), p.question(p.waits))
+		m, err := nodev1.NewNodeServiceClient(p.conn).Nodes(ctx, &nodev1.NodesRequest{})
+		cancel()
+		if err != nil {
+			return nil, err
+		}
+		names := slices.DeleteFunc(slices.Clone(p.drain.GetNodes()), func(name string) bool {
+			_, silent := m.GetMissing()[name]
+			n := verify.Named(m.GetNodes(), name) // A deleted Server is in neither list.
+			return !silent && (n == nil || n.GetDirectoryRevision() >= p.drain.GetRevision())
+		})
+		p.applied = len(names) == 0
+		if p.applied || p.first != nil || time.Now().After(deadline) || !pace.Sleep(p.cmd.Context(), sampled/10) {
+			return names, nil
+		}
+	}
+	return nil, nil
 }
 
 func (p *progress) sample() (*verify.Backlog, error) {
+	unaware, err := p.unaware() // The queues count only if they are read after the drain took effect.
+	if err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(p.cmd.Context(), p.question(p.waits))
 	defer cancel()
 	m, err := client.Queues(ctx, p.conn, &queuev1.ListRequest{AllNodes: true}, 0)
@@ -168,6 +202,7 @@ func (p *progress) sample() (*verify.Backlog, error) {
 		return nil, err
 	}
 	b := verify.BacklogOf(p.drain, m, time.Now())
+	b.Unaware = slices.DeleteFunc(unaware, func(name string) bool { _, silent := b.Silent[name]; return silent })
 	if p.first == nil {
 		p.first = b
 	}
@@ -241,6 +276,9 @@ func (p *progress) gaveUp(last *verify.Backlog, err error) error {
 	}
 	if err != nil {
 		return failed(err)
+	}
+	if last != nil && last.Left+last.Events == 0 && len(last.Unaware) > 0 {
+		return &failure{fmt.Errorf("after %v %s", p.timeout, view.DrainUnaware(last.Unaware[0])), exitUnavailable}
 	}
 	if last == nil || last.Left+last.Events == 0 {
 		return &failure{fmt.Errorf("after %v it is not known whether %s is empty: a node does not answer", p.timeout, p.drain.GetName()), exitUnavailable}

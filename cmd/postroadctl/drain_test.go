@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/syntax"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
@@ -25,6 +26,10 @@ type film struct {
 }
 
 func (f *film) Invoke(_ context.Context, _ string, _, reply any, _ ...grpc.CallOption) error {
+	if nodes, asked := reply.(*nodev1.NodesResponse); asked { // paris-1 gains one revision with each look.
+		nodes.Nodes = []*nodev1.StatusResponse{{Name: "other"}, {Name: "paris-1", DirectoryRevision: int64(f.looks)}}
+		return nil
+	}
 	now := f.pictures[min(f.looks, len(f.pictures)-1)]
 	f.looks++
 	if err, bad := now.(error); bad {
@@ -55,6 +60,9 @@ func TestFollowDrain(t *testing.T) {
 	stopped := &queuev1.Queue{Node: "paris-1", Connector: "primary", Messages: 2, LastError: "451 later", WaitingFor: "a route",
 		Causes: []*queuev1.Cause{{Kind: queuev1.CauseKind_CAUSE_KIND_NO_ROUTE, Name: "k"}}}
 	noRoute := &queuev1.ListResponse{Queues: []*queuev1.Queue{stopped}}
+	stored := func(revision int64) *topologyv1.DrainResponse {
+		return &topologyv1.DrainResponse{Kind: "SMTPConnector", Name: "internet", Nodes: []string{"paris-1"}, Revision: revision}
+	}
 	for name, k := range map[string]struct {
 		drain    *topologyv1.DrainResponse
 		pictures []any
@@ -68,6 +76,8 @@ func TestFollowDrain(t *testing.T) {
 		"stays":             {server, []any{waiting(5), waiting(3)}, "30s", exitPartial, []string{"3 messages left"}},
 		"silent":            {server, []any{lost}, "30s", exitUnavailable, []string{"no answer from paris-1: connection refused"}},
 		"unreachable":       {server, []any{gone}, "30s", exitUnavailable, nil},
+		"applied late":      {stored(3), []any{waiting()}, "", exitOK, []string{"paris-1 has not applied the drain", "internet is empty"}},
+		"never applied":     {stored(1000), []any{waiting()}, "30s", exitUnavailable, []string{"paris-1 has not applied the drain"}},
 		"no route": {hard, []any{&queuev1.ListResponse{Queues: append(waiting().Queues, stopped)}, noRoute}, "", exitPartial,
 			[]string{"9 messages left", "2 messages left\n", "waits for a route"}},
 		"a node outlasts the drain of a connector": {server, []any{noRoute, waiting()}, "", exitOK, []string{"2 messages left", "paris-1 is empty"}},

@@ -98,12 +98,14 @@ func (t *topologyService) drain(ctx context.Context, req *topologyv1.DrainReques
 	if err != nil { // a drain in need must not fail for want of a forecast
 		resp.Warnings = append(resp.Warnings, "what moves is not known: "+status.Convert(err).Message())
 	}
-	_, revision, warnings, err := t.s.cfg.Directory.Apply(ctx, []*directoryv1.Object{o}, req.GetDryRun())
+	changes, revision, warnings, err := t.s.cfg.Directory.Apply(ctx, []*directoryv1.Object{o}, req.GetDryRun())
 	if err != nil {
 		return nil, grpcError(err)
 	}
 	resp.Warnings = append(resp.Warnings, warningTexts(warnings)...)
-	if !req.GetDryRun() {
+	// Without a change, revision is etcd's latest, which a node that has the drain need not have reached.
+	changed := slices.ContainsFunc(changes, func(c directory.Change) bool { return c.Action != directoryv1.Action_ACTION_UNCHANGED })
+	if changed && !req.GetDryRun() {
 		resp.Revision = revision
 	}
 	return resp, nil

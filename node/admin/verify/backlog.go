@@ -18,6 +18,8 @@ type Backlog struct {
 	Queues []*queuev1.Queue
 	// Silent has the error of each node that may hold such mail and did not answer.
 	Silent map[string]string
+	// Unaware names the nodes that answer, but are not known to have applied the drain. Their empty queues prove nothing.
+	Unaware []string
 	// Copies describes the second copies that a drained server keeps. Left includes the copies
 	// that must leave the server.
 	Copies []string
@@ -28,7 +30,9 @@ type Backlog struct {
 }
 
 // Empty reports whether the drain is known to be complete.
-func (b *Backlog) Empty() bool { return b.Left == 0 && b.Events == 0 && len(b.Silent) == 0 }
+func (b *Backlog) Empty() bool {
+	return b.Left == 0 && b.Events == 0 && len(b.Silent) == 0 && len(b.Unaware) == 0
+}
 
 // BacklogOf picks the mail that concerns a drain from the queues of all nodes.
 func BacklogOf(d *topologyv1.DrainResponse, m *queuev1.ListResponse, at time.Time) *Backlog {

@@ -51,7 +51,15 @@ func DrainProgress(name string, first, b *verify.Backlog) string {
 	for _, n := range sortedKeys(b.Silent) {
 		lines = append(lines, fmt.Sprintf("no answer from %s: %s", n, b.Silent[n]))
 	}
+	for _, n := range b.Unaware {
+		lines = append(lines, DrainUnaware(n))
+	}
 	return strings.Join(lines, "\n          ") + "\n"
+}
+
+// DrainUnaware says that a node still routes mail as before a drain.
+func DrainUnaware(node string) string {
+	return node + " has not applied the drain yet; if that lasts, run `postroadctl doctor`"
 }
 
 // DrainLeftover counts the mail that is left, and says what the largest queue waits for.
