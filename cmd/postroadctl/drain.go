@@ -183,7 +183,8 @@ func (p *progress) unaware() ([]string, error) {
 			return !silent && (n == nil || n.GetDirectoryRevision() >= p.drain.GetRevision())
 		})
 		p.applied = len(names) == 0
-		if p.applied || p.first != nil || time.Now().After(deadline) || !pace.Sleep(p.cmd.Context(), sampled/10) {
+		isBehind := func(name string) bool { return verify.Named(m.GetNodes(), name) != nil }
+		if !slices.ContainsFunc(names, isBehind) || p.first != nil || time.Now().After(deadline) || !pace.Sleep(p.cmd.Context(), sampled/10) {
 			return names, nil
 		}
 	}
@@ -203,6 +204,7 @@ func (p *progress) sample() (*verify.Backlog, error) {
 	}
 	b := verify.BacklogOf(p.drain, m, time.Now())
 	b.Unaware = slices.DeleteFunc(unaware, func(name string) bool { _, silent := b.Silent[name]; return silent })
+	b.NoRoute = b.NoRoute && len(b.Unaware) == 0
 	if p.first == nil {
 		p.first = b
 	}
@@ -277,7 +279,7 @@ func (p *progress) gaveUp(last *verify.Backlog, err error) error {
 	if err != nil {
 		return failed(err)
 	}
-	if last != nil && last.Left+last.Events == 0 && len(last.Unaware) > 0 {
+	if last != nil && len(last.Unaware) > 0 {
 		return &failure{fmt.Errorf("after %v %s", p.timeout, view.DrainUnaware(last.Unaware[0])), exitUnavailable}
 	}
 	if last == nil || last.Left+last.Events == 0 {
@@ -294,6 +296,9 @@ func (p *progress) print(b *verify.Backlog) error {
 	}
 	p.printed = text
 	if p.structured() {
+		for _, name := range b.Unaware {
+			fmt.Fprintln(p.stderr, view.DrainUnaware(name))
+		}
 		return p.line(p.out, &queuev1.ListResponse{Queues: b.Queues, Missing: b.Silent})
 	}
 	_, err := fmt.Fprintf(p.out, "%s  %s", b.At.Format(time.TimeOnly), text)

@@ -78,6 +78,8 @@ func TestFollowDrain(t *testing.T) {
 		"unreachable":       {server, []any{gone}, "30s", exitUnavailable, nil},
 		"applied late":      {stored(3), []any{waiting()}, "", exitOK, []string{"paris-1 has not applied the drain", "internet is empty"}},
 		"never applied":     {stored(1000), []any{waiting()}, "30s", exitUnavailable, []string{"paris-1 has not applied the drain"}},
+		"no route, but a bridgehead still sends": {&topologyv1.DrainResponse{Name: "k", After: "hard", Nodes: []string{"other"}, Revision: 1},
+			[]any{noRoute}, "30s", exitUnavailable, []string{"other has not applied the drain"}},
 		"no route": {hard, []any{&queuev1.ListResponse{Queues: append(waiting().Queues, stopped)}, noRoute}, "", exitPartial,
 			[]string{"9 messages left", "2 messages left\n", "waits for a route"}},
 		"a node outlasts the drain of a connector": {server, []any{noRoute, waiting()}, "", exitOK, []string{"2 messages left", "paris-1 is empty"}},

@@ -440,7 +440,7 @@ func (f fakeNodes) Ledger(_ context.Context, r *nodev1.LedgerRequest) (*nodev1.L
 }
 
 func (f fakeTopology) Drain(ctx context.Context, r *topologyv1.DrainRequest) (*topologyv1.DrainResponse, error) {
-	m := &topologyv1.DrainResponse{Kind: "Server", Name: r.GetName(), Before: "none", After: r.GetMode(), Revision: 8, Nodes: []string{r.GetName()}, By: "olav",
+	m := &topologyv1.DrainResponse{Kind: "Server", Name: r.GetName(), Before: "none", After: r.GetMode(), Revision: 4, Nodes: []string{r.GetName()}, By: "olav",
 		Effects: &topologyv1.WhatIfResponse{Missing: f.missing}}
 	if r.GetKind() == "Connector" {
 		m.Kind = "SMTPConnector"

@@ -104,8 +104,8 @@ func (t *topologyService) drain(ctx context.Context, req *topologyv1.DrainReques
 	}
 	resp.Warnings = append(resp.Warnings, warningTexts(warnings)...)
 	// Without a change, revision is etcd's latest, which a node that has the drain need not have reached.
-	changed := slices.ContainsFunc(changes, func(c directory.Change) bool { return c.Action != directoryv1.Action_ACTION_UNCHANGED })
-	if changed && !req.GetDryRun() {
+	unchanged := slices.ContainsFunc(changes, func(c directory.Change) bool { return c.Action == directoryv1.Action_ACTION_UNCHANGED })
+	if !unchanged && !req.GetDryRun() {
 		resp.Revision = revision
 	}
 	return resp, nil

@@ -113,3 +113,14 @@ func TestDrainRefusals(t *testing.T) {
 		t.Errorf("%v, %v", m, err)
 	}
 }
+
+func TestRepeatedDrainKeepsTheRevisionOfItsObject(t *testing.T) {
+	w := newWorld(t)
+	r := w.start(&fakeNode{name: "paris"}, func(*Config) {})
+	r.directory.objs = []*directoryv1.Object{smtpConnector("k")}
+	r.directory.changes = []directory.Change{{Action: directoryv1.Action_ACTION_UNCHANGED}}
+	m, err := topologyv1.NewTopologyServiceClient(w.local(r)).Drain(t.Context(), &topologyv1.DrainRequest{Name: "k", Mode: "hard"})
+	if err != nil || m.GetRevision() != 6 {
+		t.Errorf("%v, %v", m, err)
+	}
+}

@@ -49,7 +49,7 @@ func mainBindings(all []bindingState, smtpAddress netip.AddrPort, floating []*no
 	all = narrow(all,
 		func(b bindingState) bool { return b.at.Port() == directory.PortSMTP && isReachable(b) },
 		func(b bindingState) bool { return b.at.Port() == smtpAddress.Port() })
-	// keepalived must move an address at which nothing listens, whichever clients it is meant for.
+	// If nothing listens at any floating address, keepalived must move them, whichever clients they are meant for.
 	servesFloating := func(b bindingState) bool { return isFloating(b) || len(floating) > 0 && !b.at.Addr().IsValid() }
 	if serving := bindingsWhere(all, servesFloating); closedByFault(serving) {
 		return serving
