@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -68,7 +69,7 @@ func (r *Runner) dial(ctx context.Context, n *neighbour, unreached *int) error {
 		_, err := r.dialMail(ctx, n, unreached)
 		return err
 	}
-	opened, err := r.dialGRPC(ctx, n)
+	opened, err := r.dialGRPC(ctx, n, new(atomic.Bool))
 	if opened {
 		*unreached = 0
 		return err
@@ -133,17 +134,18 @@ func (r *Runner) dialMail(ctx context.Context, n *neighbour, unreached *int) (op
 	}
 }
 
-// leave gossips by gRPC in place of s. It tries no longer than s is there: the end of that is
-// to be noticed at once.
+// leave gossips by gRPC in place of s. The end of s cancels the attempt, so that it is noticed at once, but only until the
+// new stream is offered. From then on the peer may close s itself, and that can overtake its Hello.
 func (r *Runner) leave(ctx context.Context, n *neighbour, s *session) (opened bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	var offered atomic.Bool
 	defer context.AfterFunc(s.ctx, func() {
-		if !errors.Is(context.Cause(s.ctx), errReplaced) {
+		if !offered.Load() && !errors.Is(context.Cause(s.ctx), errReplaced) {
 			cancel()
 		}
 	})()
-	return r.dialGRPC(ctx, n)
+	return r.dialGRPC(ctx, n, &offered)
 }
 
 // regain is the time between two attempts to leave the mail port: a minute

@@ -109,8 +109,8 @@ func (r *Runner) noteFailure(n *neighbour, err error) {
 	}
 }
 
-// dialGRPC opens one stream, gossips over it until it ends, and tells why it did.
-func (r *Runner) dialGRPC(ctx context.Context, n *neighbour) (opened bool, err error) {
+// dialGRPC opens one stream, gossips over it until it ends, and tells why it did. It sets offered when the peer can accept the stream.
+func (r *Runner) dialGRPC(ctx context.Context, n *neighbour, offered *atomic.Bool) (opened bool, err error) {
 	var reached atomic.Bool
 	conn, err := r.connect(n, &reached)
 	if err != nil {
@@ -129,7 +129,7 @@ func (r *Runner) dialGRPC(ctx context.Context, n *neighbour) (opened bool, err e
 	})
 	defer stopUnreached()
 	stopBusy := r.afterLimit(n, busyTimeout, giveUp)
-	stream, with, err := r.open(ctx, conn, n.guid)
+	stream, with, err := r.open(ctx, conn, n.guid, offered)
 	stopBusy()
 	if ctx.Err() != nil {
 		return false, context.Cause(ctx)
@@ -192,11 +192,12 @@ func (r *Runner) connect(n *neighbour, reached *atomic.Bool) (*grpc.ClientConn, 
 }
 
 // open begins a stream and makes sure that it leads to the expected server.
-func (r *Runner) open(ctx context.Context, conn *grpc.ClientConn, expected linkstate.GUID) (frames, greeting, error) {
+func (r *Runner) open(ctx context.Context, conn *grpc.ClientConn, expected linkstate.GUID, offered *atomic.Bool) (frames, greeting, error) {
 	stream, err := linkstatev1.NewGossipServiceClient(conn).Exchange(ctx)
 	if err != nil {
 		return nil, greeting{}, err
 	}
+	offered.Store(true)
 	with, err := r.greet(caller{stream}, expected)
 	return caller{stream}, with, err
 }

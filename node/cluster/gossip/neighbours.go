@@ -3,6 +3,7 @@ package gossip
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -135,8 +136,12 @@ func (r *Runner) detach(s *session, cause error) {
 	if r.running == nil || r.running.Err() != nil {
 		level = zap.DebugLevel // this node hangs up, on all
 	}
-	r.log.Log(level, "gossip_peer_lost", r.server("peer", s.peer), zap.NamedError("reason", cause))
 	n := r.neighbours[s.peer]
+	replaced := errors.Is(cause, errReplaced) && n != nil && n.session != nil
+	if replaced && n.session.carrier != s.carrier && !n.session.displaced {
+		level = zap.DebugLevel // the peer has only changed the carrier
+	}
+	r.log.Log(level, "gossip_peer_lost", r.server("peer", s.peer), zap.NamedError("reason", cause))
 	if n == nil || n.session != s {
 		return
 	}

@@ -65,9 +65,7 @@ func (r *Runner) Exchange(stream grpc.BidiStreamingServer[linkstatev1.ExchangeRe
 	}
 	s := newSession(stream.Context(), caller, called{stream})
 	defer s.end(nil)
-	if err := stream.Send(&linkstatev1.ExchangeResponse{Frame: r.hello()}); err != nil {
-		return err
-	}
+	s.owesHello = true
 	if err := r.attach(s); err != nil {
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}

@@ -38,6 +38,8 @@ type session struct {
 	process  Process // zero for an earlier version
 	// displaced says that the stream took the place of one with another process of the peer.
 	displaced bool
+	// owesHello makes the Hello follow attach, because the caller closes its previous stream when it gets the Hello.
+	owesHello bool
 	stream    frames
 	out       *outbox
 	ctx       context.Context
@@ -99,6 +101,12 @@ func (s *session) read(r *Runner) {
 // write blocks when the peer reads slowly; meanwhile the outbox coalesces.
 func (s *session) write(r *Runner) {
 	defer r.sessions.Done()
+	if s.owesHello {
+		if err := s.stream.Send(r.hello()); err != nil {
+			s.end(fmt.Errorf("sending: %w", err))
+			return
+		}
+	}
 	addUsage := r.conf.Usage(mail.GUID(s.peer))
 	for {
 		select {

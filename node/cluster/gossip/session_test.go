@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -109,7 +110,7 @@ func TestBusyPeerGetsMoreTimeThanAnUnreachableOne(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := r.dialGRPC(t.Context(), &neighbour{address: "127.0.0.1:691"}); err == nil || err.Error() != want {
+			if _, err := r.dialGRPC(t.Context(), &neighbour{address: "127.0.0.1:691"}, new(atomic.Bool)); err == nil || err.Error() != want {
 				t.Errorf("got %v, want %s", err, want)
 			}
 		})
