@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -122,6 +123,25 @@ func TestFollowDrain(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDrainWarningStaysOutOfJSON(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out, errs bytes.Buffer
+		c := &cli{printer: printer{format: "json"}}
+		c.cmd, c.out, c.stderr, c.timeout = &cobra.Command{}, &out, &errs, 10*time.Second
+		c.cmd.SetContext(t.Context())
+		c.conn = &film{pictures: []any{&queuev1.ListResponse{}}}
+		p := progress{cli: c, waits: true, drain: &topologyv1.DrainResponse{Name: "internet", Nodes: []string{"paris-1"}, Revision: 3}}
+		if err := p.follow(); err != nil || out.Len() == 0 || !strings.Contains(errs.String(), "paris-1 has not applied the drain") {
+			t.Errorf("%v, with the output %q and the errors %q", err, &out, &errs)
+		}
+		for line := range bytes.Lines(out.Bytes()) {
+			if !json.Valid(line) {
+				t.Errorf("not JSON: %s", line)
+			}
+		}
+	})
 }
 
 func TestMoment(t *testing.T) {
