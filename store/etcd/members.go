@@ -147,6 +147,7 @@ type answer struct {
 	*pb.StatusResponse
 	warnings        []string
 	reaches         map[string]bool
+	reconnecting    []string
 	chain           []*x509.Certificate
 	certificateEnds int64  // Unix milliseconds; 0 without TLS
 	holder          string // the common name in that certificate
@@ -214,7 +215,7 @@ func statusOver(ctx context.Context, conn *grpc.ClientConn) (a answer) {
 	a.StatusResponse, a.err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Header(&header), grpc.Peer(&from))
 	a.warnings = header.Get(protocol.WarningsKey)
 	a.renewal = renewalIn(header)
-	a.reaches = reachesIn(header)
+	a.reaches, a.reconnecting = reachesIn(header), header.Get(protocol.ReconnectingKey)
 	a.backups = backupsIn(header)
 	a.started = startedIn(header)
 	a.settings, _ = strconv.Atoi(cmp.Or(header.Get(protocol.SettingsKey)...)) // an older member names none
@@ -249,7 +250,7 @@ func (d *Directory) describeMember(to *directoryv1.Member, m *pb.Member, answers
 		to.Warnings = a.warnings
 		to.CertificateExpiresUnixMs = a.certificateEnds
 		to.Renewal = a.renewal
-		to.Reaches = a.reaches
+		to.Reaches, to.Reconnecting = a.reaches, a.reconnecting
 		to.Backups = a.backups
 		to.StartedUnixMs = a.started
 		to.Outdated = a.started != 0 && a.settings < vocabulary.Own().Size()

@@ -16,7 +16,8 @@ var etcdMembersApartCheck = Check{Code: EtcdMembersApart, Area: Cluster, OfClust
 	Passed: "The members of etcd reach each other.",
 	Impact: Endangers, Title: "members of etcd do not reach each other",
 	Explanation: "Two members of etcd work, but have no connection on the peer port, which is never forwarded. etcd may then lose its quorum " +
-		"when a single other member stops. Members that are not yet upgraded and an etcd of your own do not report their connections."}
+		"when a single other member stops. If the WAN link is congested, the warning is delayed by up to 15 minutes. " +
+		"Members that are not yet upgraded and an etcd of your own do not report their connections."}
 
 const connectMembers = "Open the peer port (2380 by default) between all members, in both directions. If branches cannot reach each other, " +
 	"run all members at the hub: add them with `postroadctl node add NAME --etcd`, and then use `postroadctl directory remove-member`."
@@ -26,6 +27,7 @@ type peerLink int
 
 const (
 	peersApart peerLink = iota
+	peersReconnecting
 	peersUnknown
 	peersConnected
 )
@@ -34,20 +36,23 @@ func linkBetween(a, b *directoryv1.Member) peerLink {
 	there, aReports := a.GetReaches()[b.GetId()]
 	back, bReports := b.GetReaches()[a.GetId()]
 	switch {
-	case aReports && !there, bReports && !back:
+	case aReports && !there && !slices.Contains(a.GetReconnecting(), b.GetId()),
+		bReports && !back && !slices.Contains(b.GetReconnecting(), a.GetId()):
 		return peersApart
+	case aReports && !there, bReports && !back:
+		return peersReconnecting
 	case aReports, bReports, a == b:
 		return peersConnected
 	}
 	return peersUnknown
 }
 
-// pairs names each two members whose link is in that state.
-func pairs(members []*directoryv1.Member, state peerLink) string {
+// pairs names each two members whose link is in one of the states.
+func pairs(members []*directoryv1.Member, states ...peerLink) string {
 	var all []string
 	for i, a := range members {
 		for _, b := range members[i+1:] {
-			if linkBetween(a, b) == state {
+			if slices.Contains(states, linkBetween(a, b)) {
 				all = append(all, a.GetName()+" and "+b.GetName())
 			}
 		}
@@ -101,6 +106,9 @@ func (c ClusterFacts) membersApart() []Finding {
 			Text:  "The members " + apart + " of etcd do not reach each other. etcd may lose its quorum when one other member stops.",
 			InPod: advise("Check that no NetworkPolicy keeps the pods apart.")}}
 	}
+	if waiting := pairs(running, peersReconnecting); waiting != "" {
+		return []Finding{Skipped(EtcdMembersApart, "The members "+waiting+" of etcd are trying to reconnect. The network between them may be congested.")}
+	}
 	// Undecided would keep `status` at a warning for as long as such members run.
 	if unknown := pairs(running, peersUnknown); unknown != "" {
 		return []Finding{Skipped(EtcdMembersApart, unknownLinks(unknown))}
@@ -120,8 +128,12 @@ func (s StopFacts) quorumOf(remaining []*directoryv1.Member, voters int) []Findi
 	case canElect(remaining, voters, peersUnknown): // A failure would block the upgrade of those members.
 		return []Finding{Undecided(StopEtcd, "Enough members work without this host. "+unknownLinks(pairs(remaining, peersUnknown)))}
 	}
+	cure := connectMembers
+	if canElect(remaining, voters, peersReconnecting) {
+		cure = "The members are trying to reconnect, so repeat this check in a few minutes."
+	}
 	return []Finding{{Code: StopEtcd, Result: Fail, Object: memberObject(s.Beside[0]),
 		Text: fmt.Sprintf("Without this host, etcd has no quorum and cannot accept changes, because the members %s do not reach each other.",
-			pairs(remaining, peersApart)),
-		Cure: connectMembers + " Stopping only the service postroad does not affect etcd."}}
+			pairs(remaining, peersApart, peersReconnecting)),
+		Cure: cure + " Stopping only the service postroad does not affect etcd."}}
 }

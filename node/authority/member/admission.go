@@ -50,6 +50,9 @@ type admission struct {
 	restart func() // nil: the member cannot be restarted
 	started time.Time
 
+	peersBeforeStart map[peerLink]float64 // see peersOf
+	peers            peerStates
+
 	// These are set before the ports are served.
 	roster     *roster
 	departures *departures

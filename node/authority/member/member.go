@@ -163,6 +163,8 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	started := &Member{scheme: scheme}
 	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(c.quietLogger(&started.stopping))
 	admitted := &admission{
+		peersBeforeStart: activePeers(),
+
 		identity: c.Identity, nodesReadOnly: c.NodesReadOnly, perimeter: c.Perimeter, listed: c.memberHosts(), log: cmp.Or(c.Logger, zap.NewNop()),
 		makesChanges: c.Changes != nil, backups: c.Backups,
 	}
@@ -197,6 +199,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 		admitted.start(c.Dir, started.ports)
 	}
 	started.withStore(running, func(ctx context.Context) { c.informRenewal(ctx, e.Server.KV()) })
+	started.withStore(running, func(ctx context.Context) { admitted.peers.follow(ctx, e.Server, admitted.peersBeforeStart) })
 	started.attended.Go(func() { c.followPeers(running, e.Server) })
 	started.attended.Go(func() { c.awaitForce(running, e.Server) })
 	if several := c.Members != nil || c.Join != nil || len(e.Server.Cluster().Members()) > 1; several && c.Waiting != nil {

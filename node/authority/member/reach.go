@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
+	"iter"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/etcdserver"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/postroad/postroad/store/etcd/protocol"
@@ -41,22 +42,36 @@ func activePeers() map[peerLink]float64 {
 	return active
 }
 
-// addReach reports to which other members this one is connected. etcd keeps a stream with heartbeats between
+// peersOf yields the other members, and whether this one is connected to each. etcd keeps a stream with heartbeats between
 // all members, even between followers, so the answer costs no probe. etcd does not lower the metric when it stops,
 // so only the rise since beforeStart counts.
-func addReach(s *etcdserver.EtcdServer, beforeStart map[peerLink]float64, header metadata.MD) {
-	if beforeStart == nil {
-		return
+func peersOf(s *etcdserver.EtcdServer, beforeStart map[peerLink]float64) iter.Seq2[*membership.Member, bool] {
+	return func(yield func(*membership.Member, bool) bool) {
+		members := s.Cluster().Members()
+		if beforeStart == nil || len(members) < 2 {
+			return
+		}
+		active := activePeers()
+		for _, m := range members {
+			link := peerLink{s.MemberID().String(), m.ID.String()}
+			if link.remote != link.local && !yield(m, active[link] > beforeStart[link]) {
+				return
+			}
+		}
 	}
-	active := activePeers()
-	for _, m := range s.Cluster().Members() {
-		link := peerLink{s.MemberID().String(), m.ID.String()}
-		switch {
-		case link.remote == link.local:
-		case active[link] > beforeStart[link]:
-			header.Append(protocol.ReachedKey, link.remote)
-		default:
-			header.Append(protocol.UnreachedKey, link.remote)
+}
+
+// addReach reports to which other members this one is connected.
+func (a *admission) addReach(s *etcdserver.EtcdServer, header metadata.MD) {
+	for m, connected := range peersOf(s, a.peersBeforeStart) {
+		id := m.ID.String()
+		if connected {
+			header.Append(protocol.ReachedKey, id)
+			continue
+		}
+		header.Append(protocol.UnreachedKey, id)
+		if a.peers.reconnecting(id) {
+			header.Append(protocol.ReconnectingKey, id)
 		}
 	}
 }
@@ -71,13 +86,9 @@ func reachVoters(ctx context.Context, members []*pb.Member) error {
 			continue
 		}
 		probes.Go(func() {
-			dialer := net.Dialer{Timeout: answerWithin}
-			conn, err := dialer.DialContext(ctx, "tcp", protocol.HostPort(m.GetPeerURLs()[0]))
-			if err != nil {
+			if err := probePeer(ctx, m.GetPeerURLs()[0], answerWithin); err != nil {
 				errs[i] = fmt.Errorf("a new member must reach all others, and %s does not answer: %w; start it, or open its peer port", m.GetName(), err)
-				return
 			}
-			_ = conn.Close()
 		})
 	}
 	probes.Wait()

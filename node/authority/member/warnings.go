@@ -17,7 +17,6 @@ import (
 // files, so that administrators see it without reading the member's log.
 func (c Config) addWarnings(a *admission) grpc.UnaryServerInterceptor {
 	settings := strconv.Itoa(vocabulary.Own().Size())
-	peersBeforeStart := activePeers()
 	return func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 		s := a.etcd.Load()
 		if _, ok := req.(*pb.StatusRequest); !ok || s == nil {
@@ -35,7 +34,7 @@ func (c Config) addWarnings(a *admission) grpc.UnaryServerInterceptor {
 			header.Set(protocol.StartedKey, strconv.FormatInt(a.started.UnixMilli(), 10))
 		}
 		a.addChain(ctx, header)
-		addReach(s, peersBeforeStart, header)
+		a.addReach(s, header)
 		c.addRenewal(header)
 		c.addBackups(header)
 		if err := grpc.SetHeader(ctx, header); err != nil {

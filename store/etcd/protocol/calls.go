@@ -39,6 +39,8 @@ const (
 	// is connected and is not connected. Members up to 0.7.0 leave both out.
 	ReachedKey   = "postroad-reached"
 	UnreachedKey = "postroad-unreached"
+	// ReconnectingKey repeats the unreached members whose connection is likely to come back by itself.
+	ReconnectingKey = "postroad-reconnecting"
 )
 
 const (

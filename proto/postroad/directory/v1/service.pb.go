@@ -759,7 +759,10 @@ type Member struct {
 	Outdated bool `protobuf:"varint,196,opt,name=outdated,proto3" json:"outdated,omitempty"`
 	// For the ID of each other member, whether this member is connected to it on the peer port. Versions
 	// up to 0.7.0 leave it out, and so does an etcd that is not `postroad etcd`.
-	Reaches       map[string]bool `protobuf:"bytes,197,rep,name=reaches,proto3" json:"reaches,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Reaches map[string]bool `protobuf:"bytes,197,rep,name=reaches,proto3" json:"reaches,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The IDs of the unreached members whose connection has just broken, or waits for a congested
+	// network. Versions up to 0.8.0 leave it out.
+	Reconnecting  []string `protobuf:"bytes,198,rep,name=reconnecting,proto3" json:"reconnecting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -923,6 +926,13 @@ func (x *Member) GetOutdated() bool {
 func (x *Member) GetReaches() map[string]bool {
 	if x != nil {
 		return x.Reaches
+	}
+	return nil
+}
+
+func (x *Member) GetReconnecting() []string {
+	if x != nil {
+		return x.Reconnecting
 	}
 	return nil
 }
@@ -3588,7 +3598,7 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\n" +
 	"ImportHold\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\tR\x05token\"\xd5\x05\n" +
+	"\x05token\x18\x02 \x01(\tR\x05token\"\xfa\x05\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x18\n" +
@@ -3609,7 +3619,8 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\abackups\x18\xaa\x01 \x01(\v2\x1e.postroad.directory.v1.BackupsR\abackups\x12'\n" +
 	"\x0fstarted_unix_ms\x18\xc3\x01 \x01(\x03R\rstartedUnixMs\x12\x1b\n" +
 	"\boutdated\x18\xc4\x01 \x01(\bR\boutdated\x12E\n" +
-	"\areaches\x18\xc5\x01 \x03(\v2*.postroad.directory.v1.Member.ReachesEntryR\areaches\x1a:\n" +
+	"\areaches\x18\xc5\x01 \x03(\v2*.postroad.directory.v1.Member.ReachesEntryR\areaches\x12#\n" +
+	"\freconnecting\x18\xc6\x01 \x03(\tR\freconnecting\x1a:\n" +
 	"\fReachesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"\xd2\x01\n" +
