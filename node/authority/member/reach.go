@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"net"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -86,7 +87,7 @@ func reachVoters(ctx context.Context, members []*pb.Member) error {
 			continue
 		}
 		probes.Go(func() {
-			if err := probePeer(ctx, m.GetPeerURLs()[0], answerWithin); err != nil {
+			if _, err := probePeer(ctx, net.Dialer{Timeout: answerWithin}, m.GetPeerURLs()[0]); err != nil {
 				errs[i] = fmt.Errorf("a new member must reach all others, and %s does not answer: %w; start it, or open its peer port", m.GetName(), err)
 			}
 		})

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"go.etcd.io/etcd/server/v3/etcdserver"
@@ -56,14 +58,16 @@ func (ps *peerStates) follow(ctx context.Context, s *etcdserver.EtcdServer, befo
 	pace.Every(ctx, time.Second, func() {
 		for m, connected := range peersOf(s, beforeStart) {
 			if len(m.PeerURLs) > 0 {
-				ps.observe(m.ID.String(), connected, func() error { return probePeer(ctx, m.PeerURLs[0], peerProbeTimeout) })
+				ps.observe(m.ID.String(), connected, func() (time.Duration, error) {
+					return probePeer(ctx, net.Dialer{Timeout: peerProbeTimeout}, m.PeerURLs[0])
+				})
 			}
 		}
 	})
 }
 
 // observe records whether etcd is connected to a member, and starts a probe if that connection may still come back.
-func (ps *peerStates) observe(id string, connected bool, probe func() error) {
+func (ps *peerStates) observe(id string, connected bool, probe func() (time.Duration, error)) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	if ps.of == nil {
@@ -75,23 +79,28 @@ func (ps *peerStates) observe(id string, connected bool, probe func() error) {
 	case p != nil && !p.probing && p.reconnecting(now):
 		p.probing = true
 		ps.probes.Go(func() {
-			err := probe()
+			took, err := probe()
 			ps.mu.Lock()
 			defer ps.mu.Unlock()
 			p.probing = false
-			if err == nil && time.Since(now) >= congestedDial {
+			if err == nil && took >= congestedDial {
 				p.congestedAt = time.Now()
 			}
 		})
 	}
 }
 
-// probePeer fails unless a peer port accepts a connection.
-func probePeer(ctx context.Context, peerURL string, timeout time.Duration) error {
-	dialer := net.Dialer{Timeout: timeout}
-	conn, err := dialer.DialContext(ctx, "tcp", protocol.HostPort(peerURL))
-	if err == nil {
-		_ = conn.Close()
+// probePeer fails unless a peer port accepts a connection. The time leaves out the name lookup, because slow DNS is no congestion.
+func probePeer(ctx context.Context, dialer net.Dialer, peerURL string) (took time.Duration, err error) {
+	var began atomic.Pointer[time.Time]
+	dialer.Control = func(string, string, syscall.RawConn) error {
+		began.Store(new(time.Now()))
+		return nil
 	}
-	return err
+	conn, err := dialer.DialContext(ctx, "tcp", protocol.HostPort(peerURL))
+	if err != nil {
+		return 0, err
+	}
+	_ = conn.Close()
+	return time.Since(*began.Load()), nil
 }

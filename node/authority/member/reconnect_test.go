@@ -1,11 +1,16 @@
 package member
 
 import (
+	"context"
+	"fmt"
+	"net"
 	"os"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/miekg/dns"
 )
 
 func TestOnlyCongestionExcusesALostConnection(t *testing.T) {
@@ -31,11 +36,11 @@ func TestOnlyCongestionExcusesALostConnection(t *testing.T) {
 				var peers peerStates
 				defer peers.probes.Wait()
 				made := 0
-				probe := func() error {
+				probe := func() (time.Duration, error) {
 					r := c.probes[made%len(c.probes)]
 					made++
 					time.Sleep(r.takes)
-					return r.err
+					return r.takes, r.err
 				}
 				peers.observe("a", c.wasConnected, probe)
 				lost := time.Now()
@@ -48,5 +53,39 @@ func TestOnlyCongestionExcusesALostConnection(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestSlowDNSIsNoCongestion(t *testing.T) {
+	const lookup = 50 * time.Millisecond
+	port, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer port.Close()
+	at := port.Addr().(*net.TCPAddr)
+	answer := func(conn *dns.Conn) {
+		defer conn.Close()
+		query, err := conn.ReadMsg()
+		if err != nil {
+			return
+		}
+		reply := new(dns.Msg).SetReply(query)
+		reply.Authoritative = true
+		if q := query.Question[0]; q.Qtype == dns.TypeA {
+			reply.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: q.Name, Rrtype: q.Qtype, Class: q.Qclass}, A: at.IP}}
+		}
+		time.Sleep(lookup)
+		_ = conn.WriteMsg(reply)
+	}
+	resolver := &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		client, server := net.Pipe()
+		go answer(&dns.Conn{Conn: server})
+		return client, nil
+	}}
+	began := time.Now()
+	took, err := probePeer(t.Context(), net.Dialer{Resolver: resolver}, fmt.Sprint("https://oslo-1.example.test:", at.Port))
+	if all := time.Since(began); err != nil || took > all-lookup {
+		t.Errorf("the probe reports %v of %v: %v", took, all, err)
 	}
 }
