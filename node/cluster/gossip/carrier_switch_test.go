@@ -9,9 +9,11 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
+	"google.golang.org/grpc"
 
 	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/node/mail"
+	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 )
 
 type slowReads struct{ net.Conn }
@@ -28,6 +30,9 @@ func TestSwitchToGRPCLosesNoPeer(t *testing.T) {
 	c := newCluster(t, nil)
 	c.security = func(self mail.GUID, conf *Config) {
 		mailPorts(c, new(atomic.Bool))(self, conf)
+		if self == serverE { // Crossed dials would replace each other's streams.
+			conf.DialMail = func(context.Context, mail.GUID) (net.Conn, error) { return nil, net.ErrClosed }
+		}
 		conf.Logger = zap.New(core)
 		conf.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 			conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
@@ -50,9 +55,51 @@ func TestSwitchToGRPCLosesNoPeer(t *testing.T) {
 	logs.TakeAll()
 
 	setAddresses(serverD, open)
-	setAddresses(serverE, open)
 	c.over(serverD, serverE, CarrierGRPC)
 	for _, lost := range logs.FilterMessage("gossip_peer_lost").All() {
 		t.Errorf("a peer was lost: %v", lost.ContextMap())
+	}
+}
+
+// incoming is a caller that sends its Hello, and fails at the first frame that it gets.
+type incoming struct {
+	grpc.ServerStream
+	ctx   context.Context
+	hello *linkstatev1.Frame
+	got   func(*linkstatev1.Frame)
+}
+
+func (c *incoming) Context() context.Context { return c.ctx }
+
+func (c *incoming) Recv() (*linkstatev1.ExchangeRequest, error) {
+	if hello := c.hello; hello != nil {
+		c.hello = nil
+		return &linkstatev1.ExchangeRequest{Frame: hello}, nil
+	}
+	<-c.ctx.Done()
+	return nil, c.ctx.Err()
+}
+
+func (c *incoming) Send(m *linkstatev1.ExchangeResponse) error {
+	c.got(m.GetFrame())
+	return net.ErrClosed
+}
+
+func TestCalledSideHasTheStreamBeforeItsHello(t *testing.T) {
+	c := newCluster(t, nil)
+	c.start(serverD)
+	d := c.nodes[serverD].Runner
+	m, patient := members(), demoTimings
+	m.Self, patient.SuspectAfter = linkstate.GUID(serverD), time.Hour
+	d.SetMembers(m, patient, nil)
+	c.eventually(patience, func() error { return d.AdmitMail(serverE) })
+	var attached atomic.Bool
+	err := d.Exchange(&incoming{
+		ctx:   t.Context(),
+		hello: (&Runner{protocol: d.protocol, conf: Config{Self: serverE, Organization: organization}}).hello(),
+		got:   func(f *linkstatev1.Frame) { attached.Store(f.GetHello() != nil && !d.Heard(serverE).IsZero()) },
+	})
+	if !attached.Load() {
+		t.Errorf("the first frame was no Hello on an attached stream: %v", err)
 	}
 }
