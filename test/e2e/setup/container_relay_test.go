@@ -161,10 +161,9 @@ services:
   relay:
     image: %s
     container_name: %[1]s
-    dns: %[3]s.1
-    networks: {default: {ipv4_address: %s}}
-    volumes: ["%s:/etc/ssl/certs/ca-certificates.crt:ro"]
-`, e.name, *image, e.subnet, e.address(), e.authority.File))
+    networks: {default: {ipv4_address: %[3]s}}
+    volumes: ["%s", "%s:/etc/ssl/certs/ca-certificates.crt:ro"]
+`, e.name, *image, e.address(), e.resolverMount(), e.authority.File))
 	e.sh(strings.Join(composeProgram(t), " ") + " -p " + e.name + " -f compose.yaml -f enclosed.yaml up -d").OK(t)
 	harness.Shows(t, patience, e.log, "Authenticated to gmail", setUp)
 	harness.Must(t, e.send("scan"))

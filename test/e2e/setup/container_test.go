@@ -56,7 +56,14 @@ smtp.office365.com. A %[1]s.1
 	harness.Must(t, err)
 	go func() { _ = dns.ActivateAndServe(nil, questions, e.names) }()
 	t.Cleanup(func() { _ = questions.Close() })
+	e.write("resolv.conf", "nameserver "+e.subnet+".1\n")
 	return e
+}
+
+// resolverMount makes a container ask the test's name server directly. With --dns it would ask Docker's resolver, which may
+// forward nothing on an internal network (CVE-2024-29018).
+func (e *engine) resolverMount() string {
+	return filepath.Join(e.folder, "resolv.conf") + ":/etc/resolv.conf:ro"
 }
 
 var containerName = regexp.MustCompile(`(\s)relay(\s|:|;|$)`)
@@ -68,7 +75,7 @@ func (e *engine) sh(line string) harness.Result {
 		e.starts++
 	}
 	line = strings.NewReplacer(
-		"docker run", fmt.Sprintf("docker run --network %s --ip %s --dns %s.1 -v %s:/etc/ssl/certs/ca-certificates.crt:ro", e.name, e.address(), e.subnet, e.authority.File),
+		"docker run", fmt.Sprintf("docker run --network %s --ip %s -v %s -v %s:/etc/ssl/certs/ca-certificates.crt:ro", e.name, e.address(), e.resolverMount(), e.authority.File),
 		"-p 25:25", "", "-v postroad", "-v "+e.name, " postroad init", " "+*image+" init",
 	).Replace(containerName.ReplaceAllString(line, "${1}"+e.name+"$2"))
 	return harness.Command(e.t, "", "sh", "-c", "cd "+e.folder+" && "+line)
