@@ -3,6 +3,7 @@ package schedule
 import (
 	"cmp"
 	"container/heap"
+	"slices"
 
 	"github.com/postroad/postroad/node/queue/quota"
 )
@@ -208,6 +209,8 @@ type choosers struct {
 	of    map[quota.Client]chooser
 	// owed is a link whose message did not fit a limit on recipients. It goes next, or smaller messages would use up the room forever.
 	owed *link
+	// contested says that several links waited at the last turn.
+	contested bool
 }
 
 // chooser has the rounds in which a client last chose or began to wait, and in which it was last seen waiting.
@@ -226,8 +229,10 @@ func (b *connLimit) nextLink(plain *link, eligible func(*link) bool, now int64) 
 		return owed
 	}
 	if len(b.waitList) == 1 {
+		c.handTurnsTo(plain)
 		return plain
 	}
+	c.contested = true
 	sh := c.choose(b.waitList, eligible, now)
 	if sh == nil {
 		return plain
@@ -241,6 +246,23 @@ func (b *connLimit) nextLink(plain *link, eligible func(*link) bool, now int64) 
 	}
 	c.of[sh.client] = chooser{c.round + 1, c.round}
 	return sh.front().queue.link
+}
+
+// handTurnsTo puts the rotas of the last waiting link into the order of the choosers. Those rotas decide from now on, and do not
+// know who has just sent over other links.
+func (c *choosers) handTurnsTo(l *link) {
+	if !c.contested {
+		return
+	}
+	c.contested = false
+	since := func(sh *share) uint64 { return cmp.Or(c.of[sh.client].since, c.round) }
+	for i := range l.rotas {
+		r := &l.rotas[i]
+		for _, sh := range slices.SortedStableFunc(r.shares, func(a, b *share) int { return cmp.Compare(since(a), since(b)) }) {
+			r.unlink(sh)
+			r.append(sh)
+		}
+	}
 }
 
 // choose returns the share with the oldest message of the client that has waited longest, and forgets clients that wait no more.

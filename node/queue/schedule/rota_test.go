@@ -312,6 +312,22 @@ func TestClientsTakeTurnsAndKeepTheirOrder(t *testing.T) {
 	})
 }
 
+func TestTurnsCarryOverToTheLastWaitingLink(t *testing.T) {
+	const scanner, monitor, printer = 2, 3, 4
+	c := newLimitedConnector(t, kindsOfLimit()["minute"], true, Limits{})
+	var order []quota.Client
+	c.sent = func(_ string, r Ref) { order = append(order, r.Client) }
+	for domain := range 3 {
+		c.add(scanner, domain)
+	}
+	c.add(monitor, 2)
+	c.add(printer, 2)
+	c.run(minute, nil)
+	if len(order) != 5 || order[4] != scanner {
+		t.Errorf("the clients send in the order %v, but the third scan must be last", order)
+	}
+}
+
 func TestAnAlarmPassesTheScans(t *testing.T) {
 	const scanner, monitor = 2, 3
 	for kind, terms := range kindsOfLimit() {
