@@ -209,11 +209,11 @@ type choosers struct {
 	of    map[quota.Client]chooser
 	// owed is a link whose message did not fit a limit on recipients. It goes next, or smaller messages would use up the room forever.
 	owed *link
-	// contested says that several links waited at the last turn.
+	// contested says that several links waited at the last choice.
 	contested bool
 }
 
-// chooser has the rounds in which a client last chose or began to wait, and in which it was last seen waiting.
+// chooser has the rounds in which a client last chose, sent or began to wait, and in which it was last seen waiting.
 type chooser struct{ since, seen uint64 }
 
 // nextLink returns the link that gets the next slot or message of a limit, among the waiting links that are eligible.
@@ -248,8 +248,19 @@ func (b *connLimit) nextLink(plain *link, eligible func(*link) bool, now int64) 
 	return sh.front().queue.link
 }
 
+// sends moves a client to the end of the order, because a message can also leave without a choice. c may be nil.
+func (c *choosers) sends(client quota.Client) {
+	if c == nil {
+		return
+	}
+	if _, waits := c.of[client]; waits { // Only choose forgets clients, and a single link never calls it.
+		c.round += 2
+		c.of[client] = chooser{c.round + 1, c.round}
+	}
+}
+
 // handTurnsTo puts the rotas of the last waiting link into the order of the choosers. Those rotas decide from now on, and do not
-// know who has just sent over other links.
+// know which clients have just sent over other links.
 func (c *choosers) handTurnsTo(l *link) {
 	if !c.contested {
 		return

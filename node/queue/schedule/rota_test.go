@@ -328,6 +328,29 @@ func TestTurnsCarryOverToTheLastWaitingLink(t *testing.T) {
 	}
 }
 
+func TestMailToOtherDomainsStarvesNoClientOfABusyLink(t *testing.T) {
+	const first, second, newsletter = 2, 3, 4
+	for _, perMinute := range []int{30, 300, 600} {
+		terms := Senders{Accounts: []quota.Account{{Key: "account", Connectors: []mail.GUID{worldConnector}, MessagesPerMinute: perMinute}}}
+		for turns := int64(2); turns <= 4; turns++ {
+			c := newLimitedConnector(t, terms, true, Limits{})
+			sent := map[quota.Client]int{}
+			c.sent = func(_ string, r Ref) { sent[r.Client]++ }
+			for range 200 {
+				c.add(first, 0)
+				c.add(second, 0)
+			}
+			for domain := range 60 {
+				c.add(newsletter, domain+1)
+				c.run(turns*minute/int64(perMinute), nil)
+			}
+			if a, b := sent[first], sent[second]; a == 0 || max(a-b, b-a) > 2 {
+				t.Errorf("%d a minute, a new domain every %d turns: the clients send %v", perMinute, turns, sent)
+			}
+		}
+	}
+}
+
 func TestAnAlarmPassesTheScans(t *testing.T) {
 	const scanner, monitor = 2, 3
 	for kind, terms := range kindsOfLimit() {

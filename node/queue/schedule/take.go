@@ -44,6 +44,9 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 	if !paid {
 		s.pay(l, now)
 	}
+	for _, b := range c.countedIn {
+		b.choosers.sends(e.Client)
+	}
 	l.backlog--
 	e.state = inFlight
 	s.uplink.reserve(c, e, now)
