@@ -214,7 +214,11 @@ type choosers struct {
 }
 
 // chooser has the rounds in which a client last chose, sent or began to wait, and in which it was last seen waiting.
-type chooser struct{ since, seen uint64 }
+type chooser struct {
+	since, seen uint64
+	// hadExtra says that a link's rota has given it a turn since it last chose. It gets only one, however many links it waits on.
+	hadExtra bool
+}
 
 // nextLink returns the link that gets the next slot or message of a limit, among the waiting links that are eligible.
 // plain is the first of the wait list. At a connector, the client that has waited longest chooses the link with its oldest message.
@@ -237,14 +241,15 @@ func (b *connLimit) nextLink(plain *link, eligible func(*link) bool, now int64) 
 	if sh == nil {
 		return plain
 	}
-	if r := sh.rota; r.upNext(now) == sh || r.jumped == mostJumps {
+	r, chosen := sh.rota, sh
+	if r.upNext(now) == sh || r.jumped >= mostJumps && !c.of[r.first.client].hadExtra {
 		sh = r.first
 		r.jumped = 0
 	} else {
 		r.jumped++
 		r.putFirst(sh)
 	}
-	c.of[sh.client] = chooser{c.round + 1, c.round}
+	c.of[sh.client] = chooser{c.round + 1, c.round, sh != chosen}
 	return sh.front().queue.link
 }
 
@@ -253,9 +258,9 @@ func (c *choosers) sends(client quota.Client) {
 	if c == nil {
 		return
 	}
-	if _, waits := c.of[client]; waits { // Only choose forgets clients, and a single link never calls it.
+	if known, waits := c.of[client]; waits { // Only choose forgets clients, and a single link never calls it.
 		c.round += 2
-		c.of[client] = chooser{c.round + 1, c.round}
+		c.of[client] = chooser{c.round + 1, c.round, known.hadExtra}
 	}
 }
 
@@ -287,7 +292,7 @@ func (c *choosers) choose(links []*link, eligible func(*link) bool, now int64) (
 					continue
 				}
 				mine := cmp.Or(c.of[client].since, c.round)
-				c.of[client] = chooser{mine, c.round}
+				c.of[client] = chooser{mine, c.round, c.of[client].hadExtra}
 				if !eligible(l) {
 					continue
 				}

@@ -351,6 +351,35 @@ func TestMailToOtherDomainsStarvesNoClientOfABusyLink(t *testing.T) {
 	}
 }
 
+// In these batches, the rotas of two links overrule a choice for the same client in the same round.
+func TestAClientGetsOneExtraTurnInARound(t *testing.T) {
+	c := newLimitedConnector(t, kindsOfLimit()["minute"], true, Limits{Window: 4})
+	o := &turnOracle{t, map[quota.Client][]Taken{}, true, map[quota.Client]map[quota.Client]int{}}
+	c.sent = o.sent
+	for _, batch := range []struct {
+		client            quota.Client
+		domains, messages int
+		restart           bool
+		ms                int64
+	}{
+		{2, 1, 1, true, 0}, {7, 3, 40, true, 0}, {2, 3, 40, false, 0}, {4, 1, 40, false, 0}, {4, 3, 40, true, 0},
+		{5, 4, 40, true, 35_000}, {3, 2, 1, false, 0}, {6, 1, 40, false, 30_000}, {restart: true, ms: day},
+	} {
+		for i := range batch.messages {
+			o.waiting[batch.client] = append(o.waiting[batch.client], c.add(batch.client, (i+int(batch.client))%batch.domains))
+		}
+		c.perform()
+		if batch.restart {
+			clear(o.passed)
+			c.restart()
+		}
+		c.run(batch.ms, nil)
+	}
+	if len(c.s.queues) > 0 {
+		t.Errorf("%d queues still have mail", len(c.s.queues))
+	}
+}
+
 func TestAnAlarmPassesTheScans(t *testing.T) {
 	const scanner, monitor = 2, 3
 	for kind, terms := range kindsOfLimit() {
