@@ -168,6 +168,9 @@ func (m *entries) enterLane(e *entry) {
 func (m *entries) leaveLane(e *entry) {
 	ln := e.queue.lanes.of[e.Client]
 	ln.waiting.remove(e)
+	if ln.share != nil {
+		ln.share.reordered = 0
+	}
 	if ln.waiting.len() == 0 {
 		ln.leavePlace()
 	} else {

@@ -21,6 +21,7 @@ type share struct {
 	rota       *rota
 	lanes      []*lane
 	prev, next *share
+	reordered  int // how often handTurnsTo has placed it since one of its entries left
 	// In a rota of claims, these replace the lanes; see claims.go.
 	claims [claimRanks][]claim
 }
@@ -264,6 +265,9 @@ func (c *choosers) sends(client quota.Client) {
 	}
 }
 
+// mostReorders is how often handTurnsTo may put a share behind others. Its client may be using all its turns for other links or priorities.
+const mostReorders = 3
+
 // handTurnsTo puts the rotas of the last waiting link into the order of the choosers. Those rotas decide from now on, and do not
 // know which clients have just sent over other links.
 func (c *choosers) handTurnsTo(l *link) {
@@ -271,10 +275,16 @@ func (c *choosers) handTurnsTo(l *link) {
 		return
 	}
 	c.contested = false
-	since := func(sh *share) uint64 { return cmp.Or(c.of[sh.client].since, c.round) }
+	since := func(sh *share) uint64 {
+		if sh.reordered >= mostReorders {
+			return 0
+		}
+		return cmp.Or(c.of[sh.client].since, c.round)
+	}
 	for i := range l.rotas {
 		r := &l.rotas[i]
 		for _, sh := range slices.SortedStableFunc(r.shares, func(a, b *share) int { return cmp.Compare(since(a), since(b)) }) {
+			sh.reordered++
 			r.unlink(sh)
 			r.append(sh)
 		}

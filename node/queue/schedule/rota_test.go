@@ -351,6 +351,28 @@ func TestMailToOtherDomainsStarvesNoClientOfABusyLink(t *testing.T) {
 	}
 }
 
+func TestAClientsOtherMailDoesNotStarveItsMessageOnABusyLink(t *testing.T) {
+	const newsletter = 2
+	const perMinute = 1200 // Transfers outlast a turn, so the link always has a connection.
+	terms := Senders{Accounts: []quota.Account{{Key: "account", Connectors: []mail.GUID{worldConnector}, MessagesPerMinute: perMinute}}}
+	for turns := int64(2); turns <= 4; turns++ {
+		c := newLimitedConnector(t, terms, true, Limits{})
+		for i := range 400 {
+			c.add(quota.Client(newsletter+1+i%5), 0)
+		}
+		c.run(5000, nil)
+		oldest, left := c.add(newsletter, 0).Ref, false
+		c.sent = func(_ string, r Ref) { left = left || r.ID == oldest.ID }
+		for domain := range 20 {
+			c.add(newsletter, domain+1)
+			c.run(turns*minute/perMinute, nil)
+		}
+		if !left {
+			t.Errorf("a new domain every %d turns: the client's oldest message is still queued", turns)
+		}
+	}
+}
+
 // In these batches, the rotas of two links overrule a choice for the same client in the same round.
 func TestAClientGetsOneExtraTurnInARound(t *testing.T) {
 	c := newLimitedConnector(t, kindsOfLimit()["minute"], true, Limits{Window: 4})
