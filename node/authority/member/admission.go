@@ -84,6 +84,7 @@ func (a *admission) start(dir string, p *ports) {
 		a.stopped = true
 	})
 	s.GoAttach(func() { a.roster.follow(ctx) })
+	s.GoAttach(func() { p.streams.reopenInactive(ctx, s, a) })
 	s.GoAttach(func() {
 		defer a.roster.mend()
 		pace.Every(ctx, lookAtTrust, func() {

@@ -51,6 +51,7 @@ const (
 type ports struct {
 	admitted     *admission
 	client, peer *port
+	streams      peerStreams
 	grpc         *grpc.Server // nil until clients are served
 }
 
@@ -117,6 +118,7 @@ func (p *ports) servePeers(s *etcdserver.EtcdServer) {
 	}
 	p.peer.serve(p.admitted, nil, greet, func(w http.ResponseWriter, r *http.Request, refusal error) {
 		if refusal == nil || errors.As(refusal, new(departedError)) && asksAsRemoved(s, r) {
+			defer p.streams.track(r)()
 			peers.ServeHTTP(w, r)
 			return
 		}
