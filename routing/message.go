@@ -25,6 +25,8 @@ type Message struct {
 	Visited []GUID
 	// NoDetour says that the message does not go round degraded links, because a spare exit has refused it.
 	NoDetour bool
+	// Failed are exits that count as down for this message, whatever their OnLinkDown.
+	Failed []GUID
 
 	anyone     bool // sender lists do not count
 	lastResort bool // Accept lists do not count; see [NullSender]

@@ -1,5 +1,7 @@
 package routing
 
+import "slices"
+
 // ToAddress decides the next hop for an address outside: address type ("SMTP",
 // "X400") and address; for SMTP the domain alone is enough. m may be nil, as
 // for [Table.ToServer]. It does not allocate if typ is in upper and address in
@@ -150,7 +152,7 @@ func (q *question) barred(conn int32, choosing bool) barrier {
 // back is dearer than any other.
 func (q *question) price(s *space) (metric, bool) {
 	n := &q.t.conns[s.conn]
-	if !n.state.usable() {
+	if !n.state.usable() || slices.Contains(q.m.Failed, q.t.top.Connectors[s.conn].GUID) {
 		return 0, false
 	}
 	d, ok := q.reach(n.group)
