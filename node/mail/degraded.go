@@ -47,16 +47,20 @@ type Trial struct {
 	Within time.Duration
 	// Delay is the round trip that the connection should expect.
 	Delay time.Duration
-	// From and To are offered with MAIL and RCPT, unless To is empty. The first recipient that meets no trouble ends the offer.
-	From Address
-	To   []Address
+	// Listed limits the trial to one entry of the smart hosts, unless it is empty. The addresses in Skip are left out, and Turn
+	// rotates the others, because one that drops packets uses up the time.
+	Listed string
+	Skip   []string
+	Turn   int
 	// Padded asks for further packets, to measure losses.
 	Padded bool
 }
 
 // TrialResult is how a trial has ended.
 type TrialResult struct {
-	// Failure is the failed connection or the deferral. It is nil if there was none.
+	// Listed is that of the trial, and Address is the one that has answered.
+	Listed, Address string
+	// Failure is the failed connection. It is nil if there was none.
 	Failure *Outcome
 	// Late says that the time of a step has run out.
 	Late bool
@@ -65,6 +69,12 @@ type TrialResult struct {
 
 // NoDetour stands among the visited groups of a message that a spare exit has refused. It does not go round a degraded link again.
 func NoDetour() GUID { return GUID{0: 0xff, 15: 0xde} }
+
+// Travelled stands among the visited groups of a queue whose mail has come back to this node several times. Older versions ignore it.
+func Travelled() GUID { return GUID{0: 0xff, 15: 0xdc} }
+
+// NearHopLimit joins [Travelled] when the mail can afford no further round trip.
+func NearHopLimit() GUID { return GUID{0: 0xff, 15: 0xdb} }
 
 // SentBack reports whether a backup has sent mail back to the exit that its destination names.
 func SentBack(to Destination, visited []GUID) bool {
@@ -76,6 +86,8 @@ func (h *Hop) Marked(visited []GUID) []GUID {
 	var back GUID
 	if h.SentBack {
 		back = h.Travel
+	} else if i := slices.Index(visited, h.Travel); i >= 0 && h.Around == NoDetour() { // a redirect must not look like a return
+		visited = slices.Concat(visited[:i], visited[i+1:])
 	}
 	if i := slices.Index(visited, NoDetour()); i >= 0 && !h.Around.IsZero() { // Around replaces it if the mail fails over once more
 		visited = slices.Concat(visited[:i], visited[i+1:])

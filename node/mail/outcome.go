@@ -40,7 +40,7 @@ type Outcome struct {
 	Text string
 	// Remote is the host that gave the reply, "mx.example.com [192.0.2.1]:25".
 	Remote string
-	// Command is the one that Reply refuses, if that is MAIL or RCPT.
+	// Command is the one that Reply refuses, or at which the connection has ended, if that is MAIL or RCPT.
 	Command Command
 	// Relayed: delivered to a host that does not send success reports itself
 	// (RFC 3461 section 5.2.2), so a "relayed" report is due if one was asked for.
@@ -66,12 +66,14 @@ type Outcome struct {
 	Stalled bool
 	// Unanswered says that the connection ended without a reply after all of the message was written, so the host may have it.
 	Unanswered bool
+	// TimedOut says that the time for a reply has run out.
+	TimedOut bool
 	// Backup is set if a later entry of the smart hosts has answered in place of the first.
 	Backup Backup
 	// RetryAfter qualifies Deferred: the provider wants no mail of the account for so long, and then takes this message.
 	RetryAfter time.Duration
-	// Follows qualifies Deferred: the host had no room for the recipient, who follows at once in another
-	// transaction. The queue sets it, and tells nobody of such a deferral.
+	// Follows qualifies Deferred: the recipient follows at once in another transaction, at the next host or because
+	// this one had no room. The queue sets it, and tells nobody of such a deferral.
 	Follows bool
 	At      time.Time
 	// Until is when a recipient whose sender is told of the delay is given up; zero: not
@@ -157,8 +159,8 @@ type Transaction struct {
 	Content  Content
 	// Attempt counts from 1.
 	Attempt int
-	// Retry says that the message has failed before. A broken connection counts, although it is no attempt.
-	Retry bool
+	// Redial says that the message needs another address than its connection has; see [Chooser].
+	Redial bool
 	// Pacer keeps the connection to a bandwidth; nil: there is none.
 	Pacer Pacer
 	// Watcher is told how the transfer goes. It may be nil.
@@ -167,8 +169,6 @@ type Transaction struct {
 	Transfer *Transfer
 	// Long says that the content takes so long on its line that a broken transfer should go on where it stopped.
 	Long bool
-	// Limited says that the limits of a provider or a site apply, so that a 421 asks us to slow down.
-	Limited bool
 	// Released: an administrator has let it out of the quarantine of an earlier attempt, so
 	// it does not go there again.
 	Released bool

@@ -410,6 +410,7 @@ func (p *Pipeline) wireQueues() {
 		Bandwidths:  senders.Bandwidths,
 		Accounts:    senders.Accounts,
 		Refused:     p.Table.Refused,
+		Backups:     p.Table.Backups,
 		Hosts:       p.hosts,
 		MayPlan:     p.catchUp.await,
 		Logger:      c.Logger.Named("queue"),

@@ -154,6 +154,8 @@ type Config struct {
 	// stays here.
 	Refused func(connector mail.GUID, visited []mail.GUID, anew bool) (after []mail.GUID, ok bool)
 
+	// Backups is described at [schedule.Routes]. It may be nil, must be fast, and must not call the runner.
+	Backups func(own mail.GUID, dest mail.Destination, class mail.Class) []mail.GUID
 	// SizeLimits returns the connectors' size limits, sorted (octets); see mail.SizeBound. nil: none.
 	SizeLimits func() []int64
 	// Reservations returns the connectors' senders in the current routing table. It may be nil, must be fast, and must not call the runner.
@@ -170,7 +172,7 @@ type Config struct {
 	Degraded func(connector mail.GUID, cause mail.Degradation, reason string)
 	// Trial tests the link of the connector of a hop, and returns nil if that is not in use now. It may be nil.
 	Trial func(ctx context.Context, last mail.Hop, t mail.Trial) *mail.TrialResult
-	// spares is set by New. Routing needs it, because mail leaves a spare exit that takes no connections.
+	// spares is set by New.
 	spares *refusingSpares
 
 	// Describe returns the display name of a destination, by default its String. It must be fast and must not call the runner.
@@ -220,12 +222,7 @@ func (c *Config) hop(k ondisk.Key) mail.Hop {
 	case k.Via != "":
 		return c.Router.Via(k.Via, k.Class)
 	}
-	hop := c.Router.Hop(k.Destination, k.Class, k.Visited)
-	if hop.AroundIsWell && c.spares.failed(hop) {
-		k = k.BackTo(hop.Around)
-		return c.Router.Hop(k.Destination, k.Class, k.Visited)
-	}
-	return hop
+	return c.Router.Hop(k.Destination, k.Class, k.Visited)
 }
 
 func (c *Config) now() int64 { return c.Now().UnixMilli() }

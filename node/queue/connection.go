@@ -13,7 +13,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/quota"
@@ -105,9 +104,6 @@ func (f *connection) conclude(end schedule.Ending) {
 		return
 	}
 	f.reclaim(end.Err)
-	if end.Err != "" && schedule.ToBackup(&f.hop) && f.c.spares.fails(f.hop) {
-		pace.Wake(f.dispatcher.rerouted)
-	}
 	f.dispatcher.do(func(now int64) {
 		delete(f.dispatcher.connections, f.id)
 		f.dispatcher.sched.Closed(f.id, end, now)
@@ -210,7 +206,7 @@ func (f *connection) abandon(t *mail.Transaction, err error) {
 func (f *connection) Next() *mail.Transaction {
 	for {
 		var taken []schedule.Taken
-		var paced, limited, throttled bool
+		var paced, limited bool
 		var serial uint64
 		var reservations Reservations
 		f.dispatcher.do(func(now int64) {
@@ -219,7 +215,6 @@ func (f *connection) Next() *mail.Transaction {
 			taken = s.Take(f.id, now)
 			paced = s.Paced(f.id)
 			limited = s.Limited(f.id)
-			throttled = s.Throttled(f.id)
 			serial = s.Serial()
 		})
 		if taken == nil {
@@ -239,7 +234,7 @@ func (f *connection) Next() *mail.Transaction {
 		if limited && !f.admit(d) {
 			return nil
 		}
-		d.Watcher, d.Transfer, d.Limited, d.serial = f, &d.transfer, throttled, serial
+		d.Watcher, d.Transfer, d.Redial, d.serial = f, &d.transfer, taken[0].Redial, serial
 		d.connecting = time.Duration(taken[0].Connecting) * time.Millisecond
 		if d.Envelope.Size > mail.SizeAlwaysTaken && (f.hop.Kind == mail.HopNode || f.hop.Options.Joins) {
 			f.dispatcher.do(func(int64) { d.Long = f.dispatcher.sched.IsLong(f.id, d.Envelope.ID) })
@@ -327,6 +322,16 @@ func (f *connection) Waiting(owed time.Duration) {
 	f.dispatcher.do(func(now int64) { f.dispatcher.sched.Waiting(f.id, owed, now) })
 }
 
+func (f *connection) Resolved(list []mail.HostAddress) (chooses bool) {
+	f.dispatcher.do(func(now int64) { chooses = f.dispatcher.sched.Resolved(f.id, list, now) })
+	return chooses
+}
+
+func (f *connection) NextAddress(failure *mail.Outcome) (index int) {
+	f.dispatcher.do(func(now int64) { index = f.dispatcher.sched.NextAddress(f.id, failure, now) })
+	return index
+}
+
 func (f *connection) Stalled(reason string) {
 	f.dispatcher.do(func(int64) { f.dispatcher.sched.Stalled(f.id, reason) })
 }
@@ -397,7 +402,6 @@ func (se *settler) assemble(taken []schedule.Taken) (*delivery, error) {
 		}
 		p.to = len(d.Targets)
 		d.Attempt = max(d.Attempt, t.Ref.Attempts+1)
-		d.Retry = d.Retry || t.Tried
 		d.parts = append(d.parts, p)
 	}
 	return d, nil

@@ -17,7 +17,7 @@ func TestAHostThatDefersEverythingHasItsMailHeld(t *testing.T) {
 		codes    string
 		messages int
 	}{
-		{standin.AtHello, "421 4.0.0", 1}, {standin.AtMail, "451 4.3.0", 3}, {standin.AtRcpt, "450", 1},
+		{standin.AtHello, "421 4.0.0", 1}, {standin.AtMail, "451 4.3.0", 3}, {standin.AtRcpt, "450", 3},
 		{standin.AtData, "450 4.0.0", 2}, {standin.AtData, "432 4.9.99", 5},
 	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {

@@ -3,26 +3,30 @@ package queue
 import (
 	"time"
 
-	"github.com/postroad/postroad/internal/pace"
-	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
-// goBack moves an entry to a queue that leads to the exit which it was to go round, and that takes no detour. The result is nil
-// if the entry was quarantined instead.
-func (se *settler) goBack(s *settled, p part, hop mail.Hop, now time.Time) *settled {
+// failOver requeues an entry in the queue that its fate names. The result is nil if the entry was quarantined instead.
+func (se *settler) failOver(s *settled, p part, now time.Time) *settled {
 	if s == nil || s.next == nil || s.to != "" {
 		return s
 	}
-	key, err := ondisk.ParseName(p.queue)
-	t, tagErr := ondisk.DecodeTag(s.next.Tag, true)
-	if err != nil || tagErr != nil {
+	t, err := ondisk.DecodeTag(s.next.Tag, true)
+	if err != nil {
 		return s
 	}
-	t.Failed = 0                                             // the wait was meant for the spare
-	if key = key.BackTo(hop.Around); key.Name() == p.queue { // a forced retry has sent it to the backup again
-		pace.Wake(se.dispatcher.rerouted)
-		return s
+	if p.ref.Attempts > 0 && p.ref.Failed == 0 { // the attempt was counted at an earlier exit
+		t.Attempts = p.ref.Attempts
 	}
-	return se.moveInstead(s, p, key, t, now.UnixMilli())
+	due := s.next.Due
+	if p.AtOnce {
+		t.Failed, due = 0, min(p.ref.Due, now.UnixMilli())
+	}
+	if p.MovesTo.Name() == p.queue {
+		s.requeue(t, due)
+	} else if s = se.moveInstead(s, p, *p.MovesTo, t, due); s == nil {
+		return nil
+	}
+	s.next.Troubled = p.Troubled && !p.AtOnce
+	return s
 }

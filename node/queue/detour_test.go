@@ -27,10 +27,10 @@ type twoExits struct {
 	replies  map[string]string // by host, or by host and recipient
 }
 
-func (x *twoExits) Hop(_ mail.Destination, _ mail.Class, visited []mail.GUID) mail.Hop {
+func (x *twoExits) Hop(to mail.Destination, _ mail.Class, visited []mail.GUID) mail.Hop {
 	x.lock.Lock()
 	defer x.lock.Unlock()
-	well, marked := x.cause == mail.Sound || x.cause == mail.OnTrial, slices.Contains(visited, relayHost.Connector)
+	well, marked := x.cause == mail.Sound || x.cause == mail.OnTrial, slices.Contains(visited, relayHost.Connector) && to.Connector != relayHost.Connector
 	if well && !marked || slices.Contains(visited, mail.NoDetour()) {
 		return relayHost
 	}
@@ -70,15 +70,8 @@ func startTwoExits(replies map[string]string) *twoExits {
 	}
 	g.start(func(c *Config) {
 		c.Router, c.Retry = x, schedule.DefaultRetryPolicy()
-		c.Trial = func(_ context.Context, _ mail.Hop, t mail.Trial) *mail.TrialResult {
-			var r mail.TrialResult
-			for _, to := range t.To {
-				if r.Failure = new(x.answer("relay", to)); r.Failure.Result == mail.Delivered {
-					return &mail.TrialResult{}
-				}
-			}
-			return &r
-		}
+		c.Trial = func(context.Context, mail.Hop, mail.Trial) *mail.TrialResult { return &mail.TrialResult{} }
+		c.Backups = func(mail.GUID, mail.Destination, mail.Class) []mail.GUID { return []mail.GUID{{8}} }
 		c.Degraded = func(connector mail.GUID, cause mail.Degradation, reason string) {
 			x.lock.Lock()
 			if connector == relayHost.Connector {
@@ -102,7 +95,7 @@ func TestTheFirstDeferredMessageFindsTheSpareExit(t *testing.T) {
 		pass(2 * time.Second)
 		equal(t, "delivered", x.agent.got(), []string{"spare a@x"})
 		pass(25 * time.Minute)
-		equal(t, "verdicts while the fault lasts", x.told(), []string{"1 " + localError})
+		equal(t, "verdicts while the fault lasts", x.told(), nil)
 
 		x.says("relay", "")
 		pass(70 * time.Second)

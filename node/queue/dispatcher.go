@@ -71,6 +71,7 @@ func newDispatcher(c *Config, in *intake) *dispatcher {
 		disk: make(chan struct{}, diskReaders), alarmed: make(chan struct{}, 1), rematch: make(chan struct{}, 1),
 	}
 	d.rounds = rounds{open: map[roundKey]*round{}, changed: map[roundKey]*round{}, wake: make(chan struct{}, 1)}
+	d.sched.Routes = schedule.Routes{Hop: c.hop, Backups: c.Backups}
 	d.quiet = sync.NewCond(&d.mu)
 	d.seen.began = time.Now()
 	d.seen.said = c.now()
@@ -111,6 +112,8 @@ func (d *dispatcher) release() {
 		case schedule.EffectLink, schedule.EffectSilent, schedule.EffectVerdict:
 			d.links = append(d.links, e)
 			pace.Wake(d.told)
+		case schedule.EffectReroute:
+			pace.Wake(d.rerouted)
 		case schedule.EffectSpeed:
 			d.noteSpeed(e)
 		case schedule.EffectAlarm:

@@ -145,8 +145,10 @@ func TestDeferredMailFollowsWhenTheHostIsWell(t *testing.T) {
 				g.send(n+1, "b@"+[]string{"x", "y"}[n%2])
 			}
 			pass(20 * time.Second)
-			if got := g.attempts("b"); !slices.Equal(got[messages:], []int{1, 3, 7, 15}) {
-				t.Errorf("window %d: after the first attempts there were others at %v", window, got[messages:])
+			// The first four have their second try, unless a full window has left them to the canary.
+			got := g.attempts("b")[messages:]
+			if n := len(got); n < 4 || n > 7 || !slices.Equal(got, []int{1, 1, 1, 1, 3, 7, 15}[7-n:]) {
+				t.Errorf("window %d: after the first attempts there were others at %v", window, got)
 			}
 			g.says("", "")
 			pass(12 * time.Second)

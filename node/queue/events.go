@@ -30,8 +30,8 @@ func events(d *delivery, p part, outcomes []mail.Outcome, hop mail.Hop) []mail.E
 		if p.Held.Why != "" && o.Result == mail.Deferred && o.Status == schedule.StatusHeld {
 			o.Text += " (deferred, because " + p.Held.Why + ")"
 		}
-		if p.GoesBack && o.Result == mail.Deferred {
-			o.Text += " (this was a backup connector, so the message returns to its primary connector)"
+		if p.Remark != "" && o.Result == mail.Deferred {
+			o.Text += " (" + p.Remark + ")"
 		}
 		if kind == mail.EventSend && (schedule.FailsOver(&hop) || !hop.RefusedFrom.IsZero()) {
 			o.Text += " (" + hop.Reason + ")"

@@ -97,3 +97,9 @@ func (d *dispatcher) Probed(h mail.Hop, failure *mail.Outcome) {
 func (d *dispatcher) Hurry(connector mail.GUID) {
 	d.do(func(now int64) { d.sched.Hurry(connector, now) })
 }
+
+// DeferringHosts lists the connectors whose smart hosts have accepted none of their latest messages.
+func (d *dispatcher) DeferringHosts() (all []schedule.DeferringHost) {
+	d.do(func(now int64) { all = d.sched.DeferringHosts(now) })
+	return all
+}

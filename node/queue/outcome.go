@@ -104,12 +104,16 @@ func reached(outcomes []mail.Outcome) bool {
 func (se *settler) decideFates(d *delivery, outcomes []mail.Outcome, f *connection) {
 	a := schedule.Attempt{Serial: d.serial, Envelope: d.Envelope, Targets: d.Targets, Outcomes: outcomes, Transfer: &d.transfer}
 	for _, p := range d.parts {
-		a.Parts = append(a.Parts, schedule.Part{Queue: p.queue, Ref: p.ref, From: p.from, To: p.to})
+		a.Parts = append(a.Parts, schedule.Part{Queue: p.queue, Ref: p.ref, From: p.from, To: p.to, Unfinished: len(p.later) > 0})
 	}
 	var fates []schedule.Fate
 	se.dispatcher.do(func(now int64) { fates = se.dispatcher.sched.Finished(f.id, &a, now) })
 	for n, fate := range fates {
 		d.parts[n].Fate = fate
+		if o := fate.LeavesHost; o != nil {
+			se.log.Info("trying_next_host", zap.Stringer("id", d.Envelope.ID), zap.String("next_hop", f.hop.Name),
+				zap.String("remote", o.Remote), zap.String("reason", o.Text))
+		}
 		for _, i := range fate.BackupRefused {
 			se.c.spares.refused(f.hop, d.Envelope, &outcomes[i], se.log)
 		}
@@ -295,9 +299,9 @@ func (se *settler) settlement(d *delivery, p part, outcomes []mail.Outcome, hop 
 			}),
 		})
 	}
+	left.Targets = append(left.Targets, p.later...)
 	if from, goesOn := p.goesOnAt(outcomes); goesOn { // the entry keeps its place
 		left.Attempts = p.ref.Attempts
-		left.Targets = append(left.Targets, p.later...)
 		s.requeue(left, p.ref.Due)
 		s.next.From = int32(from)
 	} else if len(left.Targets) > 0 {
@@ -309,8 +313,8 @@ func (se *settler) settlement(d *delivery, p part, outcomes []mail.Outcome, hop 
 	s.events = events(d, p, outcomes, hop)
 	s.commit.Notes = se.c.outcomeNotes(d, p, outcomes, hop)
 	s = se.freezeSuspects(s, d, p, outcomes, now)
-	if p.GoesBack {
-		return se.goBack(s, p, hop, now)
+	if p.MovesTo != nil {
+		return se.failOver(s, p, now)
 	}
 	return se.handOver(s, d, p, hop, now)
 }

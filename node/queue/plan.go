@@ -149,6 +149,9 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 			class.Bucket = pl.c.Router.Bucket(t.Destination, class, env.Visited, env.Origin)
 			key = ondisk.KeyOf(t.Destination, class, env.Visited)
 			key.Held = held
+			if env.Returns >= schedule.MostReturns && t.Destination.Place == mail.PlaceForeign {
+				key = key.Travelled(env.Hops >= roundHops)
+			}
 			keys[t.Destination] = key
 		}
 		part := parts.of(t)

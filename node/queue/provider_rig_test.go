@@ -98,12 +98,6 @@ func (o *office) start(i int, g *rig, m schedule.Memory) {
 	g.reporter.full = true // reports are noted, but not sent
 	g.start(func(c *Config) {
 		c.Agent = o
-		c.Trial = func(ctx context.Context, h mail.Hop, t mail.Trial) *mail.TrialResult {
-			if len(t.To) == 0 { // link state would soon end the probes of a host that takes no connection
-				return nil
-			}
-			return new(o.client.Try(ctx, h, t))
-		}
 		c.Retry = schedule.DefaultRetryPolicy()
 		c.Accounts = []quota.Account{account}
 		if account.RecipientsPerMessage == 0 { // every preset and all limits set it

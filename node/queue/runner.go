@@ -40,7 +40,7 @@ type Runner struct {
 
 // New builds a Runner; Run starts it.
 func New(c Config) *Runner {
-	c.spares = &refusingSpares{failing: map[mail.GUID]bool{}}
+	c.spares = &refusingSpares{}
 	if c.Workers <= 0 {
 		c.Workers = max(2, runtime.GOMAXPROCS(0))
 	}

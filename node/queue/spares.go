@@ -25,23 +25,6 @@ type RefusingSpare struct {
 type refusingSpares struct {
 	mu   sync.Mutex
 	list []RefusingSpare
-	// failing has the connectors on which a connection with such mail has failed.
-	failing map[mail.GUID]bool
-}
-
-// fails records a failed connection, and reports whether that is news.
-func (r *refusingSpares) fails(hop mail.Hop) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	news := !r.failing[hop.Connector]
-	r.failing[hop.Connector] = true
-	return news
-}
-
-func (r *refusingSpares) failed(hop mail.Hop) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.failing[hop.Connector]
 }
 
 const spareMemory = 24 * time.Hour
@@ -70,7 +53,6 @@ func (r *refusingSpares) refused(hop mail.Hop, e *mail.Envelope, o *mail.Outcome
 func (r *refusingSpares) took(hop mail.Hop, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.failing, hop.Connector)
 	// One refusal may be about a size or a sender, so other mail that passes does not clear it for an hour.
 	r.list = slices.DeleteFunc(r.list, func(s RefusingSpare) bool { return s.Connector == hop.ConnectorName && now.Sub(s.At) > time.Hour })
 }

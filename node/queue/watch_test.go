@@ -66,10 +66,10 @@ func TestWatchdogFreesWedgedDelivery(t *testing.T) {
 		pass(testStuck - time.Minute)
 		equal(t, "delivered while the delivery may live", g.agent.got(), nil)
 		pass(3 * time.Minute)
-		if q := g.queue(t, schedule.KindRemote); q.Messages != 2 || !strings.Contains(q.LastError, "watchdog") && !strings.Contains(q.WaitingFor, "given up") {
+		if q := g.queue(t, schedule.KindRemote); q.Messages != 1 || !strings.Contains(q.LastError, "watchdog") && !strings.Contains(q.WaitingFor, "given up") {
 			t.Errorf("after it was given up: %+v", q)
 		}
-		pass(15 * time.Second) // the first retry of the link
+		pass(15 * time.Second) // the quick retry of that message
 		equal(t, "delivered", g.agent.got(), []string{"x a@x", "x b@x"})
 		if n := g.Stalls(schedule.StallConnection); n != 2 {
 			t.Errorf("%d stalls of connections, want 2: broken, given up", n)

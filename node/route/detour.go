@@ -22,15 +22,37 @@ func (s *snapshot) markDetour(hop mail.Hop, decision routing.Decision, dest mail
 		if hop.Kind != mail.HopNode {
 			back := s.decide(dest, class, append(slices.Clip(visited), own, mail.NoDetour()))
 			hop.AroundIsDown = mail.GUID(back.Connector) != own
-			hop.AroundIsWell = !hop.AroundIsDown && s.isWell(own)
+			hop.AroundIsWell = !hop.AroundIsDown && s.isWell(own) && s.leadsTo(dest, class, visited)
 		}
 	case slices.Contains(visited, mail.NoDetour()) && (hop.Kind == mail.HopNode || hop.Options.Joins):
 		hop.Around, hop.SentBack = mail.NoDetour(), mail.SentBack(dest, visited)
 	}
 	if !decision.Around.IsZero() {
 		hop.Reason = "failed over from connector " + s.connectorName(decision.Around) + ", whose route is degraded; " + hop.Reason
+	} else if hop.Around != mail.NoDetour() && slices.Contains(visited, hop.Around) {
+		hop.Reason = "failed over from connector " + s.connectorName(routing.GUID(hop.Around)) + "; " + hop.Reason
 	}
 	return hop
+}
+
+// spareTrip returns a degraded exit of this server in place of a trip to another node, unless that is worth its hop. Failing exits
+// take turns on trial, and a backlog that followed them would exceed the smart host's hop limit and bounce.
+func (s *snapshot) spareTrip(trip routing.Decision, dest mail.Destination, m routing.Message, visited []mail.GUID) routing.Decision {
+	m.NoDetour = true
+	here := s.table.ToAddress(dest.Type, dest.Domain, &m)
+	goesHome := trip.Connector != here.Connector && slices.Contains(visited, mail.GUID(trip.Connector))
+	affordable := goesHome || !slices.Contains(visited, mail.NearHopLimit())
+	if here.Kind != routing.Outbound || affordable && s.isWell(mail.GUID(trip.Connector)) {
+		return trip
+	}
+	return here
+}
+
+// leadsTo reports whether mail that avoids degraded links reaches the exit that its destination names.
+func (s *snapshot) leadsTo(dest mail.Destination, class mail.Class, visited []mail.GUID) bool {
+	m := s.message(dest, class, append(slices.Clip(visited), dest.Connector))
+	m.NoDetour = false
+	return mail.GUID(s.table.ToAddress(dest.Type, dest.Domain, &m).Connector) == dest.Connector
 }
 
 // ownExit returns the exit that mail would take without a failure. It may be zero if that is the exit of the decision.
@@ -71,13 +93,15 @@ func tableWithExitsUp(top routing.Topology) *routing.Table {
 	return routing.Build(top)
 }
 
-// message is like routingMessage, but a drained exit does not keep the mail that a backup has sent back to it.
+// message is like routingMessage, but a drained exit does not keep the mail that failover has brought to it.
 func (s *snapshot) message(dest mail.Destination, class mail.Class, visited []mail.GUID) routing.Message {
 	m := routingMessage(dest, class, visited)
-	if mail.SentBack(dest, visited) {
-		if c := s.findConnector(m.Connector); c != nil && c.Drain != routing.DrainNone {
-			m.Connector = routing.GUID{}
-		}
+	cameBack := slices.Contains(visited, dest.Connector)
+	if !cameBack && (m.NoDetour || m.Connector.IsZero() || !slices.ContainsFunc(visited, s.isExitConnector)) {
+		return m
+	}
+	if c := s.findConnector(m.Connector); c != nil && (c.Drain == routing.DrainHard || cameBack && c.Drain != routing.DrainNone) {
+		m.Connector = routing.GUID{}
 	}
 	return m
 }

@@ -45,7 +45,7 @@ func TestMailOnADetourNamesItsOwnExit(t *testing.T) {
 			if h.Exit != c.exit || h.Around != c.around || h.AroundIsWell != c.isWell {
 				t.Errorf("the hop is %+v", h)
 			}
-			if told := strings.Contains(h.Reason, "failed over from connector internet"); told != (c.around == own && !c.isWell) {
+			if told := strings.Contains(h.Reason, "failed over from connector internet"); told != (c.around == own) {
 				t.Errorf("the reason is %q", h.Reason)
 			}
 		})

@@ -48,6 +48,8 @@ type snapshot struct {
 	unheard map[routing.GUID]bool
 	// withExitsUp returns the result of tableWithExitsUp, which is built when mail first needs it.
 	withExitsUp func() *routing.Table
+	// tablesAt caches the results of tableAt by server.
+	tablesAt sync.Map
 	// withSoftDrains is built once, because any client can cause a callout that needs it.
 	withSoftDrains func() *snapshot
 }
@@ -263,5 +265,13 @@ func (s *snapshot) decide(dest mail.Destination, class mail.Class, visited []mai
 	if dest.Place == mail.PlaceServer {
 		return s.table.ToServer(s.destinationServer(dest, &m), &m)
 	}
-	return s.table.ToAddress(dest.Type, dest.Domain, &m)
+	d := s.table.ToAddress(dest.Type, dest.Domain, &m)
+	if d.Kind == routing.Unreachable && !m.NoDetour && slices.ContainsFunc(visited, s.isExitConnector) {
+		m.Connector = routing.GUID{} // A backup with onLinkDown: hold keeps only its own mail.
+		d = s.table.ToAddress(dest.Type, dest.Domain, &m)
+	}
+	if d.Kind == routing.ToNode && slices.Contains(visited, mail.Travelled()) {
+		return s.spareTrip(d, dest, m, visited)
+	}
+	return d
 }

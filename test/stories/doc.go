@@ -9,6 +9,8 @@
 //	connector NAME FIELDS    an SMTP connector for all domains, which costs more than those before it
 //	virtual-server FIELDS    more settings for the virtual server of each node
 //	node NAME                another node in the routing group of the first one, "relay"
+//	site NAME                a node in another routing group, which also gets the connector of this name
+//	mx HOST...               the MX hosts of all domains
 //	dns NAME HOST...         the hosts behind a name; otherwise gw.example leads to the host gw
 //
 // Then things happen:
@@ -17,11 +19,12 @@
 //	reports                  later messages ask for bounces and delay notices
 //	client N                 further mail comes from the address 198.51.100.N
 //	wait TIME
-//	host HOST at STAGE [for TEXT] [once | every N] waits TIME | hangs | disconnects | replies REPLY
+//	host HOST at STAGE [for TEXT] [once | every N] waits TIME | hangs | [accepts and] disconnects | replies REPLY
 //	host HOST stops          it closes its connections and refuses new ones
 //	host HOST recovers       it forgets its rules and sends the replies that hang
-//	graph replies STATUS CODE [and sends]                  for one call
-//	graph denies | permits
+//	graph replies STATUS CODE [and sends] [always]         by default for one call
+//	graph denies | permits | recovers
+//	restart                  of the first node
 //	secret expires | works
 //	queue retry
 //	drain CONNECTOR
@@ -34,4 +37,5 @@
 // The connections have no TCP_INFO, so all that is written counts as acknowledged, and packet loss cannot be told here.
 //
 // TestHealthyHostsKeepTheirMail draws hosts and traffic at random on the same rig. The flags -seeds and -days make it longer.
+// TestMailTriesItsExitsInOrder draws stories, and compares them with a model of the failover rule. Its flag is -scenarios.
 package stories

@@ -80,7 +80,7 @@ func (s *simulation) sendForAWhile() {
 	}
 }
 
-// sendBad never upsets the filter twice in a row. That looks like a failed host, as limit-two-messages-upset-both-filters.txt records.
+// sendBad never upsets the filter twice in a row. That looks like a failed host, and is reported.
 func (s *simulation) sendBad(recipient string) {
 	upsets := strings.HasPrefix(recipient, "odd@")
 	if upsets && s.upset {

@@ -30,6 +30,7 @@ type reaction struct {
 	until       <-chan struct{}
 	reply       string
 	disconnects bool
+	keeps       bool // it delivers the message although it disconnects
 }
 
 // rule chooses a reaction. about has the name of the node and the addresses in question. Calls for one host do not overlap.

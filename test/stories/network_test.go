@@ -31,6 +31,8 @@ type network struct {
 	mu    sync.Mutex
 	hosts []*host
 	names map[string][]string
+	// exchangers are the MX hosts of all domains, if there are any.
+	exchangers []string
 }
 
 // host returns a host, which exists from its first mention.
@@ -52,7 +54,14 @@ func (n *network) hostAt(address netip.Addr) *host {
 }
 
 func (n *network) MX(ctx context.Context, domain string) ([]mail.Host, error) {
-	return n.SmartHost(ctx, domain, true)
+	if n.exchangers == nil {
+		return n.SmartHost(ctx, domain, true)
+	}
+	var hosts []mail.Host
+	for _, name := range n.exchangers {
+		hosts = append(hosts, mail.Host{Name: name + ".example", Addrs: []netip.Addr{n.host(name).address}})
+	}
+	return hosts, nil
 }
 
 func (n *network) SmartHost(_ context.Context, name string, _ bool) ([]mail.Host, error) {

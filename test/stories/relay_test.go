@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,11 +30,24 @@ import (
 type relay struct {
 	*pipeline.Pipeline
 	directory snapshots
+	disk      vfs.FS   // has the spool
+	stops     []func() // one for each running part
 }
 
-func startRelay(w *world, name string) *relay {
+// stop ends the parts of the node in reverse order.
+func (r *relay) stop() {
+	for _, stop := range slices.Backward(r.stops) {
+		stop()
+	}
+	r.stops = nil
+}
+
+func (r *relay) atStop(stop func()) { r.stops = append(r.stops, stop) }
+
+func startRelay(w *world, name string, disk vfs.FS) *relay {
 	t := w.t
-	r := &relay{directory: make(snapshots)}
+	r := &relay{directory: make(snapshots), disk: disk}
+	t.Cleanup(r.stop)
 	roots := &tls.Config{RootCAs: w.authority.Roots}
 	c := pipeline.Config{
 		Version: "test", Data: t.TempDir(), Identity: identityOf(w, name), Pressure: unpressed(), Logger: zap.NewNop(),
@@ -50,8 +64,8 @@ func startRelay(w *world, name string) *relay {
 	if *showLog {
 		c.Logger = zap.NewExample().Named(name)
 	}
-	openStores(w, &c)
-	run(t, func(ctx context.Context) error { return c.Catalog.Follow(ctx, r.directory) })
+	r.openStores(w, &c)
+	r.run(t, func(ctx context.Context) error { return c.Catalog.Follow(ctx, r.directory) })
 	r.directory <- w.objects()
 	<-c.Catalog.CaughtUp()
 	c.Self, _ = c.Catalog.Config().Server(name)
@@ -60,42 +74,42 @@ func startRelay(w *world, name string) *relay {
 	var err error
 	r.Pipeline, err = pipeline.New(c)
 	must(t, err)
-	t.Cleanup(func() { must(t, r.Close()) })
-	run(t, r.Links.Run)
+	r.atStop(func() { must(t, r.Close()) })
+	r.run(t, r.Links.Run)
 	r.Table.Rebuild()
-	run(t, r.RunMap)
-	run(t, r.Copies.Run)
-	run(t, r.RunQueues)
+	r.run(t, r.RunMap)
+	r.run(t, r.Copies.Run)
+	r.run(t, r.RunQueues)
 	must(t, r.OpenServers(nil))
-	t.Cleanup(func() {
+	r.atStop(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		_ = r.Servers.Shutdown(ctx) // Another node may keep its connection open.
 	})
-	run(t, func(ctx context.Context) error { return r.watch(ctx, w.journal) })
+	r.run(t, func(ctx context.Context) error { return r.watch(ctx, w.journal) })
 	return r
 }
 
-func openStores(w *world, c *pipeline.Config) {
+func (r *relay) openStores(w *world, c *pipeline.Config) {
 	t := w.t
 	plenty := func() (uint64, error) { return 1 << 40, nil }
 	var err error
 	c.Catalog, err = catalog.Open(filepath.Join(c.Data, "catalog"), catalog.Options{Free: plenty})
 	must(t, err)
-	c.Spool, err = spool.Open("spool", spool.Options{FS: vfs.NewMem(), Free: plenty, MemTable: 2 << 20, Recipients: queue.Recipients})
+	c.Spool, err = spool.Open("spool", spool.Options{FS: r.disk, Free: plenty, MemTable: 2 << 20, Recipients: queue.Recipients})
 	must(t, err)
 	c.Tracking, err = track.New(track.Config{Dir: filepath.Join(c.Data, "tracking"), Watcher: w.journal.watchBounces})
 	must(t, err)
-	t.Cleanup(func() { must(t, errors.Join(c.Tracking.Close(), c.Spool.Close(), c.Catalog.Close())) })
+	r.atStop(func() { must(t, errors.Join(c.Tracking.Close(), c.Spool.Close(), c.Catalog.Close())) })
 }
 
-// run starts a part of a node. The parts stop in reverse order when the test ends.
-func run(t *testing.T, part func(context.Context) error) {
+// run starts a part of a node.
+func (r *relay) run(t *testing.T, part func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- part(ctx) }()
 	synctest.Wait()
-	t.Cleanup(func() {
+	r.atStop(func() {
 		cancel()
 		// The queues run out of time if a host still owes a reply.
 		if err := <-done; err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded) {

@@ -81,6 +81,11 @@ func (w *world) configure(c *command) bool {
 		w.virtualServer = c.rest()
 	case c.has("node"):
 		w.nodes = append(w.nodes, c.word())
+	case c.has("site"):
+		name := c.word()
+		w.nodes, w.sites = append(w.nodes, name), append(w.sites, name)
+	case c.has("mx"):
+		w.exchangers = strings.Fields(c.rest())
 	case c.has("dns"):
 		name := c.word()
 		w.names[name] = strings.Fields(c.rest())
@@ -94,6 +99,8 @@ func (w *world) act(c *command) {
 	switch {
 	case c.has("mail"):
 		w.mail(c)
+	case c.has("restart"):
+		w.restart()
 	case c.has("reports"):
 		w.reports = true
 	case c.has("client"):
@@ -103,7 +110,13 @@ func (w *world) act(c *command) {
 	case c.has("host"):
 		instruct(w.host(c.word()), c)
 	case c.has("graph replies"):
-		w.microsoft.graph.Fail(standin.GraphError{Status: c.number(), Code: c.word(), Sends: c.has("and sends")})
+		replies := []standin.GraphError{{Status: c.number(), Code: c.word(), Sends: c.has("and sends")}}
+		if c.has("always") {
+			replies = slices.Repeat(replies, 10_000)
+		}
+		w.microsoft.graph.Fail(replies...)
+	case c.has("graph recovers"):
+		w.microsoft.graph.Fail()
 	case c.has("graph denies"):
 		w.microsoft.graph.AssignRole(false)
 	case c.has("graph permits"):
@@ -184,6 +197,7 @@ func ruleOf(h *host, c *command) rule {
 	} else if c.has("hangs") {
 		r.until = h.recovered
 	}
+	r.keeps = c.has("accepts and")
 	r.disconnects = c.has("disconnects")
 	if c.has("replies") {
 		r.reply = c.rest()

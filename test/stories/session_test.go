@@ -155,14 +155,20 @@ func (s *session) readData() {
 	}
 }
 
+// hopLimit is the default of Sendmail.
+const hopLimit = 25
+
 // finish answers the end of a message. A host that is only slow keeps the message even if the relay has hung up (RFC 1047).
 func (s *session) finish() {
 	defer s.reset()
 	s.eventful = true
 	name := subjectOf(s.content.String()) + reportedIn(s.content.String())
 	r := s.host.react(atDot, s.node+s.from+strings.Join(s.to, ","))
+	if strings.Count(s.content.String(), "Received:") > hopLimit {
+		r.reply = "554 5.4.6 Too many hops"
+	}
 	heard := s.pause(atDot, r)
-	if r.reply == "" && !r.disconnects && (heard || r.until == nil) {
+	if agrees := r.reply == "" && !r.disconnects; r.keeps || agrees && (heard || r.until == nil) {
 		s.journal.accepted(time.Now(), s.label(), name, s.to)
 	}
 	if heard {

@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/postroad/postroad/internal/testnode"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -29,6 +32,7 @@ type world struct {
 	dir string
 
 	nodes         []string
+	sites         []string // the nodes that have a routing group of their own, with their name
 	connectors    []connector
 	virtualServer string
 	moreObjects   string // entries of a YAML list
@@ -66,10 +70,24 @@ const warmUp = 5*time.Second + 37*time.Millisecond + 100*time.Microsecond
 func (w *world) start() {
 	w.journal.start = time.Now().Add(warmUp)
 	for _, name := range w.nodes {
-		w.relays = append(w.relays, startRelay(w, name))
+		w.relays = append(w.relays, startRelay(w, name, vfs.NewMem()))
 		w.wait(13 * time.Millisecond)
 	}
 	w.wait(time.Until(w.journal.start))
+}
+
+// restart stops the first node in good order, and starts it with the same spool.
+func (w *world) restart() {
+	w.relays[0].stop()
+	w.relays[0] = startRelay(w, firstNode, w.relays[0].disk)
+}
+
+// groupOf returns the routing group of a node, or of a connector that is named after a site.
+func (w *world) groupOf(name string) string {
+	if slices.Contains(w.sites, name) {
+		return name
+	}
+	return "office"
 }
 
 func (w *world) wait(d time.Duration) {
@@ -84,13 +102,20 @@ func (w *world) objects() []*directoryv1.Object {
 `
 	for i, name := range w.nodes {
 		text += fmt.Sprintf(`
-- {kind: Server, name: %[1]s, spec: {routingGroup: office, fqdn: %[1]s.example.com, smtpAddress: "%[2]s:25", gossipAddress: "%[2]s:691"}}
+- {kind: Server, name: %[1]s, spec: {routingGroup: %[4]s, fqdn: %[1]s.example.com, smtpAddress: "%[2]s:25", gossipAddress: "%[2]s:691"}}
 - {kind: VirtualServer, name: %[1]s, spec: {server: %[1]s, bindings: ["%[2]s:25", "%[2]s:2525"], relay: {networks: [198.51.100.0/24]}, %[3]s}}
-`, name, fmt.Sprint("198.51.100.", i+1), w.virtualServer)
+`, name, fmt.Sprint("198.51.100.", i+1), w.virtualServer, w.groupOf(name))
+	}
+	for _, site := range w.sites {
+		text += fmt.Sprintf(`
+- {kind: RoutingGroup, name: %[1]s, spec: {}}
+- {kind: RoutingGroupConnector, name: to-%[1]s, spec: {sourceGroup: office, targetGroup: %[1]s, cost: 1}}
+- {kind: RoutingGroupConnector, name: from-%[1]s, spec: {sourceGroup: %[1]s, targetGroup: office, cost: 1}}
+`, site)
 	}
 	for i, c := range w.connectors {
-		text += fmt.Sprintf("- {kind: SMTPConnector, name: %s, spec: {routingGroup: office, addressSpaces: [{pattern: '*', cost: %d}], %s}}\n",
-			c.name, 10*i+1, c.fields)
+		text += fmt.Sprintf("- {kind: SMTPConnector, name: %s, spec: {routingGroup: %s, addressSpaces: [{pattern: '*', cost: %d}], %s}}\n",
+			c.name, w.groupOf(c.name), 10*i+1, c.fields)
 	}
 	secret := filepath.Join(w.dir, "secret")
 	text = strings.NewReplacer(

@@ -26,7 +26,8 @@ var linkDegradedCheck = Check{Code: LinkDegraded, Area: Cluster, Limit: localLim
 		"refuses connections, is silent, defers all mail or does not reply to the end of a message. " +
 		"It may also refuse authentication, or deny the account the permission to send. The finding gives the last error or the packet loss. " +
 		"Mail fails over to a healthy route if there is one, unless the connector has `onLinkDown: hold` or `suppressStateChanges`. The bridgehead " +
-		"probes the link, and uses it again when it recovers. While the link is being probed with real mail, the check is skipped."}
+		"probes the link, and uses it again when it recovers. If a smart host defers new messages, " +
+		"the warning lasts until it accepts one."}
 
 var spareRefusesCheck = Check{Code: SpareRefuses, Area: Cluster, Limit: localLimit, Cheap: true,
 	Passed: "No backup has refused mail.",
@@ -67,6 +68,39 @@ func DegradedLinks(node string, m *topologyv1.ShowResponse) (found []Finding) {
 		found = append(found, f)
 	}
 	return found
+}
+
+// DeferringHost is a connector whose first smart host has accepted none of its latest new messages.
+type DeferringHost struct {
+	Connector, Reply string
+	Messages         int
+	// Backup is the connector, and LaterHost the smart host, that has taken such mail. Both may be empty.
+	Backup, LaterHost string
+}
+
+// WithDeferringHost adds a host to the findings of [DegradedLinks]. It passes probes, so link state has it as healthy or on trial
+// most of the time.
+func WithDeferringHost(found []Finding, h DeferringHost, m *topologyv1.ShowResponse) []Finding {
+	i := slices.IndexFunc(m.GetConnectors(), func(k *topologyv1.Connector) bool { return k.GetName() == h.Connector })
+	if i < 0 || len(healthyBridgeheads(m.GetConnectors()[i])) == 0 {
+		return found
+	}
+	object := connector(m.GetConnectors()[i])
+	if slices.ContainsFunc(found, func(f Finding) bool { return f.Object == object && f.Result == Warn }) {
+		return found
+	}
+	outcome := "Mail for the connector " + h.Connector + " is queued until it can be sent."
+	if h.LaterHost != "" {
+		outcome = mailIsUsing + "the smart host " + h.LaterHost + "."
+	} else if h.Backup != "" {
+		outcome = mailIsUsing + "the backup connector " + h.Backup + "."
+	}
+	return append(slices.DeleteFunc(found, func(f Finding) bool { return f.Object == object }), Finding{
+		Code: LinkDegraded, Result: Warn, Object: object,
+		Text: fmt.Sprintf("%s The connector %s is degraded: %s That host has deferred %s, and accepted none since.",
+			outcome, h.Connector, sentence(h.Reply), syntax.Count(h.Messages, "new message")),
+		Cure: "Check the status page or the log of that host, or send the error to its operator. The warning ends when the host accepts a message.",
+	})
 }
 
 // detour says what becomes of the mail for a degraded link.

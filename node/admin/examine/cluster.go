@@ -119,7 +119,12 @@ func (n *Node) degraded(m *topologyv1.ShowResponse) []doctor.Finding {
 		m = proto.CloneOf(m)
 		verify.ReasonsOf(n.Operator.LinkState()).CompleteMap(m)
 	}
-	return doctor.DegradedLinks(n.Host.Name, m)
+	found := doctor.DegradedLinks(n.Host.Name, m)
+	for _, h := range n.Stages.Queues.DeferringHosts() {
+		host := doctor.DeferringHost{Connector: h.Connector, Reply: h.Reply, Messages: h.Messages, Backup: h.Backup, LaterHost: h.LaterHost}
+		found = doctor.WithDeferringHost(found, host, m)
+	}
+	return found
 }
 
 func (n *Node) holds() []doctor.Finding {

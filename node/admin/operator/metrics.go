@@ -67,6 +67,11 @@ func (tp *topology) DegradedLinks() map[string]string {
 		return nil
 	}
 	causes := make(map[string]string)
+	for _, h := range tp.stages.Queues.DeferringHosts() { // They pass probes, so link state alone would end the alert every minute.
+		if c, known := conf.SMTPConnector(h.Connector); known && !c.Spec.GetDisabled() {
+			causes[c.Name] = verify.DegradationWord(linkstatev1.Degradation_DEGRADATION_DEFERRING)
+		}
+	}
 	for _, k := range own.Connectors {
 		cause := linkstatev1.Degradation(k.Degraded)
 		if name, known := conf.ConnectorName(directory.GUID(k.Connector)); known && verify.IsDegraded(cause) {

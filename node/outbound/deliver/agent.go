@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -152,7 +151,6 @@ type Agent struct {
 	opts       Options
 	log        *zap.Logger
 	unreliable *unreliableHosts
-	strikes    strikes
 	dials      dialLog
 	dialer     Dialer
 	flowOf     func(net.Conn) (flow, bool)
@@ -246,13 +244,12 @@ func (a *Agent) Serve(ctx context.Context, hop mail.Hop, feed mail.Feed) error {
 // a message or changes how the next one sends.
 func (a *Agent) serveDialog(ctx context.Context, hop mail.Hop, feed mail.Feed) error {
 	var carry []*delivery
-	var ended error // how the session with the host that is being left has ended
 	for {
-		left, began := hostToLeave(carry), time.Now()
+		began := time.Now()
 		if len(carry) > 0 && carry[0].t.Watcher != nil {
 			carry[0].t.Watcher.Progressed(mail.TransferProgress{Message: carry[0].t.Envelope.ID, Connecting: true})
 		}
-		p, err := a.openInstead(ctx, hop, left, zap.InfoLevel)
+		p, err := a.open(ctx, hop, zap.InfoLevel)
 		for _, d := range carry {
 			if t := d.t.Transfer; t != nil {
 				t.Reconnecting += time.Since(began)
@@ -261,12 +258,9 @@ func (a *Agent) serveDialog(ctx context.Context, hop mail.Hop, feed mail.Feed) e
 		switch {
 		case err == nil:
 			carry, err = a.runSession(ctx, p, feed, carry)
-			if hostToLeave(carry) != nil {
-				ended = err
-				continue
-			}
-		case left != nil:
-			carry, err = a.keepFirstOutcomes(feed, carry, err), ended
+		case len(carry) > 0 && carry[len(carry)-1].t.Redial: // the hop has answered, so this failure is not that of the link
+			a.giveBack(feed, carry, temporary(err))
+			return nil
 		}
 		if err != nil {
 			a.giveBack(feed, carry, err)
@@ -305,12 +299,7 @@ func (a *Agent) ServeConn(ctx context.Context, conn net.Conn, hop mail.Hop, feed
 // giveBack reports carried deliveries for which no new connection could be opened. Their undecided targets
 // get the outcome of err.
 func (a *Agent) giveBack(feed mail.Feed, list []*delivery, err error) {
-	o := mail.Defer(mail.StatusNoAnswer, err.Error())
-	var c *ConnectError
-	if errors.As(err, &c) {
-		o = c.Outcome
-	}
-	now := a.opts.Clock()
+	o, now := outcomeOf(err), a.opts.Clock()
 	for _, d := range list {
 		for i := range d.t.Targets {
 			d.decide(i, d.outcomeWithout(o), "", now)

@@ -20,7 +20,7 @@ func (s *provingSite) checkForetells(t *testing.T, want string) {
 	if got := c.Outcome.Status.String(); got[0] != want[0] || got[0] != '2' && !strings.HasPrefix(want, got) {
 		t.Errorf("Check gives %s, want %s", got, want)
 	}
-	if unreliable := s.agent.unreliable; s.reason != "" || len(s.bodies)+len(unreliable.until)+len(unreliable.brokenTLS.until) > 0 {
+	if unreliable := s.agent.unreliable; s.reason != "" || len(s.bodies)+len(unreliable.unreached.until)+len(unreliable.brokenTLS.until) > 0 {
 		t.Errorf("Check has sent content, counted the failure %q or remembered the host", s.reason)
 	}
 }

@@ -25,7 +25,7 @@
 //
 // The peer's extensions decide how much is sent ahead:
 //
-//	PIPELINING + CHUNKING  whole flights back to back, up to Options.Window
+//	PIPELINING + CHUNKING  one whole flight; to a node, up to Options.Window back to back
 //	PIPELINING             MAIL, RCPT, DATA in one group; the next group directly after the final dot
 //	neither                one command at a time
 //
@@ -39,8 +39,8 @@
 // A host that has accepted mail and then answers MAIL with 421 only wants a new connection. That is a
 // clean end: the mail in flight is carried over to another connection without a deferral. A lost
 // connection defers the unanswered mail with 4.4.2, and a peer that is out of step defers it with 4.5.0.
-// Recipients that were refused before the connection was lost stay refused. Mail that a host defers for a
-// trouble of its own is carried over to the hop's next host (nexthost.go).
+// Recipients that were refused before the connection was lost stay refused. The queue decides about failover:
+// it chooses the addresses ([mail.Chooser]), and has a message carried over that needs another one.
 //
 // A third goroutine watches TCP's acknowledgements (stall.go). When data stalls, the mail in flight is
 // carried over to another connection that uses small packets, because the likely cause is a path that

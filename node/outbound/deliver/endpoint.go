@@ -33,7 +33,6 @@ type endpoint struct {
 	weakSuites       bool   // offer weak cipher suites too
 	smallPackets     bool   // use small packets, because large ones were lost
 	newToken         bool   // fetch a new OAuth token, because one was refused
-	hasSuccessor     bool   // another endpoint is tried if this one is mute
 	secureMX         bool   // see mail.Host.Secure
 	demand           demand
 }
@@ -55,7 +54,7 @@ func (e endpoint) remote() string {
 // lets a client set a limit).
 const maxEndpoints = 20
 
-// endpoints lists where the hop may be reached, hosts that failed lately last.
+// endpoints lists where the hop may be reached, in the configured order.
 func (a *Agent) endpoints(ctx context.Context, hop mail.Hop) ([]endpoint, error) {
 	dns := a.settings(hop).Resolver
 	var list []endpoint
@@ -74,10 +73,8 @@ func (a *Agent) endpoints(ctx context.Context, hop mail.Hop) ([]endpoint, error)
 	if len(list) == 0 {
 		return nil, refuse(mail.Defer(mail.StatusNoAnswer, "no host is known for "+hop.Name))
 	}
-	a.unreliable.order(hop.Name, list, a.opts.Clock())
-	a.strikes.order(hop, list, a.opts.Clock())
 	list, err = usableFamilies(hop, list)
-	return list[:min(len(list), maxEndpoints)], err
+	return list[:min(len(list), 5*maxEndpoints)], err // later attempts begin with those that have not failed
 }
 
 // directFirst returns the MX hosts of the domain, and after them the smart hosts. A failed lookup leaves

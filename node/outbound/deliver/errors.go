@@ -67,7 +67,18 @@ func lost(err error, waitingFor string) mail.Outcome {
 	case errors.As(err, &p):
 		return mail.Defer(outOfStep, "the host does not keep to the protocol: "+string(p))
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return mail.Defer(mail.StatusDropped, "timed out while waiting for the answer to "+waitingFor)
+		return mail.Outcome{Status: mail.StatusDropped, Text: "timed out while waiting for the answer to " + waitingFor, TimedOut: true}
 	}
 	return mail.Defer(mail.StatusDropped, fmt.Sprintf("the connection was lost while waiting for the answer to %s: %v", waitingFor, err))
 }
+
+// outcomeOf returns what a failed connection means for its mail.
+func outcomeOf(err error) mail.Outcome {
+	if c, ok := errors.AsType[*ConnectError](err); ok {
+		return c.Outcome
+	}
+	return mail.Defer(mail.StatusNoAnswer, err.Error())
+}
+
+// temporary makes sure that the refusal of one host bounces no mail that another may still take.
+func temporary(err error) error { return refuse(mail.Defer(mail.StatusNoAnswer, err.Error())) }

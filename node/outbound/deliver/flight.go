@@ -21,10 +21,6 @@ type delivery struct {
 	tagRefused, untagged bool
 	// direct is the number of targets that the sender has named by their own addresses. It is counted only for LMTP.
 	direct int
-	// first is set once a host has deferred targets that go on to another. leavesHost is set until a session with that one begins.
-	first      *firstHost
-	leavesHost bool
-	backup     mail.Backup // describes the host that has the delivery now
 	// interrupted is nil unless a long transfer to a node has broken off.
 	interrupted *interruption
 }
@@ -40,16 +36,7 @@ func (d *delivery) decide(target int, o mail.Outcome, remote string, now time.Ti
 	if o.Remote == "" {
 		o.Remote = remote
 	}
-	if o.Result == mail.Delivered {
-		o.Text += d.firstHostRemark(target)
-	}
-	o.At, o.Backup = now, d.backup
-	if o.Result == mail.Failed && d.backup == mail.BackupOfFailing && d.first != nil {
-		if first, deferred := d.first.outcomes[target]; deferred { // the first host has the say
-			first.Text += " (the backup " + o.Remote + " has refused it: " + o.Text + ")"
-			o = first
-		}
-	}
+	o.At = now
 	d.outcomes[target], d.decided[target] = o, true
 }
 
@@ -78,8 +65,7 @@ type flight struct {
 	// These fields measure the flight; see progress.go. start and end are offsets in the stream, and end is 0 until all is written.
 	began, sent, answeredAt, previous time.Time
 	start, end, acked                 int64
-	movedAt                           time.Time
-	replied, foundMute                bool
+	replied                           bool
 	inContent, looked                 bool
 }
 

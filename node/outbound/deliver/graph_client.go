@@ -140,13 +140,14 @@ func (c *graphClient) dial(ctx context.Context, _, address string) (net.Conn, er
 	hop := c.hop
 	hop.Hosts = []string{address}
 	list, err := c.agent.endpoints(ctx, hop)
+	c.agent.unreliable.unreached.putLast(list, c.agent.opts.Clock())
 	for _, at := range list {
 		began := time.Now()
 		limited, cancel := context.WithTimeout(ctx, c.limits.Connect)
 		socket, failure := c.agent.dial(limited, &c.set, hop, at)
 		cancel()
 		if failure != nil {
-			c.agent.unreliable.failed(at.address, c.agent.opts.Clock())
+			c.agent.unreliable.unreached.note(at.address, c.agent.opts.Clock())
 			err = errors.New(notConnected(failure, time.Since(began)))
 			continue
 		}

@@ -22,21 +22,43 @@ import (
 // fail, it returns the error that stands for the hop. Failures are logged at level, which is low for
 // probes because they repeat while a link is down.
 func (a *Agent) open(ctx context.Context, hop mail.Hop, level zapcore.Level) (*peer, error) {
-	return a.openInstead(ctx, hop, nil, level)
-}
-
-// openInstead is like open. If left is not nil, it tries only the hosts that may stand in for that one.
-func (a *Agent) openInstead(ctx context.Context, hop mail.Hop, left *firstHost, level zapcore.Level) (*peer, error) {
 	list, err := a.endpoints(ctx, hop)
 	if err != nil {
 		return nil, err
 	}
-	all := list
-	if left != nil {
-		if list = a.standIns(hop, all, left); len(list) == 0 {
-			return nil, refuse(mail.Defer(mail.StatusNoAnswer, "no other host is known for "+hop.Name))
+	return a.openAny(ctx, hop, list, a.order(ctx, hop, list), level)
+}
+
+// order returns a function like [mail.Chooser].NextAddress for a list, which it may sort.
+func (a *Agent) order(ctx context.Context, hop mail.Hop, list []endpoint) func(*mail.Outcome) int {
+	if chooser, ok := mail.OpeningOf(ctx).(mail.Chooser); ok {
+		addresses, timeoutSet := make([]mail.HostAddress, len(list)), a.settings(hop).Timeouts.Greeting > 0
+		for i, at := range list {
+			addresses[i] = mail.HostAddress{Address: at.address, Name: at.host, Listed: at.listed, GreetingTimeoutSet: timeoutSet}
+		}
+		if chooser.Resolved(addresses) {
+			return chooser.NextAddress
 		}
 	}
+	a.unreliable.unreached.putLast(list, a.opts.Clock())
+	return inTurn(list)
+}
+
+// inTurn goes through a list. A host that has refused our login gets no second one.
+func inTurn(list []endpoint) func(*mail.Outcome) int {
+	i := -1
+	return func(failure *mail.Outcome) int {
+		locked := failure != nil && failure.Status == statusCredentials
+		for failed := i; i+1 < len(list); {
+			if i++; !locked || list[i].listed != list[failed].listed {
+				return i
+			}
+		}
+		return -1
+	}
+}
+
+func (a *Agent) openAny(ctx context.Context, hop mail.Hop, list []endpoint, next func(*mail.Outcome) int, level zapcore.Level) (*peer, error) {
 	if a.log.Core().Enabled(zap.DebugLevel) {
 		var hosts []string
 		for _, at := range list {
@@ -46,13 +68,11 @@ func (a *Agent) openInstead(ctx context.Context, hop mail.Hop, left *firstHost, 
 	}
 	var failed, unproven, busy error
 	prover := a.prover(hop)
-	// These are the ranks of a smart host that is busy with our other connections, and of one that may be back in a moment.
-	crowded, failing := len(hop.Hosts), len(hop.Hosts)
-	for i, at := range list {
-		if rank(hop, at) > crowded {
-			continue
-		}
-		at.hasSuccessor = i+1 < len(list) && !a.strikes.down(hop, at, a.opts.Clock())
+	var last *mail.Outcome
+	tried, busyHost := 0, ""
+	for i := next(nil); i >= 0; i = next(last) {
+		at := list[i]
+		tried, last = tried+1, nil
 		if at.smart && unproven != nil {
 			continue // a smart host might deliver to the host that has just failed DANE or MTA-STS
 		}
@@ -60,7 +80,7 @@ func (a *Agent) openInstead(ctx context.Context, hop mail.Hop, left *firstHost, 
 		if err == nil {
 			a.log.Debug("connection_opened", zap.String("next_hop", hop.Name), zap.String("virtual_server", hop.VirtualServerName),
 				zap.String("remote", p.remote), zap.Bool("tls", p.tls))
-			p.others = all
+			p.set.MayDetour = p.set.MayDetour || len(list) > len(hop.Hosts) // a name has several addresses
 			return p, nil
 		}
 		if isUnproven(err) && ctx.Err() == nil {
@@ -69,31 +89,31 @@ func (a *Agent) openInstead(ctx context.Context, hop mail.Hop, left *firstHost, 
 			unproven = cmp.Or(unproven, err)
 			continue
 		}
-		if c, ok := err.(*ConnectError); ok && c.Temporary && c.Outcome.Reply != nil {
+		if busyHost == "" || at.listed == busyHost { // a backup's refusal must not stand for a host that may be back in a moment
+			failed = worse(failed, err)
+		}
+		if last = new(outcomeOf(err)); last.Result == mail.Deferred && last.Reply != nil {
 			busy = err
+			if last.Reply.Code/100 == 4 {
+				busyHost = cmp.Or(busyHost, at.listed)
+			}
 		}
 		if ctx.Err() != nil {
 			level = zap.DebugLevel // we have cancelled the attempt ourselves
 		}
 		a.log.Log(level, "connection_failed", zap.String("next_hop", hop.Name), zap.String("virtual_server", hop.VirtualServerName),
 			zap.String("remote", at.remote()), zap.Error(err))
-		a.unreliable.failed(at.address, a.opts.Clock())
-		if !a.strikes.failed(hop, at, err, a.opts.Clock()) {
-			crowded = rank(hop, at)
-		}
-		if rank(hop, at) <= failing { // a backup's refusal must not stand for such a host
-			failed = worse(failed, err)
-		}
-		if !a.strikes.down(hop, at, a.opts.Clock()) {
-			failing = min(failing, rank(hop, at))
-		}
-		if ctx.Err() != nil {
+		a.unreliable.unreached.note(at.address, a.opts.Clock())
+		if ctx.Err() != nil || tried >= maxEndpoints {
 			break
 		}
 	}
 	if unproven != nil {
 		// A temporary refusal wins, because that host may be taking mail over other connections.
 		return nil, cmp.Or(busy, unproven)
+	}
+	if failed = cmp.Or(failed, errClosed); tried < len(list) && outcomeOf(failed).Result == mail.Failed {
+		return nil, temporary(failed)
 	}
 	return nil, failed
 }
@@ -154,9 +174,6 @@ func (a *Agent) adapt(err error, hop *mail.Hop, at *endpoint) bool {
 func (a *Agent) connectOnce(ctx context.Context, hop mail.Hop, at endpoint) (*peer, error) {
 	set := a.settings(hop)
 	limits := a.limits(&set, hop)
-	if at.hasSuccessor && hop.Kind == mail.HopSmartHost && set.Timeouts.Greeting <= 0 {
-		limits.Greeting = min(limits.Greeting, mail.HostPatience)
-	}
 	tap := a.record(ctx, &set, hop, at)
 	if tap.Heard() {
 		tap.Say(dialog.Connect, "connecting to "+at.remote())

@@ -42,8 +42,6 @@ type peer struct {
 	roundTrip time.Duration
 	// stepped is called after each reply of the opening dialog. It may be nil.
 	stepped func()
-	// others are all endpoints of the hop, this one included.
-	others []endpoint
 }
 
 func newPeer(hop mail.Hop, at endpoint, conn net.Conn, limits Timeouts, tap dialog.Recorder) *peer {

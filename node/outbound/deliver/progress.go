@@ -46,12 +46,11 @@ func (s *session) reportProgress() {
 	}
 	f := s.flights[0]
 	p := s.progressOf(f, time.Now())
-	leaves := s.leavesMuteHost(f, p, time.Now())
 	s.gaugeSoon()
 	s.gauge.looks.Add(1)
 	defer s.gauge.looks.Done()
 	s.mu.Unlock()
-	if w := f.d.t.Watcher; w != nil && w.Progressed(p) || leaves {
+	if w := f.d.t.Watcher; w != nil && w.Progressed(p) {
 		s.giveUp("the transfer makes no progress, and the mail has a better route")
 	}
 }
@@ -147,11 +146,17 @@ func (s *session) noteTimes(f *flight) {
 	t.RoundTrip, t.Depth, t.Node = s.peer.roundTrip, s.depth(), s.peer.node
 }
 
-// depth is how many flights the peer's extensions let the session have under way.
+// messagesPerDepth finished messages let a connection to an outside host have one more under way. The host may deliver each message
+// whose end it has, so a broken connection doubles them all. But one at a time costs bulk mail more than a tenth of its rate.
+const messagesPerDepth = 100
+
+// depth is how many flights the session may have under way. mu is held.
 func (s *session) depth() int {
 	switch ext := &s.peer.ext; {
-	case ext.pipelining && ext.chunking:
+	case ext.pipelining && ext.chunking && s.peer.node:
 		return s.agent.opts.Window
+	case ext.pipelining && ext.chunking:
+		return min(1+s.finished/messagesPerDepth, s.agent.opts.Window)
 	case ext.pipelining:
 		return min(2, s.agent.opts.Window)
 	}

@@ -37,7 +37,7 @@ func (l thinLine) Read(b []byte) (int, error) {
 }
 
 func TestATransferTellsWhereItsTimeGoes(t *testing.T) {
-	for ext, depth := range map[string]int{"nothing": 1, "pipelining": 2, "pipelining+chunking": 16} {
+	for ext, depth := range map[string]int{"nothing": 1, "pipelining": 2, "pipelining+chunking": 1} {
 		t.Run(ext, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := &fake{ext: combinations[ext], script: func(verb, _ string) string {

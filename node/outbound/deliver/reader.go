@@ -65,6 +65,9 @@ func (s *session) readFailed(err error) {
 		return
 	}
 	o := lost(err, waitingFor)
+	if len(s.pending) > 0 && s.pending[0].step <= stepMail {
+		o.Command = mail.CommandMail
+	}
 	if s.goesOnAfter(err, o) {
 		s.retire()
 		return
@@ -208,7 +211,6 @@ func (s *session) takeMail(f *flight, r *reply) *mail.Outcome {
 	f.refused = true
 	o := mail.FromReply(r.keep(), s.peer.remote)
 	o.Command = mail.CommandMail
-	s.noteTrouble(&o)
 	s.settle(f, o)
 	return nil
 }
@@ -227,7 +229,6 @@ func (s *session) takeRcpt(f *flight, target int, r *reply) *mail.Outcome {
 		return nil
 	}
 	o := rcptOutcome(r, s.peer.remote)
-	s.noteTrouble(&o)
 	f.d.decide(target, o, s.peer.remote, s.agent.opts.Clock())
 	return nil
 }
@@ -250,7 +251,6 @@ func (s *session) takeData(f *flight, r *reply) *mail.Outcome {
 		return breach(fmt.Sprintf("the answer to DATA is %s", r.keep()))
 	case !noRecipient:
 		o := mail.FromReply(r.keep(), s.peer.remote)
-		s.noteTrouble(&o)
 		s.settle(f, o)
 	}
 	f.dataCode = r.code
@@ -323,7 +323,6 @@ func (s *session) decideNext(f *flight, r *reply) {
 // final is the outcome of an end of message.
 func (s *session) final(f *flight, r *reply) mail.Outcome {
 	o := mail.FromReply(r.keep(), s.peer.remote)
-	s.noteTrouble(&o)
 	// A host without DSN sends no success report, so we report the mail as relayed (RFC 3461 section
 	// 5.2.2). LMTP is final delivery, unless the host is a gateway behind a connector (section 5.2.4).
 	gateway := s.lmtp && s.peer.hop.ConnectorName != ""

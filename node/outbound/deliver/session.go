@@ -23,7 +23,6 @@ type session struct {
 	peer  *peer
 	feed  mail.Feed
 	lmtp  bool
-	began time.Time
 	ctx   context.Context // ends when the connection is given up
 
 	// Only the writer uses these fields.
@@ -37,30 +36,29 @@ type session struct {
 
 	midReply bool // only for the reader: a reply has begun
 
-	mu            sync.Mutex
-	changed       sync.Cond          // the reader made room or brought a reply that the writer waits for
-	waiting       func() bool        // what the writer waits for; nil: it does not
-	pending       []expectation      // replies to come, oldest first
-	flights       []*flight          // the window: sent and not answered, oldest first
-	octets        int64              // size of the flights
-	unconfirmed   []unconfirmedReply // flights whose final reply may be misplaced; see takeQuit
-	finished      int                // deliveries that ended with an answer to each recipient
-	failed        *mail.Outcome      // why the session is over
-	closing       bool               // QUIT was sent, or the peer said 421 with nothing in flight
-	ours          bool               // the failure is this node's own, not the peer's
-	hostInTrouble bool               // the peer has deferred mail for a fault of its own; see noteTrouble
-	refusedEarly  bool               // content was refused before its end, so a stray reply may follow
-	admitted      bool               // the peer has accepted a MAIL command
-	signedOut     bool               // the peer has asked for a login after that
-	draining      bool               // a write has failed; replies that have arrived are still read
-	paced         bool               // the writer waits for bandwidth
-	scanning      bool               // the writer waits for a filter, or for room to unpack
-	gone          bool               // the reader has ended; no more replies will come
-	carry         []*delivery        // deliveries for the next connection
-	deadline      time.Time          // as set on the connection
-	ready         []*delivery        // complete, to be reported outside mu
-	lastAnswer    time.Time          // when the last flight was answered
-	gauge         gauge
+	mu           sync.Mutex
+	changed      sync.Cond          // the reader made room or brought a reply that the writer waits for
+	waiting      func() bool        // what the writer waits for; nil: it does not
+	pending      []expectation      // replies to come, oldest first
+	flights      []*flight          // the window: sent and not answered, oldest first
+	octets       int64              // size of the flights
+	unconfirmed  []unconfirmedReply // flights whose final reply may be misplaced; see takeQuit
+	finished     int                // deliveries that ended with an answer to each recipient
+	failed       *mail.Outcome      // why the session is over
+	closing      bool               // QUIT was sent, or the peer said 421 with nothing in flight
+	ours         bool               // the failure is this node's own, not the peer's
+	refusedEarly bool               // content was refused before its end, so a stray reply may follow
+	admitted     bool               // the peer has accepted a MAIL command
+	signedOut    bool               // the peer has asked for a login after that
+	draining     bool               // a write has failed; replies that have arrived are still read
+	paced        bool               // the writer waits for bandwidth
+	scanning     bool               // the writer waits for a filter, or for room to unpack
+	gone         bool               // the reader has ended; no more replies will come
+	carry        []*delivery        // deliveries for the next connection
+	deadline     time.Time          // as set on the connection
+	ready        []*delivery        // complete, to be reported outside mu
+	lastAnswer   time.Time          // when the last flight was answered
+	gauge        gauge
 }
 
 // unconfirmedReply is a flight with the outcome that it gets if its final reply proves to be in step.
@@ -78,11 +76,8 @@ var errClosed = errors.New("the host has closed the idle connection")
 // runSession sends the deliveries in first and then those of the feed, and closes the connection. It
 // returns the deliveries that have to be carried over to another connection.
 func (a *Agent) runSession(ctx context.Context, p *peer, feed mail.Feed, first []*delivery) ([]*delivery, error) {
-	s := &session{agent: a, peer: p, feed: feed, first: first, lmtp: p.hop.Kind == mail.HopLMTP, began: a.opts.Clock(), ctx: ctx}
+	s := &session{agent: a, peer: p, feed: feed, first: first, lmtp: p.hop.Kind == mail.HopLMTP, ctx: ctx}
 	s.changed.L = &s.mu
-	for _, d := range first {
-		d.leavesHost = false
-	}
 	_ = p.wire.SetDeadline(time.Time{})
 	if a.unreliable.ambiguous.holds(p.at.address, a.opts.Clock()) {
 		p.ext.pipelining = false
@@ -98,9 +93,7 @@ func (a *Agent) runSession(ctx context.Context, p *peer, feed mail.Feed, first [
 	written := make(chan struct{})
 	others.Go(s.read)
 	others.Go(func() { s.watch(written) })
-	a.strikes.count(p, 1)
 	s.write()
-	a.strikes.count(p, -1)
 	close(written)
 	_ = p.wire.Close()
 	others.Wait()
@@ -122,16 +115,9 @@ func (s *session) result() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at := s.peer.at.address
-	hop := s.peer.hop.Name
 	if s.failed == nil {
 		s.peer.tap.Closed("")
-		s.agent.unreliable.worked(at)
-		switch {
-		case s.hostInTrouble:
-			s.agent.unreliable.troubled(hop, at, s.agent.opts.Clock())
-		case s.finished > 0:
-			s.agent.unreliable.recovered(hop, at)
-		}
+		s.agent.unreliable.unreached.forget(at)
 		return nil
 	}
 	o := *s.failed
@@ -144,18 +130,7 @@ func (s *session) result() error {
 		return nil
 	}
 	if s.finished == 0 {
-		s.agent.unreliable.failed(at, o.At)
-		othersWork := s.agent.strikes.get(s.peer.hop, s.peer.at).tookAt.After(s.began)
-		switch {
-		case o.Reply != nil || othersWork: // countStrike has seen any reply
-		case s.admitted:
-			s.agent.strikes.brokeOff(s.peer.hop, s.peer.at, o.At)
-		default:
-			s.agent.strikes.failed(s.peer.hop, s.peer.at, refuse(o), o.At)
-		}
-	}
-	if s.finished == 0 || s.hostInTrouble {
-		s.agent.unreliable.troubled(hop, at, o.At)
+		s.agent.unreliable.unreached.note(at, o.At)
 	}
 	return refuse(o)
 }
@@ -235,8 +210,6 @@ func (s *session) part(f *flight) {
 	if f.d.flights--; f.d.flights > 0 {
 		return
 	}
-	s.countStrike(f.d)
-	s.offerNextHost(f.d)
 	if f.d.carried {
 		s.carry = append(s.carry, f.d)
 		return

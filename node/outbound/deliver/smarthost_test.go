@@ -136,7 +136,7 @@ func TestSmartHostShares(t *testing.T) {
 	}
 }
 
-// A host that failed stands behind the others, whatever its share, until it worked
+// Without a chooser, a host that failed stands behind the others, whatever its share, until it worked
 // or five minutes are over.
 func TestBadSmartHostIsRemembered(t *testing.T) {
 	now := time.Unix(1000, 0)
@@ -147,105 +147,23 @@ func TestBadSmartHostIsRemembered(t *testing.T) {
 		if err != nil || len(list) != 2 {
 			t.Fatalf("%v, %v", list, err)
 		}
-		return list[0].host
+		return list[a.order(t.Context(), hop, list)(nil)].host
 	}
 	if got := first(); got != "192.0.2.1" {
 		t.Errorf("first %s", got)
 	}
-	a.unreliable.failed("192.0.2.1:25", now)
+	a.unreliable.unreached.note("192.0.2.1:25", now)
 	if got := first(); got != "192.0.2.2" {
 		t.Errorf("after a failure %s", got)
 	}
-	now = now.Add(unreliableFor)
+	now = now.Add(unreachedFor)
 	if got := first(); got != "192.0.2.1" {
-		t.Errorf("after %v %s", unreliableFor, got)
+		t.Errorf("after %v %s", unreachedFor, got)
 	}
-	a.unreliable.failed("192.0.2.1:25", now)
-	a.unreliable.worked("192.0.2.1:25")
+	a.unreliable.unreached.note("192.0.2.1:25", now)
+	a.unreliable.unreached.forget("192.0.2.1:25")
 	if got := first(); got != "192.0.2.1" {
 		t.Errorf("after it worked %s", got)
-	}
-}
-
-// After a host has taken the connection and then no mail, for a reason of its own, the next attempt
-// begins with the next host (RFC 5321 section 5.1). What is about a
-// message or a mailbox is no reason, and who takes mail again is the first again.
-func TestNextAttemptNextHost(t *testing.T) {
-	type host int
-	says := func(at, what string) func(string, string) string {
-		return func(verb, _ string) string {
-			if verb == at || at == "end" && (verb == "DOT" || verb == "BDAT") {
-				return what
-			}
-			return ""
-		}
-	}
-	for name, c := range map[string]struct {
-		script func(string, string) string // of the better host
-		second host                        // that the second attempt goes to
-	}{
-		"no room":                 {says("MAIL", "452 4.3.1 disk full"), 2},
-		"no room, without status": {says("MAIL", "452 disk full"), 2},
-		"no room for the content": {says("end", "452 4.3.1 disk full"), 2},
-		"something wrong":         {says("end", "451 local error"), 2},
-		"no service for RCPT":     {says("RCPT", "450 4.3.2 not now"), 2},
-		"421 at MAIL":             {says("MAIL", "421 4.3.2 overloaded"), 2},
-		"goes away at RCPT":       {says("RCPT", "drop"), 2},
-		"not SMTP":                {says("MAIL", "what?"), 2},
-		"greylisting":             {says("RCPT", "450 4.7.1 greylisted"), 1},
-		"greylisting, no status":  {says("RCPT", "451 greylisted"), 1},
-		"a full mailbox":          {says("RCPT", "452 4.2.2 full"), 1},
-		"policy at the end":       {says("end", "451 4.7.1 later"), 1},
-		"a refusal":               {says("RCPT", "550 5.1.1 nobody"), 1},
-		"all is well":             {says("", ""), 1},
-	} {
-		for _, ext := range []string{"nothing", "pipelining", "pipelining+chunking"} {
-			t.Run(name+"/"+ext, func(t *testing.T) {
-				now := time.Unix(1000, 0)
-				asked := map[host]int{}
-				script := c.script
-				d := &dialTo{server: func(address string, conn net.Conn) {
-					f := &fake{ext: combinations[ext]}
-					if strings.HasPrefix(address, "192.0.2.1:") {
-						asked[1]++
-						f.script = script
-					} else {
-						asked[2]++
-					}
-					f.serve(0, conn)
-				}}
-				o := Options{Hostname: "me.example", Dialer: d, Clock: func() time.Time { return now }}
-				twoHosts(&o)
-				a := New(o)
-				hop := mail.Hop{Kind: mail.HopMX, Name: "x.example (MX)", Domain: "x.example"}
-				attempt := func() host {
-					clear(asked)
-					_ = a.Serve(t.Context(), hop, newFeed(t, many(1)...))
-					d.wg.Wait()
-					if asked[1] > 1 || asked[2] > 1 || asked[1]+asked[2] > int(c.second) {
-						t.Fatalf("hosts asked: %v", asked)
-					}
-					if asked[1] > 0 {
-						return 1
-					}
-					return 2
-				}
-				if got := attempt(); got != 1 {
-					t.Errorf("the first attempt went to host %d", got)
-				}
-				now = now.Add(10 * time.Minute)
-				if got := attempt(); got != c.second {
-					t.Errorf("the second attempt went to host %d, want %d", got, c.second)
-				}
-				now = now.Add(troubledFor)
-				script = nil // it has been repaired
-				for range 2 {
-					if got := attempt(); got != 1 {
-						t.Errorf("after %v the attempt went to host %d", troubledFor, got)
-					}
-				}
-			})
-		}
 	}
 }
 
@@ -266,11 +184,11 @@ func (d *dialTo) DialContext(_ context.Context, _, address string) (net.Conn, er
 
 // Of hosts that are all in trouble each has its turn.
 func TestTroubledHostsTakeTurns(t *testing.T) {
-	s := newUnreliableHosts()
+	s := newUnreliableHosts().unreached
 	now := time.Unix(1000, 0)
 	list := func() string {
 		l := []endpoint{{address: "a"}, {address: "b"}, {address: "c"}}
-		s.order("hop", l, now)
+		s.putLast(l, now)
 		return l[0].address + l[1].address + l[2].address
 	}
 	for _, step := range []struct {
@@ -278,14 +196,12 @@ func TestTroubledHostsTakeTurns(t *testing.T) {
 		want string
 	}{
 		{func() {}, "abc"},
-		{func() { s.troubled("hop", "a", now) }, "bca"},
-		{func() { s.troubled("other hop", "b", now) }, "bca"},
-		{func() { s.failed("b", now) }, "cab"},
-		{func() { s.troubled("hop", "c", now) }, "abc"},
-		{func() { s.troubled("hop", "a", now) }, "bca"},
-		{func() { now = now.Add(5 * time.Minute) }, "bca"},
-		{func() { s.recovered("hop", "a") }, "abc"},
-		{func() { now = now.Add(troubledFor) }, "abc"},
+		{func() { s.note("a", now) }, "bca"},
+		{func() { s.note("b", now) }, "cab"},
+		{func() { s.note("c", now) }, "abc"},
+		{func() { s.note("a", now) }, "bca"},
+		{func() { s.forget("a") }, "abc"},
+		{func() { now = now.Add(unreachedFor) }, "abc"},
 	} {
 		now = now.Add(time.Second)
 		step.do()

@@ -140,7 +140,6 @@ func (s *session) giveUpStalled(reason, fix string) {
 		f := s.flights[0]
 		o.Text += fmt.Sprintf(" (segments of %d bytes were lost too)", smallSegment)
 		o.Stalled = true
-		s.hostInTrouble = true
 		s.settle(f, o)
 		s.leaveWindow(f)
 		s.answer(f)

@@ -18,15 +18,20 @@ import (
 // reached its limit of messages. It then waits for the outstanding replies and quits.
 func (s *session) write() {
 	for s.healthy() && !s.spent() {
-		if !s.room() {
+		if !s.room() || !s.healthy() {
 			break
 		}
+		carried := len(s.first) > 0
 		d := s.next()
 		if d == nil {
 			if !s.flush() || !s.waitForMail() {
 				break
 			}
 			continue
+		}
+		if d.t.Redial && !carried {
+			s.first = append(s.first, d)
+			break
 		}
 		if d = s.filtered(d); d == nil {
 			continue
@@ -63,9 +68,6 @@ func (s *session) spent() bool {
 	if until := s.peer.until; !until.IsZero() && s.taken > 0 && s.agent.opts.Clock().After(until) {
 		return true
 	}
-	if s.taken > 0 && len(s.first) == 0 && s.outranked() {
-		return true
-	}
 	limit := s.peer.set.MaxTransactions
 	return !s.peer.node && limit > 0 && s.taken >= limit || s.exhausted()
 }
@@ -76,14 +78,17 @@ func (s *session) exhausted() bool { return s.peer.ext.mailMax > 0 && s.mails >=
 // room waits until the window has space for another transaction. After a full window it waits until half
 // is free, so that writes stay large.
 func (s *session) room() bool {
-	o := &s.agent.opts
+	o, window := &s.agent.opts, s.agent.opts.Window
 	s.mu.Lock()
-	full := len(s.flights) >= o.Window || s.octets >= o.WindowBytes
+	if s.peer.ext.chunking {
+		window = s.depth()
+	}
+	full := len(s.flights) >= window || s.octets >= o.WindowBytes
 	s.mu.Unlock()
 	if !full {
 		return true
 	}
-	return s.flush() && s.await(func() bool { return len(s.flights) <= o.Window/2 && s.octets <= o.WindowBytes/2 })
+	return s.flush() && s.await(func() bool { return len(s.flights) <= window/2 && s.octets <= o.WindowBytes/2 })
 }
 
 // leave drains the window and says QUIT.
@@ -104,7 +109,6 @@ func (s *session) leave() {
 // longer takes are carried over to another one.
 func (s *session) submit(d *delivery) {
 	defer s.release(d)
-	d.backup = s.backup()
 	groups := s.prepare(d)
 	if len(groups) == 0 {
 		s.feed.Done(d.t, d.outcomes)

@@ -21,10 +21,9 @@ func address(s string) mail.Address {
 type court struct {
 	Judge
 	now        int64
-	fault      *Fault    // what trials find
+	fault      *Verdict  // what trials find
 	line       mail.Line // what padded trials measure
 	unanswered bool
-	busySince  int64
 	trials     []Wanted
 	changes    []string // "seconds cause"
 	last       mail.Degradation
@@ -45,7 +44,7 @@ func (c *court) pass(d time.Duration) {
 	end := c.now + d.Milliseconds()
 	for at := c.Next(); at != 0 && at <= end; at = c.Next() {
 		c.now = max(c.now, at)
-		if w, ok := c.Tick(Traffic{Unanswered: c.unanswered, BusySince: c.busySince}, c.now); ok {
+		if w, ok := c.Tick(c.unanswered, c.now); ok {
 			c.trials = append(c.trials, w)
 			c.Tried(c.fault, c.line, c.now)
 		}
@@ -54,97 +53,43 @@ func (c *court) pass(d time.Duration) {
 	c.now = end
 }
 
-func (c *court) defers(to string, late bool) {
-	c.Deferred(Deferral{Message: mail.ID{to[0]}, From: address("scan@own.example"), To: address(to), Reason: "451 4.3.0 error", Late: late}, c.now)
+func (c *court) defers(to string) {
+	c.Deferred(Deferral{Message: mail.ID{to[0]}, To: address(to), Reason: "451 4.3.0 error"}, c.now)
 }
 
-func (c *court) takes() { c.Took(address("scan@own.example"), address("b@good.example"), c.now, c.now) }
+func (c *court) takes() { c.Took(c.now) }
 
 func TestVerdicts(t *testing.T) {
-	trouble := &Fault{Verdict: Verdict{mail.Deferring, "451 4.3.0 error"}}
+	trouble := &Verdict{mail.Deferring, "451 4.3.0 error"}
 	for name, c := range map[string]struct {
 		story func(*court)
 		want  string
 	}{
-		"a restart of the host": {func(c *court) { c.Failed(OfHost, "refused", c.now); c.pass(time.Second); c.takes() }, ""},
+		"a restart of the host": {func(c *court) { c.Failed("refused", c.now); c.pass(time.Second); c.takes() }, ""},
 		"connections fail for a second": {func(c *court) {
-			c.Failed(OfHost, "refused", c.now)
+			c.Failed("refused", c.now)
 			c.pass(time.Second)
-			c.Failed(OfHost, "refused", c.now)
+			c.Failed("refused", c.now)
 		}, "1 refusing, 11 sound"},
 		"one failure, and no retry": {func(c *court) {
-			c.fault = &Fault{Verdict: Verdict{mail.Refusing, "421"}}
-			c.Failed(OfHost, "421", c.now)
+			c.fault = &Verdict{mail.Refusing, "421"}
+			c.Failed("421", c.now)
 			c.pass(time.Minute)
 			c.fault = nil
 		}, "2.5 refusing, 66.5 sound"},
-		"two bad domains":          {func(c *court) { c.defers("a@x", false); c.defers("b@y", false) }, ""},
-		"other mail between them":  {func(c *court) { c.defers("a@x", false); c.takes(); c.defers("b@y", false) }, ""},
-		"greylisting between them": {func(c *court) { c.defers("a@x", false); c.Answered(c.now); c.defers("b@y", false) }, ""},
-		"one bad domain": {func(c *court) {
-			c.defers("a@x", false)
-			c.defers("b@x", false)
-			c.pass(time.Minute)
-			c.defers("c@x", false)
-		}, ""},
-		"one message, a closer look": {func(c *court) { c.fault = trouble; c.defers("a@x", false); c.pass(2 * time.Second); c.fault = nil }, "1.5 deferring, 11.5 sound"},
-		"a closer look keeps to chosen intervals": {func(c *court) {
-			c.LeastPause, c.fault = 30*second, trouble
-			c.defers("a@x", false)
-			c.pass(31 * time.Second)
-			c.fault = nil
-		}, "30 deferring, 90 sound"},
-		"one message after its end":     {func(c *court) { c.defers("a@x", true); c.pass(time.Second); c.defers("a@x", true) }, ""},
-		"two recipients of one message": {func(c *court) { c.defers("a@x", true); c.defers("a@y", true) }, ""},
-		"mail passes during a closer look": {func(c *court) {
-			c.Slow(c.now, c.now)
-			c.Tick(Traffic{}, c.now)
-			c.takes()
-			c.Tried(&Fault{Verdict: Verdict{mail.Silent, "late"}}, mail.Line{}, c.now+4000)
-		}, ""},
-		"a slow host takes no second connection": {func(c *court) {
-			c.fault = &Fault{Verdict: Verdict{mail.Refusing, "421"}}
-			c.Slow(c.now, c.now)
-			c.pass(time.Second)
-			c.Answered(c.now)
-		}, ""},
-		"a reply is overdue, and so is that of a trial": {func(c *court) {
-			c.takes()
-			c.fault = &Fault{Verdict: Verdict{mail.Silent, "late"}}
-			c.Slow(c.now, c.now)
-			c.pass(3 * time.Second)
-			c.Overdue(epoch, true, c.now)
-			c.fault = nil
-		}, "3 mute, 13 sound"},
-		"a slow host that has passed a probe hangs": {func(c *court) {
-			c.takes()
-			c.Slow(c.now, c.now)
-			c.pass(time.Second)
-			c.fault = &Fault{Verdict: Verdict{mail.Silent, "late"}}
-			since := c.now
-			c.Slow(c.now, c.now)
-			for range 2 {
-				c.pass(2 * time.Second)
-				c.Overdue(since, true, c.now)
-			}
-			c.fault = nil
-		}, "3 mute, 13 sound"},
-		"the only known addresses are bad": {func(c *court) {
-			c.fault = trouble
-			c.defers("a@x", false)
-			c.pass(35 * time.Minute)
-			c.takes()
-		}, "1.5 deferring, 1863.5 trial, 2100 sound"},
-		"two messages after the end": {func(c *court) { c.defers("a@x", true); c.defers("b@x", true); c.pass(20 * time.Second); c.takes() }, "0 deferring, 10 trial, 20 sound"},
-		"a stall":                    {func(c *court) { c.Stalled(Verdict{mail.Silent, "no progress"}, 3500, c.now) }, "0 silent, 10 sound"},
+		"other mail between them":       {func(c *court) { c.defers("a@x"); c.takes(); c.defers("b@y") }, ""},
+		"greylisting between them":      {func(c *court) { c.defers("a@x"); c.Answered(c.now); c.defers("b@y") }, ""},
+		"one message after its end":     {func(c *court) { c.defers("a@x"); c.pass(time.Second); c.defers("a@x") }, ""},
+		"two recipients of one message": {func(c *court) { c.defers("a@x"); c.defers("a@y") }, ""},
+		"two messages after the end":    {func(c *court) { c.defers("a@x"); c.defers("b@x"); c.pass(20 * time.Second); c.takes() }, "0 deferring, 10 trial, 20 sound"},
+		"a stall":                       {func(c *court) { c.Stalled(Verdict{mail.Silent, "no progress"}, 3500, c.now) }, "0 silent, 10 sound"},
 		"a stall beside a scan": {func(c *court) {
 			c.Moved(c.now)
 			c.pass(time.Second)
 			c.Stalled(Verdict{mail.Silent, "no progress"}, 3500, c.now)
 		}, ""},
-		"a message that hangs alone":  {func(c *court) { c.pass(time.Second); c.takes(); c.Hangs(epoch, c.now) }, ""},
-		"another bridgehead is wrong": {func(c *court) { c.Warned(mail.Refusing, c.now) }, ""},
-		"another bridgehead is right": {func(c *court) { c.fault = trouble; c.Warned(mail.Refusing, c.now); c.pass(time.Second); c.fault = nil }, "0 deferring, 10 sound"},
+		"another bridgehead is wrong": {func(c *court) { c.Warned(c.now) }, ""},
+		"another bridgehead is right": {func(c *court) { c.fault = trouble; c.Warned(c.now); c.pass(time.Second); c.fault = nil }, "0 deferring, 10 sound"},
 		"down overrides": {func(c *court) {
 			c.Stalled(Verdict{mail.Silent, "no progress"}, 3500, c.now)
 			c.pass(time.Second)
@@ -152,17 +97,19 @@ func TestVerdicts(t *testing.T) {
 		}, "0 silent, 1 sound"},
 		"a slow reply that comes": {func(c *court) {
 			c.unanswered = true
-			c.Hangs(c.now, c.now)
+			c.defers("a@x")
+			c.defers("b@x")
 			c.pass(30 * time.Second)
 			c.unanswered = false
 			c.takes()
-		}, "0 hanging, 90 sound"},
+		}, "0 deferring, 90 sound"},
 		"no trial while an end is unanswered": {func(c *court) {
 			c.unanswered = true
-			c.Hangs(c.now, c.now)
+			c.defers("a@x")
+			c.defers("b@x")
 			c.pass(10 * time.Minute)
 			c.unanswered = false
-		}, "0 hanging, 660 trial, 1260 sound"},
+		}, "0 deferring, 660 trial, 1260 sound"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			court := newCourt()
@@ -200,19 +147,16 @@ func TestALinkRestsLongerAfterEachRelapse(t *testing.T) {
 	}
 }
 
-func TestTrialsAreRareAndOfferRealAddresses(t *testing.T) {
+func TestTrialsAreRare(t *testing.T) {
 	for pause, most := range map[int64]int{0: 66, 10 * minute: 6} {
 		c := newCourt()
-		c.LeastPause, c.fault = pause, &Fault{Verdict: Verdict{mail.Deferring, "451"}}
+		c.LeastPause, c.fault = pause, &Verdict{mail.Deferring, "451"}
 		c.takes()
-		c.defers("a@x", false)
-		c.defers("b@y", false)
+		c.defers("a@x")
+		c.defers("b@y")
 		c.pass(time.Hour)
 		if n := len(c.trials); n == 0 || n > most || len(c.changes) != 1 {
 			t.Fatalf("%d trials in an hour, and changes %v", n, c.changes)
-		}
-		if got := fmt.Sprint(c.trials[0].From, c.trials[0].To); got != "scan@own.example [b@good.example b@y]" {
-			t.Errorf("a trial offers %s", got)
 		}
 	}
 }
@@ -250,18 +194,18 @@ func TestOnlyALineThatKeepsLosingPacketsIsDegraded(t *testing.T) {
 		for seed := range uint64(lines) {
 			r := rand.New(rand.NewPCG(seed, 73))
 			var j Judge
-			for now := epoch; now < epoch+30*minute && !j.Avoided(); now += c.every.Milliseconds() {
+			for now := epoch; now < epoch+30*minute && !j.Verdict().Avoided(); now += c.every.Milliseconds() {
 				l := lose(r, c.packets, c.share)
 				if c.burst && now%(20*second) < second { // TCP overshoots when a scan begins
 					l = lose(r, 4*c.packets, 0.4)
 				}
 				l.Full = c.full
 				j.Measured(l, now)
-				if j.Avoided() && c.within > 0 && now-epoch > c.within.Milliseconds() {
+				if j.Verdict().Avoided() && c.within > 0 && now-epoch > c.within.Milliseconds() {
 					t.Errorf("%+v, seed %d: degraded only after %d s", c, seed, (now-epoch)/second)
 				}
 			}
-			if j.Avoided() {
+			if j.Verdict().Avoided() {
 				degraded++
 			}
 		}
@@ -290,7 +234,7 @@ func TestAQueueIsToldFromLosses(t *testing.T) {
 		for n := range int64(200) {
 			j.Measured(c.line, epoch+(n+1)*c.every)
 		}
-		if j.Avoided() != c.lossy {
+		if j.Verdict().Avoided() != c.lossy {
 			t.Errorf("%s: the verdict is %+v", name, j.Verdict())
 		}
 	}

@@ -135,9 +135,16 @@ func (s *losses) add(l mail.Line, now int64) bool {
 // total is the run of samples that has just decided.
 func (s *losses) total() count { return s.open }
 
-// packetsNeeded is how many clean packets show that the line of a degraded link is well again.
-func (j *Judge) packetsNeeded() int {
-	switch j.verdict.Cause {
+// line is what the packets of a link or an address have shown.
+type line struct {
+	losses     losses
+	emptyLine  emptyLine
+	clean, all count // packets since the last loss that was too much, and since the verdict
+}
+
+// packetsNeeded is how many clean packets show that the line is well again.
+func (v Verdict) packetsNeeded() int {
+	switch v.Cause {
 	case mail.Lossy:
 		return lossyPackets
 	case mail.Silent:
@@ -146,16 +153,32 @@ func (j *Judge) packetsNeeded() int {
 	return 0
 }
 
-// weigh counts packets of a degraded link, and reports whether they speak for its return.
-func (j *Judge) weigh(l mail.Line) bool {
-	j.all.add(l)
-	j.clean.add(l)
-	if j.packetsNeeded() == 0 || float64(j.clean.lost) <= 1+tolerated/2*float64(j.clean.sent) {
+// loses counts the packets of mail, and reports whether too many were lost.
+func (n *line) loses(l mail.Line, v *Verdict, now int64) bool {
+	if l.Sent == 0 {
+		return false
+	}
+	l = n.emptyLine.correct(l, now)
+	if v.Avoided() {
+		return !l.Full && !n.weigh(l, v)
+	}
+	return n.losses.add(l, now)
+}
+
+// weigh counts packets after a verdict, and reports whether they speak for its end.
+func (n *line) weigh(l mail.Line, v *Verdict) bool {
+	if l.Sent == 0 || l.Full { // without a measure, the trial itself has to do
+		n.clean.sent += leastPackets / passesNeeded
 		return true
 	}
-	if j.verdict.Cause == mail.Silent && j.all.sent >= leastPackets && j.all.tooMany() {
-		j.verdict = Verdict{mail.Lossy, j.all.text()} // now the cause of the stall is known
+	n.all.add(l)
+	n.clean.add(l)
+	if v.packetsNeeded() == 0 || float64(n.clean.lost) <= 1+tolerated/2*float64(n.clean.sent) {
+		return true
 	}
-	j.passes, j.clean = 0, count{}
+	if v.Cause == mail.Silent && n.all.sent >= leastPackets && n.all.tooMany() {
+		*v = Verdict{mail.Lossy, n.all.text()} // now the cause of the stall is known
+	}
+	n.clean = count{}
 	return false
 }

@@ -27,3 +27,36 @@ func (k Key) without(mark mail.GUID) Key {
 
 // Unpinned returns the key by which mail that was sent back may fail over again.
 func (k Key) Unpinned() Key { return k.without(mail.NoDetour()) }
+
+// At returns the queue for mail that failover takes to an exit, which may be its own. Routing keeps to that exit while it is healthy.
+func (k Key) At(exit, own mail.GUID) Key {
+	k.Destination.Connector, k.Part = exit, 0
+	return k.Unpinned().with(own)
+}
+
+// Travelled returns the key for mail that has come back several times.
+func (k Key) Travelled(nearHopLimit bool) Key {
+	if nearHopLimit {
+		k = k.with(mail.NearHopLimit())
+	}
+	return k.with(mail.Travelled())
+}
+
+// Redirected reports whether an administrator or a rule has chosen the exit.
+func (k Key) Redirected() bool {
+	return k.Via != "" || slices.Contains(k.Visited, mail.NoDetour()) && !mail.SentBack(k.Destination, k.Visited)
+}
+
+// unanswered stands among the visited groups of a queue, where older versions ignore it. It does not travel with the mail.
+func unanswered() mail.GUID { return mail.GUID{0: 0xff, 15: 0xdd} }
+
+// Unanswered reports whether a host may have the mail already, so that only its schedule or an administrator may retry it.
+func (k Key) Unanswered() bool { return slices.Contains(k.Visited, unanswered()) }
+
+// WithUnanswered returns the key for which [Key.Unanswered] has this result.
+func (k Key) WithUnanswered(is bool) Key {
+	if is {
+		return k.with(unanswered())
+	}
+	return k.without(unanswered())
+}

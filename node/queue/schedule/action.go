@@ -103,11 +103,17 @@ func (m *entries) Learn(name string, ref Ref) {
 // Moved records that an entry was written to another queue, where it had been reserved. rest is the part that stayed in the
 // old queue, or nil. Pending actions apply to both parts.
 func (s *Scheduler) Moved(from, to string, next Ref, rest *Ref, now int64) {
+	failedOver := false
 	if e := s.queues.inFlight(from, next.ID); e != nil {
 		if q := s.queues[to]; q != nil && q.refs[next.ID] != nil {
 			q.refs[next.ID].actions = append(q.refs[next.ID].actions, e.actions...)
 			if rest == nil {
 				s.followHeld(from, q, next)
+			}
+			if failedOver = e.tour != nil && e.conn != 0; failedOver {
+				q.refs[next.ID].tour = e.tour
+				q.missed = append(q.missed, slices.DeleteFunc(slices.Clone(e.queue.missed), func(g mail.GUID) bool { return slices.Contains(q.missed, g) })...)
+				q.lastErr, q.atRecipient = cmp.Or(e.tour.lastErr, q.lastErr), e.queue.atRecipient
 			}
 		}
 		e.queue.leave(e.Ref)
@@ -116,6 +122,7 @@ func (s *Scheduler) Moved(from, to string, next Ref, rest *Ref, now int64) {
 		if rest == nil {
 			e.actions = nil
 			s.drop(e)
+			s.endCanary(e.queue.link, e, now)
 		} else {
 			e.Ref = *rest
 			e.Client = next.Client
@@ -124,6 +131,9 @@ func (s *Scheduler) Moved(from, to string, next Ref, rest *Ref, now int64) {
 		s.refresh(e.queue, now)
 	}
 	s.Commit(to, next, now)
+	if q := s.queues[to]; q != nil && failedOver && next.Failed != 0 {
+		s.noteDeferral(q, next, now)
+	}
 }
 
 // release emits an EffectRelease for each entry whose hold or deferred delivery is over. It returns when the queue's hold

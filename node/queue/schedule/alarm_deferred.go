@@ -126,7 +126,7 @@ func (d *Deferrals) weigh(l *link, ref Ref, o *mail.Outcome, f fault) {
 
 // blamesHost reports whether the deferrals are known to be no problem of a few messages.
 func (d *Deferrals) blamesHost(l *link) bool {
-	if l.judged != nil && l.judged.blamed {
+	if l.judged != nil && l.judged.blamed() {
 		d.Few = nil
 	}
 	return len(d.Few) == 0

@@ -133,7 +133,11 @@ func (cs *connections) Measured(id ConnID, roundTrip time.Duration, now int64) {
 // Waiting records that the host of a connection that is being opened has acknowledged all packets, and has owed a reply for so long.
 func (cs *connections) Waiting(id ConnID, owed time.Duration, now int64) {
 	if c := cs.conns[id]; c != nil {
-		c.ackedAt, c.askedAt = now, now-owed.Milliseconds()
+		// The start identifies a wait, so the jitter of the reports must not move it.
+		c.ackedAt = now
+		if span(now-c.askedAt)-owed > 5*jitter {
+			c.askedAt = now - owed.Milliseconds()
+		}
 		c.connectedAt = cmp.Or(c.connectedAt, c.askedAt)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codes"
+	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
 // Attempt is a transaction that has ended. Outcomes[i] belongs to Targets[i].
@@ -23,6 +24,8 @@ type Part struct {
 	Queue    string
 	Ref      Ref
 	From, To int
+	// Unfinished says that further targets of the entry follow in another transaction.
+	Unfinished bool
 }
 
 // Fate says what becomes of a part. Unless it is Returned, the caller stores its outcomes, and then calls Gone, Requeued or Moved.
@@ -33,10 +36,21 @@ type Fate struct {
 	Held Held
 	// Troubled is the new value of [Ref].Troubled.
 	Troubled bool
-	// GoesBack says that the entry returns from a backup to its own exit; see [ondisk.Key.BackTo].
-	GoesBack bool
+	// MovesTo is the queue of the entry's next exit, or nil. AtOnce says that it does not wait for a retry there.
+	MovesTo *ondisk.Key
+	AtOnce  bool
+	Remark  string // explains the move in tracking
+	// LeavesHost is the failure after which the entry goes to another address of its connector, or nil.
+	LeavesHost *mail.Outcome
 	// BackupRefused has the indexes of the outcomes by which a backup has refused mail that another exit may accept.
 	BackupRefused []int
+
+	unanswered bool // the host may have it
+	decided    bool // by failover
+	follows    bool // its next transaction belongs to this attempt, so nobody hears of a deferral
+	refused    bool // by a backup connector
+	rejected   bool // by a backup, for its content
+	bound      bool // a recipient waits for a filter or a limit of this connector, which a backup would evade
 }
 
 // Finished records how a transaction has ended, and returns the fate of each part. It changes the failures that must not
@@ -51,7 +65,9 @@ func (s *Scheduler) Finished(id ConnID, a *Attempt, now int64) []Fate {
 	}
 	for n, p := range a.Parts {
 		broke := a.Outcomes[p.From].Status != mail.StatusNoAnswer // if the host never answered, the message is not to blame
-		fates[n].Returned = lost && s.Return(p.Queue, p.Ref.ID, broke, now)
+		if fate := &fates[n]; fate.Returned || lost && !fate.decided {
+			fate.Returned = s.Return(p.Queue, p.Ref.ID, broke && !fate.decided, now)
+		}
 	}
 	return fates
 }
@@ -59,18 +75,24 @@ func (s *Scheduler) Finished(id ConnID, a *Attempt, now int64) []Fate {
 // learnFrom passes an attempt to each part of the scheduler. The end of the transaction comes last, because the connection then
 // takes its next message under the new limits.
 func (s *Scheduler) learnFrom(c *conn, a *Attempt, fates []Fate, lost bool, now int64) {
-	faults := c.link.faultsOf(a.Outcomes)
-	if !lost {
-		s.turnBack(c.link, a, faults, fates)
+	faults := c.faultsOf(a.Outcomes)
+	mayDouble := a.Outcomes[0].Unanswered && c.link.outside()
+	bystander := lost && c.hasAddress() && c.replaced && !mayDouble // an earlier message has ended the connection
+	if !bystander {
+		s.judge(c, a, faults, now)
 	}
-	s.judge(c, a, faults, fates, now)
-	s.holdRefused(c, a, faults, fates, now)
 	for n, p := range a.Parts {
-		fates[n].Troubled = fates[n].Held.Why == "" && c.link.troubled(p.Ref, a.Outcomes[p.From:p.To], faults[p.From:p.To])
-		if q := s.queues[p.Queue]; q != nil {
-			q.noteDeferrals(c.link, a.Outcomes[p.From:p.To], faults[p.From:p.To])
+		e := s.queues.inFlight(p.Queue, p.Ref.ID)
+		if bystander {
+			fates[n] = Fate{Returned: true, decided: true}
+		} else if e != nil {
+			s.decide(c, a, p, e, faults, &fates[n], lost, now)
+		} else {
+			keepFailed(a.Outcomes[p.From:p.To])
 		}
 	}
+	s.holdRefused(c, a, faults, fates, now)
+	c.reused = true
 	if lost {
 		return
 	}
@@ -88,13 +110,60 @@ func (s *Scheduler) learnFrom(c *conn, a *Attempt, fates []Fate, lost bool, now 
 	s.ended(a.Parts[0].Queue, a.Parts[0].Ref.ID, measured, now)
 }
 
-// noteDeferrals records why mail stays in the queue, and whether a backup may have it already.
-func (q *queue) noteDeferrals(l *link, outcomes []mail.Outcome, faults []fault) {
+// decide finds the fate of one part.
+func (s *Scheduler) decide(c *conn, a *Attempt, p Part, e *entry, faults []fault, fate *Fate, lost bool, now int64) {
+	l, outcomes := c.link, a.Outcomes[p.From:p.To]
+	furthest := -1
+	for i := p.From; i < p.To; i++ {
+		o := &a.Outcomes[i]
+		fate.weighBackup(l, e.queue, i, o, &faults[i])
+		if faults[i].culprit == codes.TheAccount { // a later exit or its hold keeps the mail
+			o.Result, o.Status = mail.Deferred, StatusHeld
+		}
+		fate.bound = fate.bound || o.Result == mail.Deferred && faults[i].step == stays && !faults[i].ofMessage()
+		if o.Result == mail.Delivered && e.tour != nil && !e.tour.hasOnlyTried(c.at) {
+			o.Text += e.tour.remark
+		}
+		if pending := o.Result == mail.Deferred && !o.Quarantine; pending && (furthest < 0 || faults[i].step > faults[furthest].step || o.Unanswered) {
+			furthest = i
+		}
+	}
+	fate.Troubled = l.troubled(p.Ref, outcomes, faults[p.From:p.To])
+	e.queue.noteDeferrals(outcomes, faults[p.From:p.To])
+	goesOn := p.Unfinished || firstDelivered(a.Outcomes) >= 0 && slices.ContainsFunc(outcomes, Overflows)
+	switch {
+	case furthest < 0:
+		if !goesOn {
+			e.tour = nil
+		}
+		return
+	case !c.hasAddress() && !ToBackup(&l.hop), lost && faults[furthest].step == stays:
+		return
+	case goesOn && firstDelivered(a.Outcomes) >= 0: // this host is to get the other recipients too
+		return
+	}
+	o, f := &a.Outcomes[furthest], faults[furthest]
+	if Broken(*o) && !f.declined && f.step != stays && !c.replaced {
+		c.replaced = true
+		l.breaks++
+	}
+	s.failOver(c, e, o, f, a.Envelope.Returns, fate, now)
+	fate.decided = true
+	if stored := fate.unanswered && fate.MovesTo != nil; lost && e.tour.resumeAt != 0 && !stored {
+		fate.Returned, e.queue.lastErr = true, o.Text
+		e.broken++
+	}
+	for i := range outcomes {
+		outcomes[i].Follows = fate.follows && outcomes[i].Result == mail.Deferred && !outcomes[i].Quarantine
+	}
+}
+
+// noteDeferrals records why mail stays in the queue.
+func (q *queue) noteDeferrals(outcomes []mail.Outcome, faults []fault) {
 	q.deferring = allDeferred(outcomes)
 	for i := range outcomes {
 		if o := &outcomes[i]; o.Result == mail.Deferred {
-			q.atRecipient = o.Command == mail.CommandRcpt && faults[i].culprit != codes.OurRate
-			q.unanswered = q.unanswered || o.Unanswered && l.fromBackup(o)
+			q.atRecipient = o.Command == mail.CommandRcpt && faults[i].ofMessage()
 		}
 	}
 }

@@ -13,7 +13,7 @@ func TestTheFateOfAMessage(t *testing.T) {
 	invited.RetryAfter = time.Second
 	gatewayCases{
 		"a reply keeps it out of the queue": func(g *gateway) { g.want(g.send(saysError).Returned, false) },
-		"a lost connection returns it":      func(g *gateway) { g.want(g.send(hangsUp).Returned, true); g.want(len(g.take()), 1) },
+		"a lost connection returns it":      func(g *gateway) { g.want(g.send(hangsUp).Returned, true); g.pass(firstRetry); g.want(len(g.take()), 1) },
 		"a host's error is retried often":   func(g *gateway) { g.start(Ref{Attempts: 20}); g.want(g.answer(saysError).Troubled, true) },
 		"an unknown deferral once": func(g *gateway) {
 			g.want(g.send(saysLater).Troubled, true)

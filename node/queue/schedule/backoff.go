@@ -8,21 +8,23 @@ type backoff struct {
 	// earlyAt is the time of an attempt before the first regular retry, or 0. earlyTries of them have failed.
 	earlyAt    int64
 	earlyTries int
-	ailment    ailment
+	// mayHurry says that new mail brings the next try forward, and hurried that it has.
+	mayHurry, hurried bool
+	ailment           ailment
 }
 
 // fail records a failed connection whose cause allows so many early attempts, and reports whether the failure counts. An early
 // attempt does not, so the regular retries and the time until a connector is down stay what they would be without it.
 // regular is the wait (ms) that was due after the previous failure.
 func (b *backoff) fail(early int, regular, now int64) (counts bool) {
-	counts = early == 0 || b.earlyAt == 0 || now >= b.failedAt+regular
+	counts = !b.hurried && (early == 0 || b.earlyAt == 0) || now >= b.failedAt+regular
 	if counts {
 		b.failures++
 		b.failedAt = now
 	} else {
 		b.earlyTries++
 	}
-	b.earlyAt = 0
+	b.earlyAt, b.hurried = 0, false
 	if b.failures == 1 && b.earlyTries < early {
 		b.earlyAt = now + earlyPause(b.earlyTries+1)
 	}
@@ -47,7 +49,7 @@ func (b *backoff) waitUntil(at int64) { b.nextTry = at }
 func (b *backoff) skip() { b.nextTry = 0 }
 
 // succeed records that the host has replied to a message.
-func (b *backoff) succeed() { b.failures, b.earlyTries, b.earlyAt = 0, 0, 0 }
+func (b *backoff) succeed() { b.failures, b.earlyTries, b.earlyAt, b.hurried = 0, 0, 0, false }
 
 // shift moves the times when the clock steps.
 func (b *backoff) shift(by int64) {

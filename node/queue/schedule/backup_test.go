@@ -43,7 +43,7 @@ func TestWhatBecomesOfMailThatABackupRefuses(t *testing.T) {
 		g := newGateway(t)
 		g.hop = c.hop
 		fate := g.send(c.outcome)
-		got := map[string]bool{"goes back": fate.GoesBack, "is held": fate.Held.Why != "", "retries early": fate.Troubled, "fails": g.outcomes[0].Result == mail.Failed}
+		got := map[string]bool{"goes back": fate.MovesTo != nil, "is held": fate.Held.Why != "", "retries early": fate.Troubled, "fails": g.outcomes[0].Result == mail.Failed}
 		for what, is := range got {
 			if is != (what == c.want) {
 				t.Errorf("%s: the message %s: %v", name, what, is)
@@ -61,17 +61,21 @@ func TestMailReturnsFromABackup(t *testing.T) {
 	gatewayCases{
 		"deferred mail, after the recovery": func(g *gateway) {
 			g.asBackup()
-			g.resend(saysLater)
+			g.requeue(g.resend(saysLater))
 			g.want(returns(g, false), false)
 			g.want(returns(g, true), true)
 		},
-		"not after a break at its end": func(g *gateway) {
+		"not mail that the backup may have": func(g *gateway) {
 			g.asBackup()
-			g.resend(afterTheEnd(mail.Defer(mail.StatusDropped, "connection lost")))
+			g.want(g.resend(afterTheEnd(saysLater)).MovesTo.Unanswered(), true)
+			g.key = *g.resend(afterTheEnd(hangsUp)).MovesTo
+			g.add(g.deferred())
+			g.withBackup()
 			g.want(returns(g, true), false)
+			g.Routes.Backups = nil // as with onLinkDown: hold
+			g.want(returns(g, true), true)
 		},
 		"not new mail":                         func(g *gateway) { g.asBackup(); g.add(Ref{}); g.want(returns(g, true), false) },
-		"not mail that the backup may have":    func(g *gateway) { g.asBackup(); g.resend(afterTheEnd(saysLater)); g.want(returns(g, true), false) },
-		"a message with one refused recipient": func(g *gateway) { g.asBackup(); g.want(g.send(saysNoUser, saysGreylisted).GoesBack, true) },
+		"a message with one refused recipient": func(g *gateway) { g.asBackup(); g.want(g.send(saysNoUser, saysGreylisted).MovesTo != nil, true) },
 	}.run(t)
 }

@@ -2,6 +2,8 @@ package schedule
 
 import (
 	"time"
+
+	"github.com/postroad/postroad/node/queue/health"
 )
 
 // The system clock can step: an administrator sets it, NTP corrects it after a boot, a
@@ -97,10 +99,13 @@ func (s *Scheduler) ClockStep(by, now int64) {
 		}
 	}
 	for _, l := range s.links {
-		for _, at := range []*int64{&l.forcedUntil, &l.stalled, &l.hostsAt, &l.dueSince, &l.concurrency.widenAt} {
+		for _, at := range []*int64{&l.forcedUntil, &l.stalled, &l.hostsAt, &l.dueSince, &l.arrivedAt, &l.lastTry, &l.concurrency.widenAt} {
 			shift(at)
 		}
 		l.backoff.shift(by)
+		if l.judged == nil {
+			l.addresses = newHosts()
+		}
 		switch {
 		case l.nextTry > now:
 			s.timers.set(&l.timer, l.nextTry)
@@ -112,9 +117,16 @@ func (s *Scheduler) ClockStep(by, now int64) {
 		s.timers.set(&s.uplink.timer, now)
 	}
 	clear(s.traffic)
+	s.records = memory[health.Record]{}
 	for _, j := range s.judges {
 		j.Shift(by)
-		s.timers.set(&j.timer, j.Next())
+		for _, at := range []*int64{&j.muteAt, &j.askedAt, &j.demandAt, &j.tookAt, &j.deferring.at} {
+			shift(at)
+		}
+		for _, a := range append(j.unresolved[:], j.resolved...) {
+			a.Shift(by)
+		}
+		s.publish(j)
 	}
 	shift(&s.began)
 	shift(&s.resumed)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
 	"github.com/postroad/postroad/node/queue/quota"
 )
 
@@ -19,7 +20,6 @@ type conn struct {
 	opened       bool   // it has asked for a message, so dialling succeeded
 	worked       bool   // the peer has replied to a message
 	told         int64  // start of the stall that was last reported
-	suspected    int64  // start of the wait that has last led to a closer look
 	blamed       int64  // start of the stall that was last held against a degraded link
 	doubt        string // why link state believes that the peer is down, or ""
 	stall        string // why the transfer makes no progress, or ""
@@ -50,6 +50,16 @@ type conn struct {
 	carriedLong bool          // its node has acknowledged a part of a long transfer
 	lostEnd     bool          // its first message may be the reason why it has ended
 	measured    bool          // a transaction has told its round trip
+
+	// at is its address outside the cluster, and zero for any other connection. passed marks those of the addresses that it has
+	// dialled or must not dial.
+	at        address
+	addresses []address
+	passed    []bool
+	reused    bool // a transaction has ended at this address
+	timedOut  bool // it was given up because its host is mute
+	lastExit  bool // see [Scheduler.isLastExit]
+	parked    bool // see link.parked
 
 	lookup     bool  // it is only a DNS lookup; see EffectLookUp
 	paid       bool  // its next message is already counted in its site's rate
@@ -83,7 +93,7 @@ func (c *conn) answered(now int64) {
 	l := c.link
 	if l.verdict == nil {
 		l.backoff.succeed()
-		l.replacedAt, l.replacedAfter = 0, 0
+		l.replacedAt, l.replacedAfter, l.breaks = 0, 0, 0
 		l.lastErr = ""
 		l.forgetProbeError()
 	}
@@ -102,12 +112,18 @@ func (cs *connections) markOpen(c *conn, now int64) {
 		l.estimate.opening.add(span(now - c.dialledAt))
 		l.estimate.dialling.add(span(cmp.Or(c.connectedAt, now) - c.dialledAt))
 	}
+	if c.hasAddress() {
+		c.at.Opened()
+		l.backoff.skip() // another connection may have failed meanwhile
+		cs.publish(l.judged)
+	}
 	if l.verdict == nil && l.hop.Kind != mail.HopFail {
 		l.up = true
 		l.forgetProbeError()
 		cs.report(l, true, "", now)
 		if j := cs.judges[l.hop.Connector]; j != nil && !c.handedOver && !l.hop.ByHand {
 			j.Opened(now)
+			j.dropped, j.spared = false, false
 		}
 	}
 }
@@ -138,6 +154,9 @@ func (s *Scheduler) Closed(id ConnID, end Ending, now int64) {
 		c.rouse()
 	}
 	l.bulk -= c.bulk
+	if c.parked {
+		l.parked--
+	}
 	s.timers.set(&c.timer, 0)
 	for _, f := range c.flights {
 		s.book(c, f, f.Use, now)
@@ -160,6 +179,7 @@ func (s *Scheduler) Closed(id ConnID, end Ending, now int64) {
 	} else {
 		s.checkLateFailure(c, end, f, now)
 		s.conclude(c, end, f, now)
+		s.publish(l.judged)
 	}
 	s.serveUplink(missesPerSlot, now)
 	s.serveWaitLists(c.countedIn, now) // waiting links come before the connection's own link
@@ -190,7 +210,7 @@ func (cs *connections) conclude(c *conn, end Ending, f fault, now int64) {
 		// The connection worked before it broke, so the link retries at once. If the peer is down, that attempt fails.
 		l.lastErr = end.Err
 		l.up = l.up && len(l.conns) > 0
-	case len(l.conns) > 0:
+	case len(l.conns) > l.parked && (l.up || !c.hasAddress() || c.dialledAt == l.lastTry):
 		// Other connections are open, so the host is up but accepts no further connection.
 		l.concurrency.refused(f.setback, len(l.conns), now)
 	case cs.crowdedOut(l, end, f, now):
@@ -199,11 +219,20 @@ func (cs *connections) conclude(c *conn, end Ending, f fault, now int64) {
 		cs.timers.set(&l.timer, l.nextTry)
 	default:
 		end.Err = cmp.Or(end.Err, "the connection ended without taking mail")
-		kind, counts := l.evidence(f)
-		if j := l.judged; j != nil && !c.lostEnd && counts {
-			j.Failed(kind, reasonOf(end.Refusal), now)
-			cs.publish(j)
+		switch {
+		case end.Refusal == nil:
+		case c.hasAddress() && c.addresses != nil && !c.opened: // NextAddress has seen each failure, and this one explains most
+			for _, a := range c.addresses {
+				if a.Cause == mail.Refusing {
+					a.Reason = reasonOf(end.Refusal)
+				}
+			}
+		case c.hasAddress():
+			c.failedToOpen(end.Refusal, f, now)
+		case l.judged != nil && !c.lostEnd && f.culprit == codes.TheHost:
+			l.judged.Failed(reasonOf(end.Refusal), now)
 		}
+		cs.publish(l.judged)
 		cs.fail(l, end, f, now)
 	}
 }

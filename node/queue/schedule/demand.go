@@ -18,12 +18,18 @@ const (
 // wantsMore reports whether the due mail of a link needs one more connection than it has. If not, that may change by itself
 // at the time again (Unix ms), because a connection is overdue by then. 0 means never.
 func (l *link) wantsMore(now int64) (more bool, again int64) {
-	open := len(l.conns)
+	open := len(l.conns) - l.parked
 	switch {
 	case open == 0:
 		return true, 0
-	case !l.up || l.verdict != nil || l.needsLookup():
+	case l.verdict != nil || l.needsLookup():
 		return false, 0
+	case !l.up:
+		// A missing greeting must not block the mail that comes after it.
+		if hasRoom := l.timed() && open < min(2, l.most(now)); !hasRoom || !l.outside() || !l.retriesEarly() || l.arrivedAt <= l.lastTry {
+			return false, 0
+		}
+		return now >= l.lastTry+redialPause, l.lastTry + redialPause
 	case open >= l.most(now) && l.concurrency.widenAt == 0:
 		return false, 0
 	case !l.timed():

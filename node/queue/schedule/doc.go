@@ -51,8 +51,9 @@
 // it was deferred, so changed intervals and forced retries also apply to entries on disk. A trouble of the host's own
 // adds earlier attempts (recheck.go).
 //
-// A message whose connection breaks returns to its old position. After [Limits].ProblemAfter breaks it is deferred, so that it
-// cannot block other mail. A host that hangs leaves its connections open, so [Scheduler.Doubt] breaks silent connections to a
+// A message that fails outside the cluster goes on to its next exit (failover.go). One whose connection to a node breaks returns to its
+// old position. After [Limits].ProblemAfter breaks it is deferred, so that it cannot block other mail.
+// A host that hangs leaves its connections open, so [Scheduler.Doubt] breaks silent connections to a
 // host that link state reports as down. [Scheduler.Watch] is the watchdog for mail that is stuck for other reasons.
 //
 // # Reasons
@@ -84,7 +85,7 @@
 //   - freezes has the freezes and holds (freeze.go), and effects has the output and the timers (effect.go, timers.go).
 //
 // [Scheduler.Finished] takes the result of every transaction (attempt.go), and fault.go has the table of who is to blame.
-// evidence.go, stall.go and judged.go feed package health, and backup.go handles mail that has failed over.
+// evidence.go, stall.go and judged.go feed package health. hosts.go chooses addresses, probes.go restores them, and backup.go chooses connectors.
 //
 // status.go, info.go, heldup.go, forecast.go and obstacles.go explain why mail waits. To follow a message, read entry.go, take.go,
 // link.go and connection.go.

@@ -50,6 +50,8 @@ const (
 	EffectTrial
 	// EffectReport: an action waits for Ref, which is collected; end the rounds of its message.
 	EffectReport
+	// EffectReroute: a backup takes no mail now; call Reroute.
+	EffectReroute
 )
 
 // Effect is an instruction to the caller. The scheduler assumes that every effect is performed.

@@ -36,6 +36,7 @@ type entry struct {
 	collected     bool  // it is in flight, and waits for a report; see round.go
 	probesUplink  bool  // it may pass a full pool; see uplink_trickle.go
 	sibling       int32 // its index in entries.multi plus one, or 0
+	tour          *tour // nil until it fails outside the cluster
 	// actions wait here while the entry is in flight or being written.
 	actions []Action
 }
@@ -210,6 +211,9 @@ func (s *Scheduler) Commit(name string, ref Ref, now int64) {
 	e.Ref, e.onDisk = ref, nil
 	s.spareLate(e, now)
 	s.admit(e, now)
+	if ref.Failed == 0 {
+		s.arrived(q, now)
+	}
 	s.refresh(q, now)
 }
 
@@ -371,6 +375,13 @@ func (q *queue) retryNow(now int64) {
 		if e.ownAt > now {
 			e.reset(now)
 		}
+	}
+}
+
+// retryElsewhere is like retryNow, but spares mail that a host may have already.
+func (q *queue) retryElsewhere(now int64) {
+	if !q.key.Unanswered() {
+		q.retryNow(now)
 	}
 }
 

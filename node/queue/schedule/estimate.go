@@ -159,24 +159,30 @@ func bulk(size int64) int64 {
 // isLarge reports whether a message would keep a connection of the link from other mail.
 func (l *link) isLarge(e *entry) bool { return l.transferTime(bulk(e.Size)) > largeTransfer }
 
-// keptEstimates is how many next hops are remembered at least. Twice as many are remembered at most.
+// keptEstimates is how many next hops or addresses are remembered at least. Twice as many are remembered at most.
 const keptEstimates = 2048
 
 // estimates outlive the links, which are forgotten when their queues are empty. All links to one next hop share an estimate.
-type estimates struct{ recent, older map[string]*estimate }
+type estimates struct{ memory[estimate] }
 
 func (all *estimates) of(h mail.Hop) *estimate {
-	key := h.ConnectorName + "|" + h.Name + "|" + h.Domain
-	if e := all.recent[key]; e != nil {
-		return e
+	return all.memory.of(h.ConnectorName + "|" + h.Name + "|" + h.Domain)
+}
+
+// memory keeps the values that were used lately.
+type memory[T any] struct{ recent, older map[string]*T }
+
+func (m *memory[T]) of(key string) *T {
+	if v := m.recent[key]; v != nil {
+		return v
 	}
-	e := all.older[key]
-	if e == nil {
-		e = &estimate{}
+	v := m.older[key]
+	if v == nil {
+		v = new(T)
 	}
-	if all.recent == nil || len(all.recent) == keptEstimates {
-		all.older, all.recent = all.recent, map[string]*estimate{}
+	if m.recent == nil || len(m.recent) == keptEstimates {
+		m.older, m.recent = m.recent, map[string]*T{}
 	}
-	all.recent[key] = e
-	return e
+	m.recent[key] = v
+	return v
 }

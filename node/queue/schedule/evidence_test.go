@@ -7,35 +7,69 @@ import (
 )
 
 func TestWhichDeferralsCountAgainstAHost(t *testing.T) {
-	twice := func(g *gateway, send func(), want mail.Degradation, probes int) {
+	// needs checks after how many messages the connector is degraded. 0 means never.
+	needs := func(g *gateway, send func(), want int) {
 		g.t.Helper()
-		send()
-		send()
-		g.idleFor(1000)
-		g.wantEffects(EffectTrial, probes)
-		g.idleFor(6000)
-		g.wantVerdict(want)
+		for n := 1; n <= 10; n++ {
+			send()
+			if g.link().judged.told.Avoided() {
+				g.want(n, want)
+				return
+			}
+		}
+		g.want(0, want)
 	}
 	newMail := func(g *gateway, o mail.Outcome) func() { return func() { g.send(o) } }
 	retries := func(g *gateway, o mail.Outcome) func() { return func() { g.resend(o) } }
-	noDirectory, node := said("451 4.4.3 Directory server failure"), mail.GUID{4}
+	noDirectory := said("451 4.4.3 Directory server failure")
 	gatewayCases{
-		"after the content":       func(g *gateway) { twice(g, newMail(g, saysError), mail.Deferring, 0) },
-		"at RCPT a probe decides": func(g *gateway) { twice(g, newMail(g, atRcpt(saysError)), mail.Sound, 1) },
-		"a node needs no probe":   func(g *gateway) { g.toNode(); twice(g, newMail(g, atRcpt(saysError)), mail.Deferring, 0) },
-		"greylisting":             func(g *gateway) { twice(g, newMail(g, saysGreylisted), mail.Sound, 0) },
-		"a host's directory":      func(g *gateway) { twice(g, newMail(g, noDirectory), mail.Deferring, 0) },
-		"the directory of nodes":  func(g *gateway) { g.toNode(); twice(g, newMail(g, noDirectory), mail.Sound, 0) },
-		"retries":                 func(g *gateway) { twice(g, retries(g, atRcpt(saysError)), mail.Sound, 0) },
-		"retries at a node":       func(g *gateway) { g.toNode(); twice(g, retries(g, saysError), mail.Deferring, 0) },
-		"retries probe a backup":  func(g *gateway) { g.asBackup(); twice(g, retries(g, atRcpt(saysError)), mail.Sound, 1) },
-		"but do not degrade it":   func(g *gateway) { g.asBackup(); twice(g, retries(g, saysError), mail.Sound, 0) },
-		"mail from another node":  func(g *gateway) { g.envelope.FromNode = node; twice(g, newMail(g, saysError), mail.Deferring, 0) },
-		"mail returned locally":   func(g *gateway) { g.envelope.Returns = 1; twice(g, newMail(g, saysError), mail.Deferring, 0) },
-		"mail that has come back from another node": func(g *gateway) {
-			g.envelope.FromNode, g.envelope.Returns = node, 1
-			twice(g, newMail(g, saysError), mail.Sound, 0)
+		"after the content":  func(g *gateway) { needs(g, newMail(g, saysError), 5) },
+		"at a backup":        func(g *gateway) { g.asBackup(); needs(g, newMail(g, saysError), 5) },
+		"one domain at RCPT": func(g *gateway) { needs(g, newMail(g, atRcpt(saysError)), 0) },
+		"at a node":          func(g *gateway) { g.toNode(); needs(g, newMail(g, atRcpt(saysError)), 2) },
+		"greylisting":        func(g *gateway) { needs(g, newMail(g, saysGreylisted), 0) },
+		"a bad sender": func(g *gateway) {
+			needs(g, newMail(g, atCommand(mail.CommandMail, said("450 4.1.8 Sender address rejected"))), 0)
 		},
+		"a host's directory":     func(g *gateway) { needs(g, newMail(g, noDirectory), 5) },
+		"the directory of nodes": func(g *gateway) { g.toNode(); needs(g, newMail(g, noDirectory), 0) },
+		"retries":                func(g *gateway) { needs(g, retries(g, saysError), 0) },
+		"retries at a node":      func(g *gateway) { g.toNode(); needs(g, retries(g, saysError), 2) },
+		"mail that has come back from another node": func(g *gateway) {
+			g.key.Visited = []mail.GUID{g.hop.Connector}
+			needs(g, newMail(g, saysError), 0)
+		},
+	}.run(t)
+}
+
+func TestWhenADeferringHostIsReported(t *testing.T) {
+	reported := func(g *gateway, n int, o mail.Outcome) bool {
+		for range n {
+			g.send(o)
+		}
+		return len(g.DeferringHosts(g.now)) > 0
+	}
+	gatewayCases{
+		"two messages, until it accepts one": func(g *gateway) {
+			g.want(reported(g, 1, saysError), false)
+			g.want(reported(g, 1, saysError), true)
+			g.want(reported(g, 1, saysNoUser), true)
+			g.want(reported(g, 1, saysOK), false)
+		},
+		"one error of the host, if a backup has taken the mail": func(g *gateway) {
+			backup := &conn{link: &link{hop: mail.Hop{Around: g.hop.Connector, Exit: "spare"}}}
+			for n, o := range []mail.Outcome{saysNoDomain, saysError} {
+				g.send(o)
+				g.took(backup, g.now)
+				g.want(len(g.DeferringHosts(g.now)), n)
+			}
+		},
+		"three at RCPT": func(g *gateway) {
+			g.want(reported(g, 2, atRcpt(saysError)), false)
+			g.want(reported(g, 1, atRcpt(saysError)), true)
+		},
+		"not a mistyped domain": func(g *gateway) { g.want(reported(g, 30, saysNoDomain), false) },
+		"not a backup":          func(g *gateway) { g.asBackup(); g.want(reported(g, 3, saysError), false) },
 	}.run(t)
 }
 
@@ -69,27 +103,23 @@ func TestOneMessageMayEndAConnection(t *testing.T) {
 		g.endWith(end)
 		g.wantVerdict(want)
 	}
-	redials := func(g *gateway, pause int64, r Ref) bool {
-		g.send(saysOK)
-		g.disconnect()
-		g.now += pause
+	redials := func(g *gateway, r Ref, o mail.Outcome) bool {
 		g.start(r)
-		g.answer(saysClosing)
-		g.endWith(saysClosing)
+		g.answer(o)
+		g.endWith(o)
+		g.add(Ref{})
 		return len(g.conns) > 0
 	}
-	old := Ref{Attempts: 1, Created: outboxStart - minute}
 	gatewayCases{
-		"a break after its end":   func(g *gateway) { ends(g, afterTheEnd(hangsUp), hangsUp, mail.Sound) },
-		"not an earlier break":    func(g *gateway) { ends(g, hangsUp, hangsUp, mail.Refusing) },
-		"not a timeout":           func(g *gateway) { ends(g, afterTheEnd(noAnswer), noAnswer, mail.Refusing) },
-		"421 at RCPT":             func(g *gateway) { ends(g, atRcpt(saysClosing), saysClosing, mail.Sound) },
-		"not 421 at MAIL":         func(g *gateway) { ends(g, atCommand(mail.CommandMail, saysClosing), saysClosing, mail.Refusing) },
-		"not 421 of a node":       func(g *gateway) { g.toNode(); ends(g, saysClosing, saysClosing, mail.Refusing) },
-		"throttling never counts": func(g *gateway) { ends(g, hangsUp, saysSlowDown, mail.Sound) },
-		"a retry costs no pause":  func(g *gateway) { g.want(redials(g, 0, old), true) },
-		"unless no mail flows":    func(g *gateway) { g.want(redials(g, 2*minute, old), false) },
-		"new mail does":           func(g *gateway) { g.want(redials(g, 0, Ref{}), false) },
+		"a break after its end":    func(g *gateway) { ends(g, afterTheEnd(hangsUp), hangsUp, mail.Sound) },
+		"421 at RCPT":              func(g *gateway) { ends(g, atRcpt(saysClosing), saysClosing, mail.Sound) },
+		"not 421 of a node":        func(g *gateway) { g.toNode(); ends(g, saysClosing, saysClosing, mail.Refusing) },
+		"throttling never counts":  func(g *gateway) { ends(g, hangsUp, saysSlowDown, mail.Sound) },
+		"an earlier break":         func(g *gateway) { ends(g, hangsUp, hangsUp, mail.Sound) },
+		"not at a node":            func(g *gateway) { g.toNode(); ends(g, hangsUp, hangsUp, mail.Refusing) },
+		"other mail does not wait": func(g *gateway) { g.want(redials(g, Ref{}, saysClosing), true) },
+		"nor after a retry":        func(g *gateway) { g.want(redials(g, Ref{Attempts: 1}, saysClosing), true) },
+		"but after throttling":     func(g *gateway) { g.want(redials(g, Ref{}, said("421 4.7.0 Rate limit exceeded")), false) },
 		"a break on a used connection is no deferral": func(g *gateway) {
 			g.toNode()
 			g.send(saysError)

@@ -1,6 +1,8 @@
 package schedule
 
 import (
+	"cmp"
+
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codes"
 	"github.com/postroad/postroad/node/queue/health"
@@ -8,17 +10,27 @@ import (
 
 // Each outcome is classified once, and the retries, the connection window, the judge, the slowdown and the holds all read that value.
 //
-//	culprit            early retries  counts against the host                 holds mail
-//	TheHost            earlyAttempts  yes                                     after defersFor
-//	Unexplained, 4yz   one            yes                                     after defersFor
-//	Unexplained, 5yz   none           no                                      after sameInARow messages
-//	AnAddress          none           if a probe with a good address gets it  after defersFor, if it counts
-//	OurRate            none           no                                      after defersFor
-//	TheAccount         none           if [Refusal.locksOut]                   at once
-//	TheRecipient       none           no                                      never
-//	TheSize            none           no                                      never
+//	culprit            early retries  failover                            holds mail
+//	TheHost            earlyAttempts  next exit                           after defersFor
+//	Unexplained, 4yz   one            next exit                           after defersFor
+//	Unexplained, 5yz   none           no                                  after sameInARow messages
+//	AnAddress          none           next exit, unless it is a mailbox   after defersFor, if the host is blamed
+//	OurRate            none           no                                  after defersFor
+//	TheAccount         none           next host if [Refusal.locksOut]     at once
+//	TheRecipient       none           no                                  never
+//	TheSize            none           no                                  never
 //
-// Only the first row applies to a host that is no smart host.
+// Only smart hosts cause holds, and only they get early retries beyond the first row.
+
+// failoverStep says where failover takes a message next.
+type failoverStep uint8
+
+const (
+	stays failoverStep = iota
+	sameAddress
+	nextExit
+	nextHost // which skips the other addresses of the name
+)
 
 // fault says whose fault an outcome is. It is zero for a delivery, and for a failure that this node or its filters have decided.
 type fault struct {
@@ -27,6 +39,8 @@ type fault struct {
 	pushback pushback
 	setback  setback
 	early    int // how many retries may come before the first interval is over
+	step     failoverStep
+	declined bool // a backup has answered on the merits, so a second try would be in vain
 }
 
 // faultOf classifies a failed connection or the outcome of a recipient. o may be nil.
@@ -42,17 +56,50 @@ func (l *link) faultOf(o *mail.Outcome) (f fault) {
 	switch {
 	case f.culprit == codes.TheHost:
 		f.setback, f.early = ownTrouble, earlyAttempts
-		return f
 	case f.culprit == codes.TheAccount:
 		r, _ := codes.AboutAccount(*o.Reply)
 		f.refusal = Refusal(r)
 	case f.culprit == codes.Unexplained && l.toSmartHost() && isTemporary(o) && !o.Unanswered:
 		f.early = 1
 	}
-	if f.pushback == complaint {
+	if f.pushback == complaint && f.culprit != codes.TheHost {
 		f.setback = askedForLess
 	}
+	f.step = l.stepOf(o, f)
 	return f
+}
+
+func (l *link) stepOf(o *mail.Outcome, f fault) failoverStep {
+	const subjectMailbox = 2 // RFC 3463 section 3.3
+	switch {
+	case f.refusal.locksOut():
+		return nextHost
+	case o.Quarantine:
+	case o.Reply == nil && o.Status == mail.StatusNoAnswer && !o.TimedOut: // this node has ended the transaction
+	case o.Unanswered && Broken(*o):
+		return nextHost
+	case o.Unanswered, l.throttled(o, f), f.culprit == codes.TheAccount, f.culprit == codes.TheSize:
+	case f.culprit == codes.AnAddress && o.Status.Subject == subjectMailbox:
+	case isTemporary(o) || Broken(*o) || o.Stalled:
+		return nextExit
+	}
+	return stays
+}
+
+// throttled reports whether the host asks us to wait, so that another exit would only evade its limits.
+func (l *link) throttled(o *mail.Outcome, f fault) bool {
+	bySiteRule := !l.configured() && l.site != nil && f.pushback == complaint
+	ofAccount := f.culprit == codes.TheAccount && !f.refusal.OfServer()
+	greylisted := o.Reply != nil && f.culprit == codes.TheRecipient
+	return f.culprit == codes.OurRate || greylisted || bySiteRule || ofAccount
+}
+
+// cure returns what ends the suspension for a failed connection.
+func (f fault) cure(o *mail.Outcome) health.Cure {
+	if o.Status == statusCredentials || f.culprit == codes.TheAccount {
+		return health.ByLogin
+	}
+	return health.ByConnection
 }
 
 func (l *link) culpritOf(o *mail.Outcome) codes.Culprit {
@@ -74,14 +121,23 @@ func (l *link) culpritOf(o *mail.Outcome) codes.Culprit {
 	return culprit
 }
 
-// faultsOf classifies the outcomes of a transaction. Recipients often share one reply, which is then read once.
-func (l *link) faultsOf(outcomes []mail.Outcome) []fault {
-	faults := make([]fault, len(outcomes))
+// faultsOf completes and classifies the outcomes of a transaction. Recipients often share one reply, which is then read once.
+func (c *conn) faultsOf(outcomes []mail.Outcome) []fault {
+	faults, backup := make([]fault, len(outcomes)), c.backup()
 	for i := range outcomes {
-		if i > 0 && outcomes[i] == outcomes[i-1] {
-			faults[i] = faults[i-1]
-		} else {
-			faults[i] = l.faultOf(&outcomes[i])
+		o, f := &outcomes[i], &faults[i]
+		o.Backup, o.TimedOut = cmp.Or(backup, o.Backup), o.TimedOut || c.timedOut
+		if i > 0 && *o == outcomes[i-1] {
+			*f = faults[i-1]
+			continue
+		}
+		*f = c.link.faultOf(o)
+		switch {
+		case !c.reused || f.step == stays:
+		case o.Reply != nil && o.Reply.Code == 530: // the session has expired, and the next connection authenticates again
+			f.step = stays
+		case Broken(*o) && o.Command == mail.CommandMail && !o.TimedOut:
+			f.step = sameAddress
 		}
 	}
 	return faults
@@ -90,19 +146,6 @@ func (l *link) faultsOf(outcomes []mail.Outcome) []fault {
 // ofMessage reports whether the reply names the message or one of its addresses. Fewer connections would not help then.
 func (f fault) ofMessage() bool {
 	return f.culprit == codes.TheSize || f.culprit == codes.TheRecipient || f.culprit == codes.AnAddress
-}
-
-// evidence returns what a fault tells the judge. counts is false if it says nothing against the host.
-func (l *link) evidence(f fault) (kind health.Kind, counts bool) {
-	switch {
-	case f.culprit == codes.TheHost:
-		return health.OfHost, true
-	case f.culprit == codes.AnAddress:
-		return health.OfAddress, l.toSmartHost()
-	case f.refusal.locksOut():
-		return health.OfCredentials, f.culprit != codes.OurRate
-	}
-	return health.Unexplained, f.culprit == codes.Unexplained && f.early > 0
 }
 
 func isTemporary(o *mail.Outcome) bool { return o.Reply != nil && o.Reply.Code/100 == 4 }
@@ -127,4 +170,19 @@ func allDeferred(outcomes []mail.Outcome) bool {
 		}
 	}
 	return true
+}
+
+// Overflows reports whether a host had no room for a recipient in the transaction (RFC 5321 section 4.5.3.1.10). A 452 without
+// an enhanced status may also mean a full mailbox, which then costs one transaction in vain.
+func Overflows(o mail.Outcome) bool {
+	if o.Result != mail.Deferred || o.Command != mail.CommandRcpt || o.Reply == nil {
+		return false
+	}
+	unexplained := o.Reply.Code == 452 && o.Status == mail.Status{Class: 4}
+	return o.Status == mail.StatusOverflow || unexplained
+}
+
+// mayHurry reports whether new mail may cost the host another connection soon after this failed one. o may be nil.
+func (f fault) mayHurry(o *mail.Outcome) bool {
+	return f.step == nextExit && f.cure(o) == health.ByConnection
 }

@@ -13,39 +13,43 @@ func TestWhoseFaultAnOutcomeIs(t *testing.T) {
 	joined := &link{hop: mail.Hop{Kind: mail.HopSmartHost, Options: mail.HopOptions{Joins: true}}}
 	noDirectory := withStatus(mail.StatusDirectory, saysLater)
 	for name, c := range map[string]struct {
-		link    *link
-		outcome mail.Outcome
-		culprit codes.Culprit
-		early   int
-		counts  bool
+		link      *link
+		outcome   mail.Outcome
+		culprit   codes.Culprit
+		early     int
+		failsOver bool
 	}{
-		"no answer":             {smart, noAnswer, codes.TheHost, earlyAttempts, true},
-		"a lost connection":     {smart, hangsUp, codes.TheHost, earlyAttempts, true},
-		"a failed lookup":       {smart, mail.Defer(mail.StatusDirectory, ""), codes.TheHost, earlyAttempts, true},
-		"an unknown domain":     {mx, mail.Fail(mail.Status{Class: 5, Subject: 1}, ""), codes.TheRecipient, 0, false},
-		"our own failure":       {smart, noToken, codes.Nobody, 0, false},
-		"a quarantine":          {smart, mail.Outcome{Result: mail.Deferred, Reply: saysError.Reply, Quarantine: true}, codes.Nobody, 0, false},
-		"a discarded message":   {smart, mail.Outcome{Result: mail.Failed, Reply: saysNo.Reply, Discarded: true}, codes.Nobody, 0, false},
-		"stalled content":       {smart, mail.Outcome{Result: mail.Deferred, Status: mail.StatusDropped, Stalled: true}, codes.Nobody, 0, false},
-		"a delivery":            {smart, mail.Outcome{Result: mail.Delivered, Status: mail.Status{Class: 2, Subject: 1}}, codes.Nobody, 0, false},
-		"421":                   {smart, saysClosing, codes.TheHost, earlyAttempts, true},
-		"421 at a provider":     {provider, saysClosing, codes.Unexplained, 1, true},
-		"451 at a provider":     {provider, saysError, codes.TheHost, earlyAttempts, true},
-		"throttling":            {provider, saysSlowDown, codes.OurRate, 0, false},
-		"451 at AUTH":           {smart, withStatus(statusCredentials, saysError), codes.Unexplained, 1, true},
-		"an unknown 4yz":        {smart, noDirectory, codes.Unexplained, 1, true},
-		"4yz of a node":         {node, saysLater, codes.Unexplained, 0, false},
-		"a node's directory":    {node, noDirectory, codes.TheHost, earlyAttempts, true},
-		"4yz of a joined host":  {joined, saysLater, codes.Unexplained, 0, false},
-		"mail that may be sent": {smart, afterTheEnd(saysLater), codes.Unexplained, 0, false},
-		"an unknown 5yz":        {smart, saysNo, codes.Unexplained, 0, false},
-		"a login":               {smart, saysLogIn, codes.TheAccount, 0, true},
-		"a permission":          {smart, saysNoPermission, codes.TheAccount, 0, true},
-		"a quota":               {smart, saysQuota, codes.TheAccount, 0, false},
+		"no answer":                  {smart, noAnswer, codes.TheHost, earlyAttempts, false},
+		"a lost connection":          {smart, hangsUp, codes.TheHost, earlyAttempts, true},
+		"a failed lookup":            {smart, mail.Defer(mail.StatusDirectory, ""), codes.TheHost, earlyAttempts, false},
+		"an unknown domain":          {mx, mail.Fail(mail.Status{Class: 5, Subject: 1}, ""), codes.TheRecipient, 0, false},
+		"our own failure":            {smart, noToken, codes.Nobody, 0, false},
+		"a quarantine":               {smart, mail.Outcome{Result: mail.Deferred, Reply: saysError.Reply, Quarantine: true}, codes.Nobody, 0, false},
+		"a discarded message":        {smart, mail.Outcome{Result: mail.Failed, Reply: saysNo.Reply, Discarded: true}, codes.Nobody, 0, false},
+		"stalled content":            {smart, mail.Outcome{Result: mail.Deferred, Status: mail.StatusDropped, Stalled: true}, codes.Nobody, 0, true},
+		"a delivery":                 {smart, mail.Outcome{Result: mail.Delivered, Status: mail.Status{Class: 2, Subject: 1}}, codes.Nobody, 0, false},
+		"421":                        {smart, saysClosing, codes.TheHost, earlyAttempts, true},
+		"421 at a provider":          {provider, saysClosing, codes.Unexplained, 1, true},
+		"451 at a provider":          {provider, saysError, codes.TheHost, earlyAttempts, true},
+		"throttling":                 {provider, saysSlowDown, codes.OurRate, 0, false},
+		"451 at AUTH":                {smart, withStatus(statusCredentials, saysError), codes.Unexplained, 1, true},
+		"an unknown 4yz":             {smart, noDirectory, codes.Unexplained, 1, true},
+		"4yz of an MX host":          {mx, saysLater, codes.Unexplained, 0, true},
+		"a node's directory":         {node, noDirectory, codes.TheHost, earlyAttempts, true},
+		"4yz of a joined host":       {joined, saysLater, codes.Unexplained, 0, true},
+		"mail that may be sent":      {smart, afterTheEnd(saysLater), codes.Unexplained, 0, false},
+		"an unknown 5yz":             {smart, saysNo, codes.Unexplained, 0, false},
+		"a login":                    {smart, saysLogIn, codes.TheAccount, 0, true},
+		"a permission":               {smart, saysNoPermission, codes.TheAccount, 0, true},
+		"greylisting":                {smart, saysGreylisted, codes.TheRecipient, 0, false},
+		"a mailbox":                  {smart, atRcpt(said("450 4.2.0 Not now")), codes.AnAddress, 0, false},
+		"a domain that is not found": {smart, saysNoDomain, codes.AnAddress, 0, true},
+		"421 under a site rule":      {&link{hop: mx.hop, site: &site{}}, saysClosing, codes.Unexplained, 0, false},
+		"a quota":                    {smart, saysQuota, codes.TheAccount, 0, false},
 	} {
 		f := c.link.faultOf(&c.outcome)
-		if _, counts := c.link.evidence(f); f.culprit != c.culprit || f.early != c.early || counts != c.counts {
-			t.Errorf("%s: culprit %d, %d early retries, counts: %v", name, f.culprit, f.early, counts)
+		if failsOver := f.step != stays; f.culprit != c.culprit || f.early != c.early || failsOver != c.failsOver {
+			t.Errorf("%s: culprit %d, %d early retries, failsOver: %v", name, f.culprit, f.early, failsOver)
 		}
 	}
 }

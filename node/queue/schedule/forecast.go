@@ -208,7 +208,7 @@ func (s *Scheduler) forecastWaits(q *queue, ref Ref, at, now int64, p *Forecast)
 	default:
 		p.Blocks = append(p.Blocks, o.neverOpen().Block(BlockSchedule, ""))
 	}
-	if err := q.currentError(); err != "" && len(p.Blocks) == 0 && l.attempting() {
+	if err := q.currentError(); err != "" && len(p.Blocks) == 0 && l.attempting(now) {
 		activity := ""
 		if !p.InFlight { // otherwise Progress has it
 			activity = q.heldUp(now).By

@@ -137,7 +137,7 @@ func (g *gateway) sweepAfter(ms int64) {
 
 func (g *gateway) wantVerdict(want mail.Degradation) {
 	g.t.Helper()
-	g.want(g.judgeAt(g.hop.Connector).Verdict().Cause, want)
+	g.want(g.judgeAt(g.hop.Connector).told.Cause, want)
 }
 
 func (g *gateway) wantAlarms(causes ...string) {

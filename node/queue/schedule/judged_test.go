@@ -50,21 +50,23 @@ func TestWhatAFailedProbeProves(t *testing.T) {
 	}
 	gatewayCases{
 		"no answer":                           func(g *gateway) { finds(g, noAnswer, mail.Refusing); g.wantEffects(EffectSilent, 0) },
-		"421 at RCPT":                         func(g *gateway) { finds(g, atRcpt(saysClosing), mail.Refusing) },
 		"nothing beside a working connection": func(g *gateway) { g.send(saysOK); finds(g, saysClosing, mail.Sound) },
 		"nothing beside a busy one": func(g *gateway) {
 			g.send(saysOK)
 			g.start(Ref{Size: 100 * bulkySize})
 			finds(g, saysClosing, mail.Sound)
 		},
-		"unless it came as far as RCPT": func(g *gateway) { g.send(saysOK); finds(g, atRcpt(saysError), mail.Deferring) },
-		"unless that connection hangs":  func(g *gateway) { g.send(saysOK); g.start(Ref{}); finds(g, saysClosing, mail.Refusing) },
+		"unless that connection hangs": func(g *gateway) {
+			g.send(saysOK)
+			g.stalls(Ref{Attempts: 1}, owesEnd, 40_000)
+			finds(g, saysClosing, mail.Refusing)
+		},
 		"unless that connection is new": func(g *gateway) { g.add(Ref{}); finds(g, saysClosing, mail.Refusing) },
 		"unless the host is a node":     func(g *gateway) { g.toNode(); g.send(saysOK); finds(g, saysClosing, mail.Refusing) },
 		"link state hears when a deferring host stops": func(g *gateway) {
-			g.send(saysOK)
-			g.probeFinds(atRcpt(saysError))
-			g.probeFinds(atRcpt(saysError))
+			for range 5 {
+				g.send(saysError)
+			}
 			g.wantEffects(EffectSilent, 0)
 			g.probeFinds(noAnswer)
 			g.wantEffects(EffectSilent, 1)
@@ -86,10 +88,8 @@ func TestAPassedProbeEndsOnlyAnEarlyPause(t *testing.T) {
 
 func TestOneMessageTestsALinkOnTrial(t *testing.T) {
 	othersWait := func(g *gateway, r Ref, after int64) bool {
-		g.judgeAt(g.hop.Connector).Forbidden("", g.now)
-		g.Hurry(g.hop.Connector, g.now)
-		g.pass(1)
 		g.start(r)
+		g.link().judged.told.Cause = mail.OnTrial
 		return g.link().heldHalfOpen(g.now + after)
 	}
 	gatewayCases{
@@ -108,16 +108,21 @@ func TestWhenDeferredMailIsNotTheHostsFault(t *testing.T) {
 		"not a reply to the end": func(g *gateway) { g.want(cleared(g, saysLater), false) },
 		"not throttling":         func(g *gateway) { g.want(cleared(g, atRcpt(saysSlowDown)), false) },
 		"not at a node":          func(g *gateway) { g.toNode(); g.want(cleared(g, saysNoDomain), false) },
-		"not while degraded":     func(g *gateway) { g.probeFinds(noAnswer); g.want(cleared(g, saysNoDomain), false) },
+		"not while degraded": func(g *gateway) {
+			g.park(saysNoDomain)
+			g.disconnect()
+			g.probeFinds(noAnswer)
+			g.want(g.status().HostIsHealthy, false)
+		},
 		"not after a bounce of other mail": func(g *gateway) {
 			g.park(saysSlowDown)
 			g.send(saysNoUser)
 			g.remove()
 			g.want(g.status().HostIsHealthy, false)
 		},
-		"not after a verdict of deferrals": func(g *gateway) {
-			g.probeFinds(atRcpt(saysError))
-			g.DropVerdict(g.hop.Connector, g.now)
+		"not after several errors": func(g *gateway) {
+			g.send(saysError)
+			g.send(saysError)
 			g.want(cleared(g, saysNoDomain), false)
 		},
 		"any reply, once other mail has passed": func(g *gateway) {

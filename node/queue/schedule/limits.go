@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/health"
 )
 
 // Connections to other hosts have three limits: of the node, of the sending virtual server, and of the destination domain. A
@@ -100,6 +101,7 @@ type connections struct {
 	conns        map[ConnID]*conn
 	nextID       ConnID
 	estimates    estimates
+	records      memory[health.Record] // by connector and address
 	judges       map[mail.GUID]*judged // by connector
 	traffic      map[mail.GUID]traffic // by node
 	node         connLimit             // the limit for all connections to other hosts

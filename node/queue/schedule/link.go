@@ -44,8 +44,12 @@ type link struct {
 	// carried. Both are 0 again once mail has got further.
 	replacedAt, replacedAfter int64
 
-	judged *judged // nil if its connector is not judged
-	former bool    // its connector has other smart hosts now
+	judged    *judged // nil if its connector is not judged
+	addresses *hosts
+	breaks    int   // connections in a row that a transaction has ended
+	parked    int   // connections that wait at a suspended address, and leave their place in the window to a healthy one
+	arrivedAt int64 // when new mail last came (Unix ms)
+	former    bool  // its connector has other smart hosts now
 
 	lastErr   string
 	lastTry   int64
@@ -166,6 +170,9 @@ func (s *Scheduler) connect(l *link, now int64) {
 		s.leaveWaitList(l)
 		return
 	}
+	if e := l.head(); l.hop.AroundIsWell && e != nil && e.queue.hasFailedOver() && !s.takesMail(&l.hop, now) {
+		s.effect(Effect{Kind: EffectReroute})
+	}
 	if !l.serving(now) || l.paused() || l.paced() || l.awaitedSite() != nil {
 		l.dueSince = 0
 	} else if l.dueSince == 0 {
@@ -199,6 +206,9 @@ func (s *Scheduler) connect(l *link, now int64) {
 func (s *Scheduler) dialAsNeeded(l *link, now int64) {
 	for {
 		more, again := l.wantsMore(now)
+		if at := l.redialAt(now); more && now < at {
+			more, again = false, at
+		}
 		if !more {
 			s.leaveWaitList(l)
 			s.timers.setSooner(&l.timer, again)
@@ -243,6 +253,10 @@ func (s *Scheduler) dial(l *link, e *entry, now int64) {
 	l.lastTry = now
 	if l.judged != nil {
 		l.judged.setPause(l)
+		l.judged.askedAt = now
+	}
+	if l.timed() && l.hop.Kind != mail.HopNode {
+		c.at = l.addresses.unresolved[0]
 	}
 	s.watchStall(c, now)
 	s.effect(Effect{Kind: EffectDial, Conn: c.id, Hop: l.hop, Verdict: verdict})
@@ -286,6 +300,10 @@ func (cs *connections) fail(l *link, end Ending, f fault, now int64) {
 	if l.backoff.fail(early, l.regularWait(), now) {
 		cs.report(l, false, end.Err, now)
 	}
+	l.mayHurry = l.outside() && l.retriesEarly() && f.mayHurry(end.Refusal)
+	if l.judged != nil {
+		l.judged.spared = !l.mayHurry
+	}
 	l.concurrency.failed(f.setback)
 	l.up, l.lastErr = false, end.Err
 	l.left = false // routing did not know of this failure
@@ -301,6 +319,9 @@ func (l *link) regularWait() int64 {
 // await sets the time of a link's next attempt, counted from its last failure.
 func (t *timers) await(l *link, now int64) {
 	l.backoff.plan(l.regularWait(), l.retriesEarly())
+	if at := l.lastTry + redialPause; l.mayHurry && l.arrivedAt > l.lastTry && at < l.nextTry {
+		l.nextTry, l.hurried = at, true
+	}
 	t.set(&l.timer, max(l.nextTry, now)) // a time in the past fires at once
 }
 

@@ -120,11 +120,13 @@ type retries struct {
 	tookAt int64
 	// resting is set if a stored due time beyond the retry interval is to be honoured; see sparing.go.
 	resting bool
+	// hasBackup is set for mail that has tried a backup connector in vain.
+	hasBackup bool
 }
 
 func (c RetryPolicy) retries(q *queue) retries {
 	return retries{intervals: [4]time.Duration{c.First, c.Second, c.Third, c.Subsequent}, retriedAt: q.retriedAt, recheckAt: q.recheckAt,
-		tookAt: q.link.ailment.tookAt}
+		tookAt: q.link.ailment.tookAt, hasBackup: q.hasFailedOver()}
 }
 
 // ready returns when a message may be sent (Unix ms). It applies the current retry intervals, whereas r.Due reflects those
@@ -144,6 +146,9 @@ func (t retries) ready(r Ref, now int64) int64 {
 	}
 	if early, may := t.earliest(r); may && r.Failed <= t.tookAt {
 		at = min(at, early)
+	}
+	if r.Troubled && t.hasBackup {
+		at = min(at, t.nextRound(r))
 	}
 	if r.Failed < t.recheckAt {
 		return min(at, t.recheckAt)

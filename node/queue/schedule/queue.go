@@ -52,10 +52,10 @@ type queue struct {
 	early bool
 	// retriesBackup is set by a forced retry of mail that a backup has sent back. The mail may fail over again until the next refusal.
 	retriesBackup bool
-	// unanswered says that a backup may have some of its mail already, so that an early return could double it.
-	unanswered bool
-	// atRecipient says that its latest attempt has ended at RCPT, for another reason than throttling.
+	// atRecipient says that its latest attempt has ended at RCPT, with a reply about the address.
 	atRecipient bool
+	// missed has the connectors that had a suspended address when its mail was deferred.
+	missed []mail.GUID
 }
 
 // queues holds all queues by name.

@@ -88,6 +88,17 @@ func (t retries) earliest(r Ref) (at int64, may bool) {
 	return r.Failed, true
 }
 
+// nextRound returns when a troubled entry tries all its exits again (Unix ms). Its early retries must not put that off.
+func (t retries) nextRound(r Ref) int64 {
+	interval := t.intervals[0].Milliseconds()
+	return r.Failed + interval - max(r.Failed-r.Created, 0)%interval
+}
+
+// isEarly reports whether neither the retry schedule nor an administrator has asked for an attempt.
+func (t retries) isEarly(r Ref, now int64) bool {
+	return r.Troubled && r.Failed >= t.retriedAt && now < t.nextRound(r)
+}
+
 // noteDeferral records that an attempt has deferred an entry of a queue.
 func (s *Scheduler) noteDeferral(q *queue, r Ref, now int64) {
 	forget := 2 * s.retriesOf(q).longest(1)
@@ -169,7 +180,7 @@ func (q *queue) followHop(now int64) {
 	}
 	if q.lastHop != "" {
 		q.hops++
-		q.retryNow(now)
+		q.retryElsewhere(now)
 	}
 	q.lastHop = q.hop.Name
 }

@@ -34,7 +34,8 @@ func TestWhichDeferredMailIsRetriedEarly(t *testing.T) {
 	}
 	gatewayCases{
 		"one message tests the host, and the rest follow a delivery": func(g *gateway) {
-			greylisted, first, second := g.park(saysGreylisted), g.park(saysError), g.park(saysError)
+			retry := func() Ref { g.now++; return g.requeue(g.resend(saysError)) } // new mail would have a second try of its own
+			greylisted, first, second := g.park(saysGreylisted), retry(), retry()
 			g.want([]bool{g.dueSoon(greylisted), g.dueSoon(first), g.dueSoon(second)}, "[false true false]")
 			g.want(g.link().ailment.canaries, 1)
 			g.now++

@@ -37,11 +37,14 @@ func (s *Scheduler) holdRefused(c *conn, a *Attempt, faults []fault, fates []Fat
 		if firstDelivered(a.Outcomes[p.From:p.To]) >= 0 {
 			s.accepted(c.id, a.Serial, p.Queue, p.Ref.ID, &a.Outcomes[accepted], now)
 		}
-		for i := p.From; i < p.To && !fates[n].GoesBack; i++ {
+		// Mail that goes on to another exit is not held, unless all its exits have failed before.
+		leaves := fates[n].follows || fates[n].MovesTo != nil && (ToBackup(&c.link.hop) || p.Ref.Failed == 0)
+		for i := p.From; i < p.To; i++ {
 			o, f := &a.Outcomes[i], faults[i]
 			var held Held
 			ok := false
 			switch {
+			case leaves && o.Result != mail.Failed:
 			case f.culprit == codes.TheAccount:
 				held, ok = s.refused(c.id, p.Queue, p.Ref.ID, f.refusal, o, now), true
 			case accepted >= 0 || !f.mayBeTheHost(o):
@@ -52,7 +55,7 @@ func (s *Scheduler) holdRefused(c *conn, a *Attempt, faults []fault, fates []Fat
 			}
 			if ok {
 				o.Result, o.Status = mail.Deferred, StatusHeld
-				fates[n].Held = held
+				fates[n].Held, fates[n].Troubled = held, false
 			}
 		}
 	}
@@ -69,12 +72,13 @@ func (f fault) mayBeTheHost(o *mail.Outcome) bool {
 // reply. cure is the agent's advice, and may be empty.
 func (l *link) connectionFault(o *mail.Outcome, cure string) fault {
 	f := l.faultOf(o)
-	if o == nil || f.culprit == codes.TheAccount {
+	if o == nil {
 		return f
 	}
 	// A temporary error at AUTH gets its early retry first. A refused token or an unreadable password has no reply.
 	retriesFirst := f.early > 0 && l.failures == 0 && l.retriesEarly()
 	switch {
+	case f.culprit == codes.TheAccount:
 	case (l.account != nil || l.toSmartHost()) && o.Status == statusCredentials && !retriesFirst:
 		f.refusal = Refusal{Cause: causeSignIn, Text: "this server cannot authenticate", All: true,
 			Cure: cmp.Or(cure, "follow what `postroadctl doctor` says under smart-host-login")}
@@ -85,6 +89,14 @@ func (l *link) connectionFault(o *mail.Outcome, cure string) fault {
 	case o.Reply != nil && o.Reply.Code/100 == 5:
 		f.refusal = Refusal{Cause: "connection", Text: "the smart host refuses the connection", All: true,
 			Cure: "look up the last error in the documentation of the smart host, and remove its cause"}
+	}
+	switch {
+	case l.throttled(o, f):
+		f.step = stays
+	case f.refusal.locksOut():
+		f.step = nextHost
+	default:
+		f.step = nextExit
 	}
 	return f
 }

@@ -20,6 +20,7 @@ type Scheduler struct {
 	connections
 	entries
 
+	Routes Routes
 	closed bool
 }
 
@@ -60,6 +61,7 @@ func (s *Scheduler) Tick(now int64) {
 			s.reportOverdue(tm.queue, now)
 			s.refresh(tm.queue, now)
 		case tm.conn != nil:
+			tm.conn.lastExit = tm.conn.link.addresses.muteAt != 0 && s.isLastExit(tm.conn, now)
 			s.checkStall(tm.conn, now)
 			s.resumeHalfOpen(tm.conn.link, now)
 		case tm.judged != nil:
@@ -79,7 +81,7 @@ func (s *Scheduler) Tick(now int64) {
 func (s *Scheduler) Reroute(hop func(ondisk.Key) mail.Hop, now int64) int {
 	moved := 0
 	for _, q := range s.queues.sorted() {
-		if s.route(q, q.nextHop(hop), now) {
+		if s.route(q, s.nextHop(q, hop, now), now) {
 			moved++
 		}
 	}

@@ -163,7 +163,7 @@ func (w *internet) say(c ConnID, host, recipient, reply string) {
 	r, _ := mail.ParseReply(reply)
 	a := &Attempt{Targets: []mail.Target{{Address: mail.Address{Local: recipient, Domain: "x"}}}, Outcomes: []mail.Outcome{mail.FromReply(r, host+" [192.0.2.1]:25")}}
 	if open := w.conns[c]; open != nil {
-		w.replied(open, a, open.link.faultsOf(a.Outcomes), w.now)
+		w.replied(open, a, open.faultsOf(a.Outcomes), w.now)
 	}
 }
 

@@ -167,12 +167,6 @@ func (s *Scheduler) replied(c *conn, a *Attempt, faults []fault, now int64) {
 	}
 }
 
-// Throttled reports whether the limits of a site or an account apply to a connection, so that replies can slow it down.
-func (cs *connections) Throttled(id ConnID) bool {
-	c := cs.conns[id]
-	return c != nil && (c.site != nil || c.account != nil)
-}
-
 // maxReason bounds the stored text of a reply, because every queue of the site shows it. The longest replies of providers fit.
 const maxReason = 1000
 

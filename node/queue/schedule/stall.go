@@ -6,7 +6,6 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codes"
-	"github.com/postroad/postroad/node/queue/health"
 )
 
 // A connection has stalled if nothing has moved on it for too long by the standard of its own next hop. That tells the judge of
@@ -17,9 +16,9 @@ const (
 	// These limits hold for the quickest lines and hosts.
 	leastLineLimit  = 3500 * time.Millisecond
 	leastReplyLimit = 4500 * time.Millisecond
-	// warnedLimit is for a trial after another bridgehead has found a fault.
+	// warnedLimit applies after another bridgehead or address has had the full time.
 	warnedLimit = 2500 * time.Millisecond
-	// muteLimit is for a host outside the cluster that acknowledges our packets. It leaves the agent time to reach a later smart host.
+	// muteLimit is for a host outside the cluster that acknowledges our packets.
 	muteLimit = mail.HostPatience + time.Second
 	// The first connection to a next hop gets more time, which includes a DNS lookup that has to be repeated.
 	firstNodeLimit, firstHostLimit = 5 * time.Second, 7 * time.Second
@@ -27,8 +26,8 @@ const (
 	scannedPerSecond = 256 << 10
 	// slowestStandard is the longest reply that still counts as a habit of the host, and not as a fault.
 	slowestStandard = 20 * time.Second
-	// lookAhead is how long (ms) before the limit of a reply a trial begins. A slow greeting adds to it.
-	lookAhead = 23_000
+	// mostTimeouts in a row suspend all addresses of a name, so that a large pool fails over in time.
+	mostTimeouts = 3
 	// leastGrace is how long a host may still take for a command, after its link was degraded.
 	leastGrace = time.Second
 	// stallsEvery is how often (ms) a connection that is near its limit is looked at.
@@ -41,12 +40,13 @@ func (e *estimate) outside(h mail.Hop) bool { return h.Kind != mail.HopNode && !
 func (l *link) outside() bool { return l.estimate.outside(l.hop) }
 
 // hostLimit is how long a host outside the cluster may take for a greeting or a command, in a wait that began at the time since.
-func (l *link) hostLimit(since int64) time.Duration {
-	if l.judged == nil || l.judged.MuteAt(since) == 0 {
+func (c *conn) hostLimit(since int64) time.Duration {
+	l, muteAt := c.link, c.link.addresses.muteAt
+	if l.judged == nil || muteAt == 0 || c.lastExit || since >= muteAt+minute {
 		return muteLimit
 	}
 	usual := max(l.estimate.opening.Duration, l.estimate.slowest)
-	return min(span(max(l.judged.MuteAt(since)-since, 0))+leastLineLimit+usual*3/2, muteLimit)
+	return min(span(max(muteAt-since, 0))+warnedLimit+usual*3/2, muteLimit)
 }
 
 // openingLimit is how long a connection may take to open.
@@ -93,7 +93,7 @@ const (
 func (c *conn) waits() (what wait, since, limit int64) {
 	known, hop := c.link.estimate, c.link.hop
 	if !c.opened {
-		return c.openingWait(c.dialledAt)
+		return c.openingWait(max(c.dialledAt, c.movedAt))
 	}
 	if len(c.underway) == 0 {
 		return forNothing, 0, 0
@@ -110,7 +110,7 @@ func (c *conn) waits() (what wait, since, limit int64) {
 	case p.Ended && hop.Kind != mail.HopNode:
 		what = forEnd
 	case c.link.outside():
-		return forHost, since, c.link.hostLimit(since).Milliseconds()
+		return forHost, since, c.hostLimit(since).Milliseconds()
 	default:
 		what = forHost
 	}
@@ -123,10 +123,13 @@ func (c *conn) waits() (what wait, since, limit int64) {
 
 // openingWait is like waits for a connection that began to open at a time. It returns the wait whose limit comes first.
 func (c *conn) openingWait(began int64) (what wait, since, limit int64) {
+	if c.link.hop.Kind == mail.HopMX { // its packets are not watched
+		return forGreeting, began, muteLimit.Milliseconds()
+	}
 	if c.ackedAt <= began || !c.link.outside() {
 		return forConnection, began, c.openingLimit()
 	}
-	if patience := c.link.hostLimit(c.askedAt).Milliseconds(); c.askedAt+patience <= c.ackedAt+c.openingLimit() {
+	if patience := c.hostLimit(c.askedAt).Milliseconds(); c.askedAt+patience <= c.ackedAt+c.openingLimit() {
 		return forGreeting, c.askedAt, patience
 	}
 	return forConnection, c.ackedAt, c.openingLimit()
@@ -142,10 +145,11 @@ func (c *conn) openingLimit() int64 {
 	return (known.openingLimit(c.link.hop, false) + mail.OpeningTrips*longer).Milliseconds()
 }
 
-// watched reports whether the stalls of a connection matter to link state.
+// watched reports whether the stalls of a connection matter to link state or to failover.
 func (c *conn) watched() bool {
 	l := c.link
-	return (l.judged != nil || l.hop.Kind == mail.HopNode) && l.timed() && !c.lookup && !c.handedOver
+	matter := l.judged != nil || l.hop.Kind == mail.HopNode || len(c.addresses) > 1 && !l.former
+	return matter && l.timed() && !c.lookup && !c.handedOver
 }
 
 // firstLook is the earliest time (ms) at which the wait of a connection can matter.
@@ -172,20 +176,14 @@ func (cs *connections) checkStall(c *conn, now int64) {
 		c.lookAt = since + limit
 	}
 	cs.timers.set(&c.timer, c.lookAt)
-	j := c.link.judged
-	mute := what == forGreeting && c.link.backlog > 0 || what == forHost && c.link.outside() && c.carriesNewMail()
-	if mute && span(now-since) >= mail.HostPatience-time.Second { // the agent is about to try the next address
-		j.FoundMute(since, now)
-	}
-	probeAt := since + limit - lookAhead - min(c.link.estimate.opening.Milliseconds(), lookAhead/3)
 	switch {
-	case what == forNothing || ourFault:
-	case now >= since+limit:
+	case !c.opened && c.hasHealthyAddress(now) && !c.at.GreetingTimeoutSet && c.link.hasNewMail(now): // another connection has waited there
+		cs.leaveAddress(c)
+	case what == forNothing || ourFault || now < since+limit:
+	case c.hasAddress():
+		cs.addressStalled(c, what, since, now)
+	default:
 		cs.stalled(c, what, since, now)
-	case what == forHost && c.link.hop.Kind != mail.HopNode && now >= probeAt && c.suspected != since:
-		c.suspected = since
-		j.Slow(since, now)
-		cs.publish(j)
 	}
 }
 
@@ -194,7 +192,7 @@ func (cs *connections) checkStall(c *conn, now int64) {
 func (cs *connections) checkLateFailure(c *conn, end Ending, f fault, now int64) {
 	j := c.link.judged
 	unanswered := f.culprit == codes.TheHost && end.Refusal.Reply == nil
-	if j == nil || c.opened || !c.watched() || !unanswered {
+	if toNode := j != nil && !j.outside(); !toNode || c.opened || !c.watched() || !unanswered {
 		return
 	}
 	if what, since, limit := cs.waitOf(c, now); now >= since+limit-stallsEvery {
@@ -205,23 +203,24 @@ func (cs *connections) checkLateFailure(c *conn, end Ending, f fault, now int64)
 
 func (cs *connections) stalled(c *conn, what wait, since, now int64) {
 	l := c.link
-	node := l.hop.Kind == mail.HopNode
 	news := c.told != since
 	if j := l.judged; j != nil {
 		c.blame(j, what, since, now)
 		cs.publish(j)
 	}
 	c.told = since
-	if news && (node || what == forLine) {
+	if news {
 		cs.effect(Effect{Kind: EffectSilent, Hop: l.hop})
 	}
 	switch {
 	case c.doubt != "" && !c.waitsOut(what, now): // a hung node does not close its connections
 		cs.breakOff(c, c.doubt)
-	case (what == forConnection || what == forGreeting && c.opened) && cs.mayDoBetter(c, now):
-		cs.breakOff(c, "the connection timed out, and the mail has another route")
+	case what == forConnection && c.opened && c.hasBetterWay(now):
+		cs.breakOff(c, hasAnotherRoute)
 	}
 }
+
+const hasAnotherRoute = "the connection timed out, and the mail has another route"
 
 func (cs *connections) breakOff(c *conn, why string) {
 	c.broken = true
@@ -235,62 +234,19 @@ func (c *conn) blame(j *judged, what wait, since, now int64) {
 	if c.blamed == since {
 		return
 	}
-	l := c.link
-	still := l.estimate.lineLimit().Milliseconds()
-	switch {
-	case what == forConnection:
-		const reason = "connection timed out"
-		j.lastErr = cmp.Or(j.lastErr, reason)
-		j.Stalled(health.Verdict{Cause: mail.Silent, Reason: reason}, still, now)
-	case what == forGreeting:
-		if c.opened || l.backlog > 0 { // otherwise another connection has sent its mail
-			j.Stalled(health.Verdict{Cause: mail.Mute, Reason: "does not greet in time"}, l.hostLimit(since).Milliseconds(), now)
-		}
-	case what == forLine || l.hop.Kind == mail.HopNode:
-		j.Stalled(health.Verdict{Cause: mail.Silent, Reason: "mail makes no progress"}, still, now)
-	case what == forHost:
-		j.Overdue(since, c.mayProveHang(now), now)
-	case c.mayProveHang(now):
-		j.Hangs(since, now)
+	if what == forConnection {
+		j.lastErr = cmp.Or(j.lastErr, what.verdict().Reason)
 	}
-	if j.Avoided() {
+	j.Stalled(min(what, forLine).verdict(), c.link.estimate.lineLimit().Milliseconds(), now)
+	if j.Verdict().Avoided() {
 		c.blamed = since
 	}
-}
-
-// mayProveHang reports whether a missing reply may be held against the host. One message can hang every scanner that it meets, so
-// a message that has failed before or comes from another exit needs a new one beside it.
-func (c *conn) mayProveHang(now int64) bool {
-	if c.carriesNewMail() {
-		return true
-	}
-	for other := range c.link.judged.conns {
-		if what, since, limit := other.waits(); other != c && what >= forHost && now >= since+limit && !other.underway[0].entry.tried() {
-			return true
-		}
-	}
-	return false
-}
-
-func (c *conn) carriesNewMail() bool {
-	h := &c.underway[0].entry.queue.hop
-	return !c.underway[0].entry.tried() && (c.link.hop.Around.IsZero() || h.AroundIsDown)
-}
-
-// mayDoBetter reports whether mail waits for a connection that does not open, although it could go elsewhere: over another
-// connector, or to the next smart host, which a new connection tries first.
-func (cs *connections) mayDoBetter(c *conn, now int64) bool {
-	l := c.link
-	if c.opened {
-		return c.hasBetterWay(now)
-	}
-	return l.judged != nil && l.judged.Avoided() && l.hop.Kind == mail.HopSmartHost && len(l.hop.Hosts) > 1 && l.failures == 0
 }
 
 // hasBetterWay reports whether routing has moved the queue of a connection's oldest message away from a degraded link or a former smart host.
 func (c *conn) hasBetterWay(now int64) bool {
 	j, to := c.link.judged, c.underway[0].entry.queue.link
-	avoided := j != nil && j.Avoided() && to.judged != j
+	avoided := j != nil && j.told.Avoided() && to.judged != j
 	replaced := c.link.former && to != c.link
 	return (avoided || replaced) && to.serving(now) && to.hop.Kind != mail.HopFail
 }
@@ -299,7 +255,8 @@ func (c *conn) hasBetterWay(now int64) bool {
 // message may deliver it, so its reply is awaited.
 func (c *conn) givesUp(now int64) bool {
 	t := &c.underway[0]
-	if !c.hasBetterWay(now) || t.progress.Ended && c.link.hop.Kind != mail.HopNode {
+	nextAddress := c.link.configured() && c.hasHealthyAddress(now) && (t.entry.isNew() || t.progress.Unacked)
+	if !nextAddress && !c.hasBetterWay(now) || t.progress.Ended && c.link.hop.Kind != mail.HopNode {
 		return false
 	}
 	known := c.link.estimate

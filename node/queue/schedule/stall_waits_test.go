@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/health"
 )
 
 var (
@@ -48,19 +49,15 @@ func TestHowLongAConnectionMayWait(t *testing.T) {
 			g.moveTo(pulled)
 			g.owesGreeting(long)
 			g.wantVerdict(mail.Sound)
-			g.want(g.judgeAt(g.hop.Connector).MuteAt(g.now), 0)
+			g.want(g.judgeAt(g.hop.Connector).muteAt, 0)
 		},
-		"a slow command is probed": func(g *gateway) {
-			g.stalls(Ref{}, owesRcpt, short)
-			g.wantEffects(EffectTrial, 0)
+		"a slow command": func(g *gateway) {
+			g.stalls(Ref{}, owesRcpt, 35_000)
+			g.wantVerdict(mail.Sound)
 			g.reports(owesRcpt, short)
-			g.wantEffects(EffectTrial, 1)
-			g.reports(owesRcpt, 2*short)
 			g.wantVerdict(mail.Mute)
 			g.wantEffects(EffectSilent, 0)
 		},
-		"a slow end is not": func(g *gateway) { g.stalls(Ref{}, owesEnd, 35_000); g.wantEffects(EffectTrial, 0) },
-		"nor is a node":     func(g *gateway) { g.toNode(); g.stalls(Ref{}, owesRcpt, 4000); g.wantEffects(EffectTrial, 0) },
 		"a smart host that is a node": func(g *gateway) {
 			g.estimates.of(g.hop).node = true
 			g.stalls(Ref{}, owesEnd, short)
@@ -76,11 +73,9 @@ func TestHowLongAConnectionMayWait(t *testing.T) {
 			g.idleFor(short)
 			g.wantEffects(EffectSilent, 1)
 		},
-		"a retry proves no hang":    func(g *gateway) { g.stalls(retry, owesEnd, long); g.wantVerdict(mail.Sound) },
-		"nor does failed-over mail": func(g *gateway) { g.asBackup(); g.stalls(Ref{}, owesEnd, long); g.wantVerdict(mail.Sound) },
-		"unless its own exit is down": func(g *gateway) {
+		"a retry proves no hang": func(g *gateway) { g.stalls(retry, owesEnd, long); g.wantVerdict(mail.Sound) },
+		"new mail at a backup does": func(g *gateway) {
 			g.asBackup()
-			g.hop.AroundIsDown = true
 			g.stalls(Ref{}, owesEnd, long)
 			g.wantVerdict(mail.Hanging)
 		},
@@ -89,31 +84,21 @@ func TestHowLongAConnectionMayWait(t *testing.T) {
 			g.stalls(retry, owesEnd, long)
 			g.wantVerdict(mail.Sound)
 		},
-		"a second message must hang too": func(g *gateway) {
-			g.asBackup()
-			g.stalls(Ref{}, owesEnd, long)
-			g.start(Ref{})
-			g.idleFor(short)
-			g.reports(owesEnd, short)
-			g.wantVerdict(mail.Sound)
-			g.reports(owesEnd, long)
-			g.wantVerdict(mail.Hanging)
-		},
 		"a late refusal is no stall":    func(g *gateway) { g.add(Ref{}); g.now += short; g.endWith(saysClosing); g.wantVerdict(mail.Sound) },
 		"nor is a lost open connection": func(g *gateway) { g.turnAway(hangsUp); g.wantVerdict(mail.Sound) },
 		"the judge hears of an unanswered end": func(g *gateway) {
 			g.stalls(Ref{}, owesEnd, short)
 			g.stalls(Ref{}, owesRcpt, short)
 			for range 100 { // connections come in any order
-				g.want(g.link().judged.traffic().Unanswered, true)
+				g.want(g.link().judged.owedReplies(g.conns[g.via].at.Record), 1)
 			}
 		},
 	}.run(t)
 }
 
 func TestWhichWaitsShortenTheNext(t *testing.T) {
-	patience := mail.HostPatience.Milliseconds()
-	shortened := func(g *gateway) bool { return g.link().hostLimit(g.now) < muteLimit }
+	patience := muteLimit.Milliseconds() + stallsEvery
+	shortened := func(g *gateway) bool { return (&conn{link: g.link()}).hostLimit(g.now) < muteLimit }
 	gatewayCases{
 		"a greeting":    func(g *gateway) { g.add(Ref{}); g.owesGreeting(patience); g.want(shortened(g), true) },
 		"a command":     func(g *gateway) { g.stalls(Ref{}, owesRcpt, patience); g.want(shortened(g), true) },
@@ -125,12 +110,20 @@ func TestWhichWaitsShortenTheNext(t *testing.T) {
 }
 
 func TestWhenAnOpeningConnectionIsBroken(t *testing.T) {
-	twoHosts := func(g *gateway) { g.hop.Hosts = []string{"gw", "gw2"}; g.add(Ref{}) }
+	twoHosts := func(g *gateway, r Ref, timeoutSet bool) {
+		g.hop.Hosts = []string{"gw", "gw2"}
+		g.add(r)
+		g.Resolved(g.conn(), []mail.HostAddress{{Address: "1", Listed: "gw", GreetingTimeoutSet: timeoutSet}, {Address: "2", Listed: "gw2"}}, g.now)
+		g.want(g.NextAddress(g.conn(), nil, g.now), 0)
+	}
+	mute := func(g *gateway, n int) { g.t.Helper(); g.owesGreeting(40_000); g.wantEffects(EffectBreak, n) }
 	breaks := func(g *gateway, n int) { g.t.Helper(); g.idleFor(15_000); g.wantEffects(EffectBreak, n) }
 	gatewayCases{
-		"for the next smart host":      func(g *gateway) { twoHosts(g); breaks(g, 1) },
-		"not for a mail store":         func(g *gateway) { g.hop.Kind = mail.HopLMTP; twoHosts(g); breaks(g, 0) },
-		"not after an earlier failure": func(g *gateway) { twoHosts(g); g.endWith(noAnswer); breaks(g, 0) },
+		"for the next smart host":     func(g *gateway) { twoHosts(g, Ref{}, false); breaks(g, 1) },
+		"not at the only one":         func(g *gateway) { g.add(Ref{}); breaks(g, 0) },
+		"at a mute host":              func(g *gateway) { twoHosts(g, Ref{}, false); mute(g, 1) },
+		"not for a retry":             func(g *gateway) { twoHosts(g, Ref{Attempts: 1}, false); mute(g, 0) },
+		"not before a chosen timeout": func(g *gateway) { twoHosts(g, Ref{}, true); mute(g, 0) },
 		"not while other mail moves": func(g *gateway) {
 			g.hop.Hosts = []string{"gw", "gw2"}
 			g.start(Ref{Size: bulkySize})
@@ -138,7 +131,6 @@ func TestWhenAnOpeningConnectionIsBroken(t *testing.T) {
 			g.reports(mail.TransferProgress{Moved: true, Size: bulkySize}, 15_000)
 			g.wantEffects(EffectBreak, 0)
 		},
-		"the agent leaves a mute host itself": func(g *gateway) { twoHosts(g); g.owesGreeting(40_000); g.wantEffects(EffectBreak, 0) },
 		"a message leaves a mute host for a backup": func(g *gateway) {
 			g.stalls(Ref{}, mail.TransferProgress{Connecting: true}, 1)
 			g.moveTo(backupHop)
@@ -174,10 +166,12 @@ func TestWhenATransferLeavesADegradedLink(t *testing.T) {
 		if c.node {
 			g.toNode()
 		}
-		if !c.healthy {
-			g.probeFinds(noAnswer)
-		}
 		g.start(Ref{Size: c.size})
+		if !c.healthy {
+			j, v := g.link().judged, forLine.verdict()
+			j.Stalled(v, 0, g.now)
+			j.unresolved[0].Suspend(v, health.ByConnection, g.now, g.now)
+		}
 		g.moveTo(mail.Hop{Kind: c.to, Name: "other"})
 		if got := g.reports(c.progress, c.within); got != c.want || len(g.emitted(EffectBreak)) > 0 {
 			t.Errorf("%s: given up %v, breaks %v", name, got, g.emitted(EffectBreak))

@@ -112,7 +112,7 @@ func (s *Scheduler) explain(q *queue, i *Info, now int64) {
 		i.WaitFor(l.awaitedSite().waitCause(now), "")
 	case s.waitsForRoom(l, now):
 		i.WaitingFor = "a free connection: " + s.limitText(l)
-	case l.attempting():
+	case l.attempting(now):
 		if len(l.conns) > 0 {
 			i.State = Active
 			i.WaitingFor = cmp.Or(l.stallText(), l.bandwidthText(now), i.HeldUp.By)

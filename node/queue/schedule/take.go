@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/postroad/postroad/node/mail"
 )
@@ -12,7 +13,7 @@ type Taken struct {
 	Ref   Ref
 	// Connecting is how long (ms) the entry has waited for its connection to open.
 	Connecting int64
-	Tried      bool // it has been deferred, or has broken a connection
+	Redial     bool // see [mail.Transaction]
 }
 
 // turns is the order in which a link serves priorities: of sixteen messages, ten are high, five normal and one low. An
@@ -71,7 +72,7 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 // carry gives an entry in flight to a connection.
 func (c *conn) carry(e *entry) Taken {
 	e.conn, e.hop = c.id, e.queue.hops
-	t := Taken{Queue: e.queue.name, Ref: e.Ref, Tried: e.tried()}
+	t := Taken{Queue: e.queue.name, Ref: e.Ref, Redial: c.needsRedial(e)}
 	if !c.worked && !c.handedOver {
 		t.Connecting = max(c.began-max(c.dialledAt, e.at), 0)
 	}
@@ -178,6 +179,22 @@ func (r *ring) fresh(now int64) *entry {
 	}
 }
 
+// head returns an entry that is likely to be sent next, or nil.
+func (l *link) head() *entry {
+	for _, r := range l.rings {
+		if r.first != nil && r.first.window.len() > 0 {
+			return r.first.window.front()
+		}
+	}
+	return nil
+}
+
+// hasNewMail reports whether a message is due for its first attempt.
+func (l *link) hasNewMail(now int64) bool {
+	e := l.head()
+	return e != nil && (e.isNew() || slices.ContainsFunc(l.rings[:], func(r ring) bool { return r.first != nil && r.fresh(now) != nil }))
+}
+
 // tried reports whether the entry failed before, or broke a connection.
 func (e *entry) tried() bool { return e.Attempts > 0 || e.broken > 0 }
 
@@ -218,7 +235,7 @@ func (s *Scheduler) Requeued(name string, ref Ref, why string, now int64) {
 	s.land(e, now)
 	q := e.queue
 	q.leave(e.Ref)
-	attempted := ref.Attempts > e.Attempts
+	attempted := ref.Attempts > e.Attempts || e.Attempts > 0 && e.Failed == 0 && ref.Failed != 0
 	ref.Client, ref.Size = e.Client, e.Size
 	if attempted {
 		e.broken = 0
@@ -226,13 +243,16 @@ func (s *Scheduler) Requeued(name string, ref Ref, why string, now int64) {
 	} else {
 		ref.Troubled, ref.followed = e.Troubled, e.followed
 	}
-	if attempted && e.hop != q.hops {
+	if attempted && e.hop != q.hops && !q.key.Unanswered() {
 		q.recheckAt = max(now, ref.Failed) + 1 // the host that has deferred it is no longer its next hop
 	}
 	e.Ref = ref
 	s.admit(e, now)
-	s.endCanary(q.link, e, now)
-	if attempted {
+	e.resume(now)
+	if attempted || e.tour == nil || len(e.tour.tried) == 0 {
+		s.endCanary(q.link, e, now)
+	}
+	if attempted && ref.Failed != 0 {
 		s.noteDeferral(q, ref, now)
 	}
 	s.refresh(q, now)
@@ -258,6 +278,7 @@ func (s *Scheduler) Return(name string, id mail.ID, broke bool, now int64) bool 
 	if !s.startAction(e) {
 		s.place(e, at, now)
 	}
+	e.resume(now)
 	if !broke {
 		e.keepTurn()
 	}

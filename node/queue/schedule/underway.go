@@ -104,13 +104,8 @@ func (s *Scheduler) Progressed(id ConnID, p mail.TransferProgress, now int64) (g
 		return false
 	}
 	c.link.estimate.noteDelay(p.Line)
-	if j := c.link.judged; j != nil {
-		if p.Moved {
-			j.Moved(now)
-		}
-		j.Measured(p.Line, now)
-		s.publish(j)
-	}
+	c.measure(p.Line, p.Moved, now)
+	s.publish(c.link.judged)
 	t.progress = p
 	if p.Connecting {
 		t.movedAt = now
@@ -127,8 +122,8 @@ func (s *Scheduler) Progressed(id ConnID, p mail.TransferProgress, now int64) (g
 	if p.Rate > 0 {
 		c.link.estimate.perMegabyte.add(1e6 * time.Second / time.Duration(p.Rate))
 	}
-	if t == &c.underway[0] && !p.Connecting && c.givesUp(now) {
-		c.broken = true
+	if t == &c.underway[0] && !p.Connecting && (s.leavesMuteHost(c, now) || c.givesUp(now)) {
+		c.broken, c.replaced = true, c.replaced || c.hasAddress() && !c.timedOut
 		return true
 	}
 	s.uplink.progressed(c, t, now)

@@ -52,10 +52,9 @@ func TestTransactionsUnderWay(t *testing.T) {
 			o.hop.Kind = mail.HopSmartHost
 			o.add(Ref{})
 			j := o.judgeOf(o.hop)
-			j.Hangs(o.now, o.now)
-			// Only mail can end deferrals that the probes have met for a day.
-			j.Tried(&health.Fault{Verdict: health.Verdict{Cause: mail.Deferring}}, mail.Line{}, o.now+day)
-			o.want(j.Verdict().Cause, mail.OnTrial)
+			j.unresolved[0].Suspend(health.Verdict{Cause: mail.Deferring}, health.ByMessage, o.now, o.now)
+			o.Tried(o.hop.Connector, &mail.TrialResult{}, o.now)
+			o.want(j.told.Cause, mail.OnTrial)
 			o.take()
 			o.add(Ref{})
 			o.pass(500)
@@ -96,7 +95,7 @@ func TestOnlyTheStalledTransferIsBroken(t *testing.T) {
 	stalled := mail.TransferProgress{Message: first.ID, Unacked: true}
 	o.Progressed(conn, stalled, o.now)
 	o.pass(minute)
-	o.judgeOf(o.hop).Hangs(o.now, o.now)
+	o.judgeOf(o.hop).Stalled(forLine.verdict(), 0, o.now)
 	o.hop = worldHop(2)
 	o.reroute()
 	o.want(o.Progressed(conn, mail.TransferProgress{Message: second.ID}, o.now), false)

@@ -38,7 +38,7 @@ const twoExits = `
 ---
 {kind: RoutingGroupConnector, name: berlin-paris, spec: {sourceGroup: berlin, targetGroup: paris, cost: 10}}
 ---
-{kind: SMTPConnector, name: internet, spec: {routingGroup: paris, localBridgeheads: [paris-1], smartHosts: [%q], addressSpaces: ["SMTP:*"]}}
+{kind: SMTPConnector, name: internet, spec: {routingGroup: paris, localBridgeheads: [paris-1], smartHosts: [%q], addressSpaces: ["SMTP:*"], detection: {glitchInterval: 10m}}}
 ---
 {kind: SMTPConnector, name: spare, spec: {routingGroup: berlin, smartHosts: [%q], addressSpaces: ["SMTP:*;90"]}}
 `
@@ -65,7 +65,7 @@ func TestAViewerSeesADegradedExit(t *testing.T) {
 	d := demo{harness.Up(t, fmt.Sprintf(twoExits, usualAddress, spareAddress), "--console", consoleNode), browser}
 	passes := func(h *sickhost.Host, name string) {
 		t.Helper()
-		harness.Must(t, d.Send("paris-1", "scan@example.test", name+"@example.test", "a scan", name+"@partner.test"))
+		harness.Must(t, d.Send("paris-1", "scan@example.test", name+"@example.test", "a scan", name+"@"+name+".test"))
 		harness.Eventually(t, time.Minute, func() error {
 			if len(h.Record().Arrivals[name]) == 0 {
 				return fmt.Errorf("the message %s has not arrived at this host; the usual host has %v, and the spare has %v",
@@ -82,12 +82,13 @@ func TestAViewerSeesADegradedExit(t *testing.T) {
 	tab.Open("/map")
 	tab.Wait(laneIs("internet", "good"))
 
-	// The first message meets the fault, and the second finds the link degraded.
+	// Five messages to different domains degrade the link. The interval of the connector keeps probes from ending that.
 	usual.Change(func(b *sickhost.Behaviour) {
 		b.Rcpt = sickhost.Always(reason + " <private.person.long.name@a.test>: local error")
 	})
-	passes(spare, "first")
-	passes(spare, "second")
+	for n := range 6 {
+		passes(spare, fmt.Sprint("partner", n))
+	}
 
 	// The open page shows the change without being loaded again.
 	tab.Wait(laneIs("internet", "degraded") + " && " + laneIs("spare", "good") + " && " + laneIs("paris-berlin", "good"))

@@ -80,6 +80,21 @@ func (w world) passes(h *sickhost.Host, name string) {
 	w.arrives(h, within, name+"-paris", name+"-berlin")
 }
 
+// degrades sends mail to new domains until `route explain` at both sites has all parts. A good probe soon ends each suspension, but
+// the pauses grow. It returns the names of the messages.
+func (w world) degrades(parts ...string) (names []string) {
+	w.t.Helper()
+	for _, site := range w.Names() {
+		harness.Shows(w.t, toGiveUp, func() string {
+			names = append(names, fmt.Sprint("deferred-", len(names)))
+			w.Send("berlin", fmt.Sprintf("%s@partner%d.test", names[len(names)-1], len(names)), small)
+			time.Sleep(500 * time.Millisecond)
+			return harness.OneLine(w.Ctl(site, "route explain pat@partner.test").Stdout)
+		}, append(parts, "connector internet is degraded at paris-1")...)
+	}
+	return names
+}
+
 // explains waits until `route explain` at a site has all parts.
 func (w world) explains(site string, within time.Duration, parts ...string) {
 	w.t.Helper()
@@ -128,17 +143,19 @@ func deferringHost(t *testing.T) {
 	w.Usual.Change(defers)
 	w.passes(w.Spare, "first")
 	w.passes(w.Spare, "second")
-	for _, site := range w.Names() {
-		w.explains(site, within, "connector internet is degraded at paris-1", "451 4.3.0", "mail fails over to a healthy route")
-	}
+	status := func() string { return harness.OneLine(w.Ctl("paris", "status").Stdout) }
+	harness.Shows(t, within, status, "Mail is using the backup connector spare", "451 4.3.0")
+	w.arrives(w.Spare, within, w.degrades("451 4.3.0", "mail fails over to a healthy route")...)
 	harness.Shows(t, within, func() string {
 		return harness.OneLine(w.Ctl("paris", "track follow "+sickhost.MessageID("second-paris")).Stdout)
-	}, "failed over from connector internet, whose route is degraded")
+	}, "failed over from connector internet")
 	w.Usual.Change(accepts)
 	for _, site := range w.Names() {
-		w.explains(site, toReturn, "internet", "!degraded")
+		w.explains(site, toReturn, "the next message probes it")
 	}
+	harness.Has(t, status(), "451 4.3.0")
 	w.passes(w.Usual, "after")
+	harness.Shows(t, within, status, "!degraded")
 	w.nothingTwice()
 }
 
@@ -244,14 +261,11 @@ func (w world) staysOnUsual(why string) {
 			return sickhost.OwnTrouble
 		}
 	})
-	w.send("berlin", "deferred")
-	for _, site := range w.Names() {
-		w.explains(site, within, "connector internet is degraded at paris-1", why)
-	}
+	deferred := w.degrades(why)
 	w.passes(w.Usual, "lucky")
 	w.Usual.Change(accepts)
 	w.passes(w.Usual, "after")
-	w.arrives(w.Usual, toReturn, "deferred")
+	w.arrives(w.Usual, toReturn, deferred...)
 	w.spareIsUnused()
 	w.nothingTwice()
 }

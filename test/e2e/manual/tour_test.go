@@ -27,7 +27,7 @@ func TestTourOfAPathThatHalfWorks(t *testing.T) {
 	if len(examples) == 0 {
 		t.Fatal("the tour has no such step")
 	}
-	times := regexp.MustCompile(`(?m)^[0-9:.]+ +\+[0-9.]+ ms`)
+	times := regexp.MustCompile(`(?m)^[0-9:.]+ +\+[0-9.]+ m?s`)
 	for _, example := range examples {
 		command, shown := example[1], harness.OneLine(times.ReplaceAllString(example[2], "…"))
 		if shown == "" {

@@ -99,6 +99,7 @@ func slowReplies(t *testing.T, toBackup wan.Path) {
 func brokenDNS(t *testing.T) {
 	s := start(t)
 	s.addBackupConnector()
+	s.backup.Change(func(b *sickhost.Behaviour) { b.Rcpt = sickhost.Always("450 4.1.2 Domain not found") })
 	s.send(1, 0)
 	s.allArrive(within)
 	s.isDeferred("ann@broken1.test")
@@ -106,7 +107,7 @@ func brokenDNS(t *testing.T) {
 	s.submit("cat@broken3." + goodDomain)
 	s.submit("dan@broken4." + goodDomain)
 	for range size(2, 9) {
-		time.Sleep(10 * time.Second) // A host that defers all mail would have failed over by now.
+		time.Sleep(10 * time.Second) // Only their early retries reach the host meanwhile.
 		s.send(10, 500*time.Millisecond)
 		s.ctl("queue retry").OK(t)
 	}

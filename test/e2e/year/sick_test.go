@@ -39,8 +39,8 @@ func (w *world) sicken(how string) (cure func()) {
 		refuse("421 4.3.2 Service not available", standin.AtHello, standin.AtMail)
 		return func() { refuse("", standin.AtHello, standin.AtMail) }
 	case "451":
-		refuse(sickhost.OwnTrouble, standin.AtRcpt)
-		return func() { refuse("", standin.AtRcpt) }
+		refuse(sickhost.OwnTrouble, standin.AtMail)
+		return func() { refuse("", standin.AtMail) }
 	case "silent":
 		return w.provider.Hang(standin.AtHello, standin.AtMail)
 	}

@@ -49,6 +49,7 @@ type stored struct {
 	visited []mail.GUID
 	exit    mail.GUID
 	path    []linkstate.GUID
+	returns int
 }
 
 var sender = mail.Address{Local: "device", Domain: "example.test"}
@@ -87,6 +88,8 @@ func (o *office) perform(e schedule.Effect) {
 		o.w.Tell(o.self, connector, e.OK)
 	case schedule.EffectSilent:
 		o.w.Look(o.self, connector)
+	case schedule.EffectReroute:
+		o.do(func(now int64) { o.sched.Reroute(o.hop, now) })
 	case schedule.EffectTrial:
 		o.try(e.Hop, *e.Trial)
 	case schedule.EffectVerdict:
@@ -144,7 +147,7 @@ const mostHops = 24
 
 // accept takes a message from a client or from another server.
 func (o *office) accept(m stored) {
-	returns := len(slices.DeleteFunc(slices.Clone(m.path), func(s linkstate.GUID) bool { return s != o.self }))
+	m.returns = len(slices.DeleteFunc(slices.Clone(m.path), func(s linkstate.GUID) bool { return s != o.self }))
 	m.path = append(slices.Clip(m.path), o.self)
 	if len(m.path) > mostHops {
 		o.w.Break("message %d circles: %s", m.number, labels(m.path))
@@ -166,7 +169,7 @@ func (o *office) accept(m stored) {
 	o.spool[id] = &m
 	o.do(func(now int64) {
 		ref := schedule.Ref{ID: id, Due: now, Created: m.written.UnixMilli(), Client: quota.NoClient, Size: m.size}
-		if delay := schedule.ReturnDelay(returns); delay > 0 {
+		if delay := schedule.ReturnDelay(m.returns); delay > 0 {
 			ref.Due, ref.Failed = now+delay.Milliseconds(), now
 		}
 		o.sched.Commit(o.reserve(ondisk.KeyOf(to, mail.Class{Priority: m.priority}, m.visited), id, now), ref, now)
@@ -190,9 +193,8 @@ func (o *office) passOn(m stored, hop mail.Hop) {
 func (o *office) settle(s *session, t schedule.Taken, out mail.Outcome, measured *mail.Transfer) {
 	m, ref := o.spool[t.Ref.ID], t.Ref
 	o.w.Note("%s: message %d to %s: %s", sim.Label(o.self), m.number, s.hop.Name, out.Text)
-	key, _ := ondisk.ParseName(t.Queue)
 	a := schedule.Attempt{
-		Envelope: &mail.Envelope{ID: ref.ID, From: sender}, Targets: []mail.Target{{Address: m.to}}, Outcomes: []mail.Outcome{out},
+		Envelope: &mail.Envelope{ID: ref.ID, From: sender, Returns: m.returns}, Targets: []mail.Target{{Address: m.to}}, Outcomes: []mail.Outcome{out},
 		Parts: []schedule.Part{{Queue: t.Queue, Ref: ref, To: 1}}, Transfer: measured,
 	}
 	o.do(func(now int64) {
@@ -202,10 +204,16 @@ func (o *office) settle(s *session, t schedule.Taken, out mail.Outcome, measured
 		ref.Attempts++
 		switch {
 		case fate.Returned:
-		case fate.GoesBack:
-			key = key.BackTo(s.hop.Around)
-			ref.Due, ref.Failed = now, 0
-			o.sched.Moved(t.Queue, o.reserve(key, ref.ID, now), ref, nil, now)
+		case fate.MovesTo != nil:
+			ref.Due, ref.Failed, ref.Troubled = now, 0, false
+			if !fate.AtOnce {
+				ref.Failed, ref.Troubled = now, fate.Troubled
+			}
+			if fate.MovesTo.Name() == t.Queue {
+				o.sched.Requeued(t.Queue, ref, out.Text, now)
+			} else {
+				o.sched.Moved(t.Queue, o.reserve(*fate.MovesTo, ref.ID, now), ref, nil, now)
+			}
 		case out.Result == mail.Deferred:
 			ref.Due, ref.Failed, ref.Troubled = now+o.sched.RetryPolicy(s.hop).Interval(ref.Attempts).Milliseconds(), now, fate.Troubled
 			o.sched.Requeued(t.Queue, ref, out.Text, now)

@@ -197,7 +197,7 @@ func (o *office) try(hop mail.Hop, t mail.Trial) {
 		pads = 8
 	}
 	if hop.Kind == mail.HopNode {
-		pads, packets, t.To = 2*pads, 2, nil
+		pads, packets = 2*pads, 2
 	}
 	var next func(refusal *mail.Outcome)
 	next = func(refusal *mail.Outcome) {
@@ -208,16 +208,6 @@ func (o *office) try(hop mail.Hop, t mail.Trial) {
 		case pads > 0:
 			pads--
 			c.exchange(1, packets, func() { next(nil) })
-		case len(t.To) > 0:
-			to := t.To[0]
-			t.To = t.To[1:]
-			c.offer(to, func(refusal *mail.Outcome) {
-				if refusal == nil || refusal.Status.Subject != 3 {
-					end(nil, false)
-				} else {
-					next(refusal)
-				}
-			})
 		default:
 			end(refusal, false)
 		}
@@ -279,7 +269,7 @@ func (s *session) close(failure *mail.Outcome) {
 func (s *session) lose(status mail.Status, why string) {
 	out := mail.Defer(status, why)
 	if f := s.flight; f != nil && !s.closed {
-		out.Unanswered = f.ended
+		out.Unanswered, out.TimedOut = f.ended, status == mail.StatusDropped
 		if f.ended {
 			s.spool[f.Ref.ID].doubts++
 		}

@@ -75,6 +75,9 @@ func newCountry(seed uint64) *country {
 			sched: schedule.NewScheduler(schedule.Senders{Default: schedule.Terms{Retry: retry}}),
 			spool: map[mail.ID]*stored{}, sessions: map[schedule.ConnID]*session{},
 		}
+		if !o.old {
+			o.sched.Routes = schedule.Routes{Hop: o.hop, Backups: o.routes.Backups}
+		}
 		c.offices[m.Server], c.servers, c.mixed = o, append(c.servers, m.Server), c.mixed || o.old
 	}
 	c.followLinkState()
@@ -107,6 +110,7 @@ func (c *country) noteVerdict(server, connector linkstate.GUID, cause mail.Degra
 		c.degradations[link]++
 	}
 	c.verdicts[link] = cause
+	c.w.Note("%s judges %s: %d %s", sim.Label(server), sim.Label(connector), cause, reason)
 	switch {
 	case cause != mail.Sound && !c.wasSick[connector]:
 		c.w.Break("%s degrades the sound link %s: %s", sim.Label(server), sim.Label(connector), reason)
@@ -233,7 +237,6 @@ var stories = map[string]func(c *country){
 		}
 	},
 	"one message meets the fault": func(c *country) {
-		c.idle(5 * time.Second)       // Earlier mail must have left, because a host that accepts other mail counts as healthy.
 		c.idle(c.w.UpTo(time.Minute)) // Its connection may still be open.
 		c.infect(c.oneOf(unavailable, silent, deferring), c.exits[0])
 		l := c.write(&letter{to: mail.Address{Local: "operator", Domain: "partner0.test"}, size: 4000})
@@ -271,8 +274,15 @@ var stories = map[string]func(c *country){
 		c.mostDegradations = 6
 		c.traffic(3*time.Minute, 2*time.Second)
 	},
+	"lines are sick while exits defer some recipients": func(c *country) {
+		c.quirks, c.mostDegradations = true, 6
+		for range 1 + c.w.Pick(3) {
+			c.infect(deferring, c.lines[c.w.Pick(len(c.lines))])
+		}
+		c.traffic(2*time.Minute, 2*time.Second)
+	},
 	"the cheapest exit relapses": func(c *country) {
-		c.mostDegradations = 7 // The rests of 10 s, 20 s and so on add up to more than this story lasts.
+		c.mostDegradations = 15 // A good probe restores a smart host, so each fault may count.
 		with := c.anySickness()
 		for range 15 {
 			c.infect(with, c.exits[0])

@@ -1,0 +1,71 @@
+package schedule
+
+import (
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
+)
+
+// hostIsHealthy reports whether there is evidence that a smart host is not to blame for the deferred mail of a queue.
+func (q *queue) hostIsHealthy() bool {
+	j := q.link.judged
+	if j == nil || !q.link.toSmartHost() || j.blamed() || j.told.Avoided() {
+		return false
+	}
+	return q.atRecipient || j.tookAt > q.window.back().Created
+}
+
+// DeferringHost describes the new messages that a connector's first smart host has failed since it last accepted one. Such a host
+// passes probes, and on a quiet relay it is never suspended. This is only for alerts, and moves no mail.
+type DeferringHost struct {
+	Connector, Reply string
+	Messages         int
+	// Backup is the connector, and LaterHost the smart host, that has taken its mail meanwhile. Both may be empty.
+	Backup, LaterHost string
+
+	weight   int
+	ownError bool
+	domain   string
+	at       int64 // of the last failure of its own mail (Unix ms)
+}
+
+// blameWeight is reached by two messages, by three at RCPT, or by twelve changing domains that the host cannot find.
+const blameWeight = 12
+
+// blamed needs only one message if the host has reported an error of its own, and a backup has accepted mail since.
+func (j *judged) blamed() bool {
+	d := &j.deferring
+	return d.weight >= blameWeight || d.ownError && (d.Backup != "" || d.LaterHost != "")
+}
+
+func (j *judged) noteFailure(c *conn, o *mail.Outcome, f fault, domain string, now int64) {
+	if j == nil || c.at.rank > 0 || !c.link.toSmartHost() {
+		return
+	}
+	d := &j.deferring
+	if d.Messages == 0 { // they may date from an earlier outage
+		d.Backup, d.LaterHost = "", ""
+	}
+	d.ownError = d.ownError || f.culprit == codes.TheHost && o.Reply != nil
+	switch {
+	case domain == "":
+		d.weight += blameWeight / 2
+	case f.culprit != codes.AnAddress || codes.Read(*o.Reply, o.Command).Is(codes.BadSender):
+		d.weight += blameWeight / 3
+	case domain != d.domain:
+		d.weight++
+	}
+	d.Connector, d.Reply, d.Messages, d.domain = j.hop.ConnectorName, replyText(o), d.Messages+1, domain
+	if !ToBackup(&c.link.hop) { // a backup may get no further mail that would clear it
+		d.at = now
+	}
+}
+
+// DeferringHosts lists the connectors whose smart hosts are to blame, unless they have had no mail for a week.
+func (s *Scheduler) DeferringHosts(now int64) (all []DeferringHost) {
+	for _, connector := range sortedGUIDs(s.judges) {
+		if j := s.judges[connector]; j.blamed() && now-j.deferring.at < 7*day {
+			all = append(all, j.deferring)
+		}
+	}
+	return all
+}

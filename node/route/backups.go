@@ -1,0 +1,71 @@
+package route
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/routing"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// mostBackups bounds the transactions of one attempt.
+const mostBackups = 8
+
+// Backups returns the exits that mail would take, one after the other, if its own exit and the earlier backups were down.
+// The order is that of the own exit's routing group, whatever the health of the exits. If each node began with its nearest backup,
+// two of them would pass mail back and forth.
+func (r *Route) Backups(own mail.GUID, dest mail.Destination, class mail.Class) (backups []mail.GUID) {
+	s := r.current.Load()
+	if dest.Place != mail.PlaceForeign {
+		return nil
+	}
+	m := Plain(class)
+	m.NoDetour = true
+	for last := own; s.failsOver(last) && len(m.Failed) < mostBackups; {
+		m.Failed = append(m.Failed, routing.GUID(last))
+		d := s.tableAt(own).ToAddress(dest.Type, dest.Domain, m)
+		next := s.findConnector(d.Connector)
+		if d.Kind != routing.Outbound && d.Kind != routing.ToNode || next == nil || slices.Contains(m.Failed, next.GUID) {
+			break
+		}
+		last = mail.GUID(next.GUID)
+		if takesNewMail(next) {
+			backups = append(backups, last)
+		}
+	}
+	return backups
+}
+
+// failsOver reports whether mail may leave an exit that has failed.
+func (s *snapshot) failsOver(exit mail.GUID) bool {
+	if c := s.findConnector(routing.GUID(exit)); c == nil || c.OnLinkDown == routing.Hold {
+		return false
+	}
+	if c, ok := s.config.SMTPConnectorByGUID(directory.GUID(exit)); ok {
+		return !c.Spec.GetDetection().GetSuppressStateChanges()
+	}
+	c, ok := s.config.ForeignConnectorByGUID(directory.GUID(exit))
+	return ok && !c.Spec.GetDetection().GetSuppressStateChanges()
+}
+
+// tableAt returns the routing table of a bridgehead of an exit, in which no exit is down.
+func (s *snapshot) tableAt(exit mail.GUID) *routing.Table {
+	top, bridgeheads := s.topology, s.findConnector(routing.GUID(exit)).Bridgeheads
+	if len(bridgeheads) == 0 || slices.ContainsFunc(bridgeheads, func(b routing.Bridgehead) bool { return b.Server == top.Self }) {
+		return cmp.Or(s.withExitsUp(), s.table)
+	}
+	top.Self = bridgeheads[0].Server
+	if s.isDown(top.Self) { // then the order must hold without its site
+		return cmp.Or(s.withExitsUp(), s.table)
+	}
+	if known, ok := s.tablesAt.Load(top.Self); ok {
+		return known.(*routing.Table)
+	}
+	table := tableWithExitsUp(top)
+	if table == nil {
+		table = routing.Build(top)
+	}
+	s.tablesAt.Store(top.Self, table)
+	return table
+}
