@@ -372,6 +372,7 @@ nightly-worlds:
 	$(LONG) ./linkstate/sim ./node/cluster/topo/mailsim ./node/secondcopy/custody -seeds $(SEEDS)
 nightly-healthy-hosts:
 	$(LONG) ./test/stories -run TestHealthyHosts -seeds $$(($(SEEDS) / 100 + 1)) -days 2
+	$(LONG) ./test/stories -run TestMailTriesItsExits -scenarios $(SEEDS)
 	$(LONG) ./test/stories -run TestQueuedMailStaysInItsTenant -seeds $$(($(SEEDS) / 10 + 1))
 nightly-slow-hosts:
 	$(LONG) ./test/e2e/slowhosts -v -long
