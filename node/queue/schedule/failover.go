@@ -203,6 +203,20 @@ func (e *entry) resume(now int64) {
 	}
 	if e.state == waiting && e.queue.refs[e.ID] == e && max(t.resumeAt, e.ownAt) > now {
 		e.reset(t.resumeAt)
+		e.queue.link.resuming = append(e.queue.link.resuming, e)
 	}
 	t.resumeAt = 0
+}
+
+// resumeDue gives the entries whose pause is over their former place, or they would wait behind the whole backlog.
+func (l *link) resumeDue(now int64) {
+	l.resuming = slices.DeleteFunc(l.resuming, func(e *entry) bool {
+		if e.state != waiting || e.queue.refs[e.ID] != e || e.queue.link != l || e.ownAt > now+firstRetry {
+			return true
+		}
+		if e.ownAt <= now {
+			e.reset(min(e.Created, e.ownAt))
+		}
+		return e.ownAt <= now
+	})
 }

@@ -21,8 +21,9 @@ type link struct {
 	turn         int
 	problemTurns int // how often the next entry was one that had failed before; see problemShare
 	backlog      int
-	tookAt       int64  // when a connection last took a message (Unix ms)
-	favoured     *entry // goes next, because its client has been given a turn; see claims.go
+	tookAt       int64    // when a connection last took a message (Unix ms)
+	resuming     []*entry // wait for a further try of their attempt; see [link.resumeDue]
+	favoured     *entry   // goes next, because its client has been given a turn; see claims.go
 
 	conns map[ConnID]*conn
 	// asleep lists the connections that are waiting for an effect, and idle counts those of them that await no reply.

@@ -92,6 +92,7 @@ const (
 // nothing can be sent.
 func (s *Scheduler) choose(c *conn, now int64) *entry {
 	l := c.link
+	l.resumeDue(now)
 	e := l.favourite(now)
 	if e == nil || !s.uplink.admits(c, e) {
 		e = s.nextInTurn(c, now)
