@@ -42,7 +42,7 @@ func withLaterFaults(answer *doctorv1.ExamineResponse, own []*doctorv1.Finding) 
 	if len(later) == 0 || answer == nil {
 		return answer
 	}
-	answer = proto.CloneOf(answer)
-	answer.Findings = append(later, answer.Findings...)
-	return answer
+	merged := proto.CloneOf(answer)
+	merged.Findings = append(later, answer.Findings...) // examination.endRule knows the findings by their addresses
+	return merged
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/verify"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
@@ -35,6 +36,11 @@ var spareRefusesCheck = Check{Code: SpareRefuses, Area: Cluster, Limit: localLim
 	Explanation: "Mail failed over to a backup connector or to a later entry of `smartHosts`, and that host refused it. The mail was not " +
 		"bounced. It returns to its usual connector or smart host, and stays queued while that is down. The warning ends " +
 		"a day after the last refusal, or when the node restarts. It also ends if the backup accepts such mail an hour or more after that refusal."}
+
+// IsDegraded reports whether a finding says that its connector is degraded.
+func IsDegraded(f *doctorv1.Finding) bool {
+	return f.GetCode() == LinkDegraded && f.GetResult() >= Warn && !f.GetUndecided()
+}
 
 // DegradedLinks judges the connectors over which a node sends.
 func DegradedLinks(node string, m *topologyv1.ShowResponse) (found []Finding) {

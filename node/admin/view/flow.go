@@ -70,7 +70,8 @@ func (o Overview) impaired(k *topologyv1.Connector) bool {
 		return false
 	}
 	_, failing := o.Waiting.Failing[k.GetName()]
-	return failing || k.GetDegraded() || slices.Contains(o.Links.broken, k.GetName()) || o.smartHostFails(k.GetName())
+	_, degraded := o.Links.degraded[k.GetName()]
+	return failing || degraded || k.GetDegraded() || slices.Contains(o.Links.broken, k.GetName()) || o.smartHostFails(k.GetName())
 }
 
 func (o Overview) smartHostFails(connector string) bool {

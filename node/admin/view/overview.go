@@ -152,5 +152,5 @@ func (o Overview) Figures() []Figure {
 		in.Detail += partly
 		out.Detail += partly
 	}
-	return []Figure{o.Links.NodeFigure(o.Waiting.Missing), o.Links.connectorFigure(o.Waiting), waiting, in, out}
+	return []Figure{o.Links.NodeFigure(o.Waiting.Missing), o.Links.withDeferringHosts(o.Findings).connectorFigure(o.Waiting), waiting, in, out}
 }

@@ -215,6 +215,7 @@ func (h LinkHealth) connectorFigure(w Waiting) Figure {
 
 // Verdict says what happens to mail, and then why.
 func (o Overview) Verdict() (v Verdict) {
+	o.Links = o.Links.withDeferringHosts(o.Findings)
 	v.Level, v.Sentence, v.Remarks = o.state()
 	if outcome := o.outcome(); outcome != "" && v.Level != Good {
 		v.Sentence = outcome + " " + v.Sentence

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/postroad/postroad/test/e2e/harness"
 	"github.com/postroad/postroad/test/e2e/sickhost"
@@ -32,4 +33,14 @@ func TestTheOverviewOfAProvidersOutage(t *testing.T) {
 
 	s.Resize(375, 800)
 	s.Wait(`document.documentElement.scrollWidth <= 375`)
+
+	provider.Change(func(b *sickhost.Behaviour) { b.Rcpt = nil })
+	harness.Must(t, scan(d.Node("mail").SMTP, "127.0.0.1", "recovery@scan", "pat@partner.example"))
+	harness.Eventually(t, 2*time.Minute, func() error { // The page repeats doctor once a minute.
+		var headline string
+		if s.Eval(`document.querySelector("h1").innerText`, &headline); strings.Contains(headline, "backup connector") {
+			return fmt.Errorf("after the recovery, the headline is %q", headline)
+		}
+		return nil
+	})
 }
