@@ -39,6 +39,7 @@ type simulation struct {
 	badRecipients []string
 	bad           map[string]bool
 	recent        []event
+	deferrals     []event
 	// upset says that the host has accepted nothing since a message for its filter was sent.
 	upset bool
 }
@@ -115,15 +116,32 @@ func (s *simulation) check() {
 			s.fail("a healthy host is blamed")
 		case e.kind == duplicate:
 			s.fail("a message arrives twice")
+		case e.kind == dialogue && strings.HasPrefix(e.text, "gw replies 4"):
+			s.deferrals = append(s.deferrals, e)
 		case s.bad[e.subject]:
 		case e.kind == bounce:
 			s.fail("a good message bounces")
 		case e.kind == delivery && !strings.HasPrefix(e.text, "gw "):
-			s.fail("a good message takes another connector")
+			if s.deferralsOf(e) < 2 {
+				s.fail("a good message takes another connector")
+			}
 		case e.kind == delivery:
 			s.upset = false
 		}
 	}
+}
+
+// deferralsOf counts how often the host has deferred a delivered message. Two rare errors can hit both its tries, and the failover
+// rule then demands the backup. A reply to MAIL names no message, so it counts for all that were queued.
+func (s *simulation) deferralsOf(delivered event) (n int) {
+	for _, e := range s.deferrals {
+		name, _, _ := strings.Cut(e.subject, "@")
+		atSender := e.subject == usualSender && e.at >= delivered.at-delivered.delay
+		if name == delivered.subject || atSender {
+			n++
+		}
+	}
+	return n
 }
 
 func (s *simulation) fail(why string) {
