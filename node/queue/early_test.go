@@ -145,9 +145,10 @@ func TestDeferredMailFollowsWhenTheHostIsWell(t *testing.T) {
 				g.send(n+1, "b@"+[]string{"x", "y"}[n%2])
 			}
 			pass(20 * time.Second)
-			// The first four have their second try, unless a full window has left them to the canary.
+			// The first four have their second try. The canary begins with those tries, or after them.
 			got := g.attempts("b")[messages:]
-			if n := len(got); n < 4 || n > 7 || !slices.Equal(got, []int{1, 1, 1, 1, 3, 7, 15}[7-n:]) {
+			second := len(slices.DeleteFunc(slices.Clone(got), func(at int) bool { return at != 1 }))
+			if rest := got[second:]; second < 1 || second > 5 || !slices.Equal(rest, []int{3, 7, 15}) && !slices.Equal(rest, []int{2, 4, 8, 16}) {
 				t.Errorf("window %d: after the first attempts there were others at %v", window, got)
 			}
 			g.says("", "")

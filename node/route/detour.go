@@ -35,9 +35,9 @@ func (s *snapshot) markDetour(hop mail.Hop, decision routing.Decision, dest mail
 	return hop
 }
 
-// spareTrip returns a degraded exit of this server in place of a trip to another node, unless that is worth its hop. Failing exits
+// avoidTrip prefers a degraded local exit, unless the remote exit is healthy and the message can afford another hop. Failing exits
 // take turns on trial, and a backlog that followed them would exceed the smart host's hop limit and bounce.
-func (s *snapshot) spareTrip(trip routing.Decision, dest mail.Destination, m routing.Message, visited []mail.GUID) routing.Decision {
+func (s *snapshot) avoidTrip(trip routing.Decision, dest mail.Destination, m routing.Message, visited []mail.GUID) routing.Decision {
 	m.NoDetour = true
 	here := s.table.ToAddress(dest.Type, dest.Domain, &m)
 	goesHome := trip.Connector != here.Connector && slices.Contains(visited, mail.GUID(trip.Connector))

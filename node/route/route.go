@@ -271,7 +271,7 @@ func (s *snapshot) decide(dest mail.Destination, class mail.Class, visited []mai
 		d = s.table.ToAddress(dest.Type, dest.Domain, &m)
 	}
 	if d.Kind == routing.ToNode && slices.Contains(visited, mail.Travelled()) {
-		return s.spareTrip(d, dest, m, visited)
+		return s.avoidTrip(d, dest, m, visited)
 	}
 	return d
 }

@@ -146,8 +146,8 @@ func (s *session) noteTimes(f *flight) {
 	t.RoundTrip, t.Depth, t.Node = s.peer.roundTrip, s.depth(), s.peer.node
 }
 
-// messagesPerDepth finished messages let a connection to an outside host have one more under way. The host may deliver each message
-// whose end it has, so a broken connection doubles them all. But one at a time costs bulk mail more than a tenth of its rate.
+// A connection to an outside host may pipeline one more message for every messagesPerDepth that it has finished. A break can
+// duplicate every unanswered message, but one at a time would cost bulk mail more than a tenth of its rate.
 const messagesPerDepth = 100
 
 // depth is how many flights the session may have under way. mu is held.

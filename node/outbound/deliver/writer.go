@@ -274,7 +274,7 @@ func (s *session) sendChunked(f *flight, rc io.Reader) {
 	goesOn := true
 	if f.resumable {
 		b, goesOn = s.appendCheckpoint(b, f, rc)
-	} else if s.mayBeGone(f) {
+	} else if s.mayBeGone(f) || s.retriesOnReusedConnection(f) {
 		goesOn, b = s.wantsContent(f, b), b[:0]
 	}
 	if !goesOn {
@@ -316,6 +316,12 @@ func (s *session) mayBeGone(f *flight) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.flights) == 1 && f.began.Sub(s.lastAnswer) > max(stillThere, s.peer.roundTrip)
+}
+
+// retriesOnReusedConnection reports whether a retry must wait for the replies to its envelope. Some hosts close a reused connection
+// at MAIL. With the content already sent, that would count as a lost reply, and cost the message a whole retry interval.
+func (s *session) retriesOnReusedConnection(f *flight) bool {
+	return !s.peer.node && f.d.t.Attempt > 1 && s.mails > 1
 }
 
 // sendPipelined sends MAIL, RCPT and DATA as one group (RFC 2920 section 3.1),

@@ -77,13 +77,13 @@ func (s *Scheduler) Finished(id ConnID, a *Attempt, now int64) []Fate {
 func (s *Scheduler) learnFrom(c *conn, a *Attempt, fates []Fate, lost bool, now int64) {
 	faults := c.faultsOf(a.Outcomes)
 	mayDouble := a.Outcomes[0].Unanswered && c.link.outside()
-	bystander := lost && c.hasAddress() && c.replaced && !mayDouble // an earlier message has ended the connection
+	bystander := lost && c.hasAddress() && c.replaced // an earlier message has ended the connection
 	if !bystander {
 		s.judge(c, a, faults, now)
 	}
 	for n, p := range a.Parts {
 		e := s.queues.inFlight(p.Queue, p.Ref.ID)
-		if bystander {
+		if bystander && !mayDouble {
 			fates[n] = Fate{Returned: true, decided: true}
 		} else if e != nil {
 			s.decide(c, a, p, e, faults, &fates[n], lost, now)

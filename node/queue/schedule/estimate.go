@@ -60,7 +60,7 @@ type estimate struct {
 	perMegabyte average
 	// slowest is the longest recent reply, and delay the longest recent round trip of TCP. Both fade.
 	slowest, delay time.Duration
-	depth          int // how many transactions the host's extensions allow under way
+	depth          int // how many transactions the last measured connection allowed under way
 	node           bool
 }
 

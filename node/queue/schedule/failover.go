@@ -116,8 +116,8 @@ func (s *Scheduler) failOver(c *conn, e *entry, o *mail.Outcome, f fault, return
 		}
 	case onlyTry && t.first && c.givesSecondTry(o, f, backup != nil):
 		t.resumeAt = now + firstRetry
-		if backup != nil {
-			fate.MovesTo, fate.AtOnce = &e.queue.key, true // so a restart does not end the attempt
+		if backup != nil || e.queue.more { // neither a restart nor a backlog on disk may end the attempt
+			fate.MovesTo, fate.AtOnce = &e.queue.key, true
 		}
 	case backup != nil:
 		fate.MovesTo, fate.AtOnce, fate.Remark = &backup.key, atOnce, "the message fails over to connector "+backup.hop.Exit
@@ -208,7 +208,7 @@ func (e *entry) resume(now int64) {
 	t.resumeAt = 0
 }
 
-// resumeDue gives the entries whose pause is over their former place, or they would wait behind the whole backlog.
+// resumeDue sorts the entries whose pause has ended by their arrival time, so that they do not wait behind the backlog.
 func (l *link) resumeDue(now int64) {
 	l.resuming = slices.DeleteFunc(l.resuming, func(e *entry) bool {
 		if e.state != waiting || e.queue.refs[e.ID] != e || e.queue.link != l || e.ownAt > now+firstRetry {

@@ -139,7 +139,9 @@ func (s *Scheduler) planCanary(l *link, now int64) {
 		}
 	}
 	if e := a.canary; e != nil {
-		a.canaries++
+		if secondTry := e.tour != nil && len(e.tour.tried) > 0; !secondTry || a.canaries == 0 { // simultaneous ones must not add up
+			a.canaries++
+		}
 		e.reset(min(e.ownAt, max(first, now+earlyPause(a.canaries))))
 		s.refresh(e.queue, now)
 	}
