@@ -83,14 +83,15 @@ func latestDiagnosis(r *request, m *topologyv1.ShowResponse, readQueues func() r
 	readSignIns, readFailovers := latestSignIns(r, m), latestFailovers(r, m)
 	return func() diagnosis {
 		last := read()
-		if failovers := readFailovers(); failovers.At.After(last.At) {
+		failoverChanged := false
+		if failovers := readFailovers(); failovers.Err == nil && failovers.At.After(last.At) {
+			failoverChanged = !slices.Equal(failoversIn(last.Value.GetFindings()), failoversIn(failovers.Value))
 			last.Value.ExamineResponse = withLaterFaults(last.Value.ExamineResponse, failovers.Value)
 		}
-		degraded := slices.ContainsFunc(last.Value.GetFindings(), doctor.IsDegraded) // Link state may not show its end either.
 		// The page does not wait for these two. A later picture has their answer.
 		if last.Err != nil || last.Value.links != links || last.Value.revision != m.GetDirectoryRevision() {
 			latest(r, "doctor", doctorAfterChange, ask)
-		} else if degraded || doctor.Failed(last.Value.GetFindings()) != nil || readQueues().Value.deferredByConnector() {
+		} else if failoverChanged || doctor.Failed(last.Value.GetFindings()) != nil || readQueues().Value.deferredByConnector() {
 			latest(r, "doctor", doctorWhenFailing, ask)
 		}
 		moved := last.Value.links != links

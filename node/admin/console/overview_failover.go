@@ -27,3 +27,14 @@ func latestFailovers(r *request, m *topologyv1.ShowResponse) func() reading[[]*d
 		return found, err
 	})
 }
+
+// failoversIn lists the degraded connectors, each with the route of its mail.
+func failoversIn(findings []*doctorv1.Finding) (list []string) {
+	for _, f := range findings {
+		if doctor.IsDegraded(f) {
+			list = append(list, f.GetObject()+" "+doctor.Outcome(f))
+		}
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}

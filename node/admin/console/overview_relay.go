@@ -83,6 +83,7 @@ func (f relayFacts) queuesUnknown() string {
 func (f relayFacts) providerState(k *topologyv1.Connector, object string) (s state, detail string) {
 	fault := f.doctor.providerFault(object)
 	failover := slices.IndexFunc(f.doctor.faults, func(h *doctorv1.Finding) bool { return h.GetObject() == object && doctor.Failover(h) != "" })
+	degraded := slices.IndexFunc(f.doctor.faults, func(h *doctorv1.Finding) bool { return h.GetObject() == object && doctor.IsDegraded(h) })
 	lastError, failing := f.queues.Value.Failing[k.GetName()]
 	hour, day := countsOf(f.hour.Value, k.GetName()), countsOf(f.day.Value, k.GetName())
 	unknown := cmp.Or(f.queuesUnknown(), f.hour.absence(), f.day.absence(), f.doctor.Absence)
@@ -101,6 +102,8 @@ func (f relayFacts) providerState(k *topologyv1.Connector, object string) (s sta
 		return state{warning, degradedWord}, verify.DegradedReason(k)
 	case fault != nil:
 		return state{warning, "needs attention"}, firstSentence(fault.GetText())
+	case degraded >= 0:
+		return state{warning, degradedWord}, firstSentence(f.doctor.faults[degraded].GetText())
 	case slices.ContainsFunc(f.doctor.untested, func(u *doctorv1.Finding) bool { return u.GetObject() == object }):
 		return state{idle, "not tested yet"}, "The node has not authenticated since it started or since the last change."
 	case hour.GetMessages() == 0 && hour.GetFailed()+hour.GetDeferred() > 0:

@@ -43,6 +43,6 @@ func withLaterFaults(answer *doctorv1.ExamineResponse, own []*doctorv1.Finding) 
 		return answer
 	}
 	merged := proto.CloneOf(answer)
-	merged.Findings = append(later, answer.Findings...) // examination.endRule knows the findings by their addresses
+	merged.Findings = append(later, answer.Findings...) // examination.endRule is keyed by these pointers
 	return merged
 }

@@ -29,6 +29,7 @@ func TestTheOverviewOfAProvidersOutage(t *testing.T) {
 	backup.Wait("pat@partner.example", "outage@scan")
 	s.Wait(`document.querySelector("h1").innerText.startsWith("Mail is using the backup connector ses")`)
 	s.Wait(fmt.Sprintf(`[%q, "Fix:"].every(text => document.querySelector("#urgent")?.innerText.includes(text))`, reply))
+	s.Wait(`/internet \S+:\d+\s+degraded/.test(document.body.innerText)`)
 	s.picture("relay-outage")
 
 	s.Resize(375, 800)
