@@ -171,7 +171,7 @@ func TestMailLeavesASpareThatDoesNotTakeIt(t *testing.T) {
 				defer x.stop()
 				x.agent.dial = func(h mail.Hop) error { return map[string]error{"spare": c.dial}[h.Name] }
 				env := envelope(1, "a@x")
-				env.Visited = []mail.GUID{relayHost.Connector}
+				env.Visited, env.Connector = []mail.GUID{relayHost.Connector}, mail.GUID{8}
 				x.store.accept(env)
 				x.Enqueue(env.ID, env)
 				pass(2 * time.Second)

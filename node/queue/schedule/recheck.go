@@ -139,7 +139,8 @@ func (s *Scheduler) planCanary(l *link, now int64) {
 		}
 	}
 	if e := a.canary; e != nil {
-		if secondTry := e.tour != nil && len(e.tour.tried) > 0; !secondTry || a.canaries == 0 { // simultaneous ones must not add up
+		// Simultaneous second tries must not lengthen the backoff.
+		if secondTry := e.tour != nil && len(e.tour.tried) > 0; !secondTry || a.canaries == 0 {
 			a.canaries++
 		}
 		e.reset(min(e.ownAt, max(first, now+earlyPause(a.canaries))))
