@@ -39,7 +39,8 @@ func TestTheOverviewOfAProvidersOutage(t *testing.T) {
 	harness.Must(t, scan(d.Node("mail").SMTP, "127.0.0.1", "recovery@scan", "pat@partner.example"))
 	harness.Eventually(t, 2*time.Minute, func() error { // The page repeats doctor once a minute.
 		var headline string
-		if s.Eval(`document.querySelector("h1").innerText`, &headline); strings.Contains(headline, "backup connector") {
+		s.Eval(`document.querySelector("h1").innerText`, &headline)
+		if strings.Contains(headline, "backup connector") {
 			return fmt.Errorf("after the recovery, the headline is %q", headline)
 		}
 		return nil
