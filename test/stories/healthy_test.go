@@ -131,7 +131,7 @@ func (s *simulation) check() {
 	}
 }
 
-// deferralsOf counts how often the host has deferred a delivered message. Two rare errors can hit both its tries, and the failover
+// deferralsOf counts how often the host deferred a message before its delivery. Two rare errors can hit both its tries, and the failover
 // rule then demands the backup. A reply to MAIL names no message, so it counts for all queued messages.
 func (s *simulation) deferralsOf(delivered event) (n int) {
 	for _, e := range s.deferrals {

@@ -83,15 +83,15 @@ func latestDiagnosis(r *request, m *topologyv1.ShowResponse, readQueues func() r
 	readSignIns, readFailovers := latestSignIns(r, m), latestFailovers(r, m)
 	return func() diagnosis {
 		last := read()
-		failoverChanged := false
-		if failovers := readFailovers(); failovers.Err == nil && failovers.At.After(last.At) {
-			failoverChanged = !slices.Equal(failoversIn(last.Value.GetFindings()), failoversIn(failovers.Value))
+		recheck := false
+		if failovers := readFailovers(); failovers.At.After(last.At) {
+			recheck = failovers.Err != nil || !slices.Equal(failoversIn(last.Value.GetFindings()), failoversIn(failovers.Value))
 			last.Value.ExamineResponse = withLaterFaults(last.Value.ExamineResponse, failovers.Value)
 		}
 		// The page does not wait for these two. A later picture has their answer.
 		if last.Err != nil || last.Value.links != links || last.Value.revision != m.GetDirectoryRevision() {
 			latest(r, "doctor", doctorAfterChange, ask)
-		} else if failoverChanged || doctor.Failed(last.Value.GetFindings()) != nil || readQueues().Value.deferredByConnector() {
+		} else if recheck || doctor.Failed(last.Value.GetFindings()) != nil || readQueues().Value.deferredByConnector() {
 			latest(r, "doctor", doctorWhenFailing, ask)
 		}
 		moved := last.Value.links != links
