@@ -59,43 +59,61 @@ func namesFile(fd protoreflect.FieldDescriptor) bool {
 
 // FilesNeededBy returns the files that the node of a server reads. A drain changes nothing, because it is meant to end.
 // The list lacks the files of [SecretFile], which no node opens, and those that only a member of etcd reads.
-func (c *Configuration) FilesNeededBy(server string) (files []NamedFile) {
+func (c *Configuration) FilesNeededBy(server string) []NamedFile {
+	return c.filesOfServer(server, false)
+}
+
+// FilesNamedFor adds the files that the server reads only after a failover, or once an object is enabled again.
+// Backups hold those too, because their owner has no reason to think that they are gone.
+func (c *Configuration) FilesNamedFor(server string) []NamedFile {
+	return c.filesOfServer(server, true)
+}
+
+func (c *Configuration) filesOfServer(server string, idleToo bool) (files []NamedFile) {
 	self, known := c.Server(server)
 	if !known {
 		return nil
 	}
 	for _, v := range c.VirtualServersOf(server) {
 		named := filesIn(Key{KindVirtualServer, v.Name}, "", v.Spec.ProtoReflect())
-		files = append(files, slices.DeleteFunc(named, func(f NamedFile) bool { return !c.usesField(v, f.Field) })...)
+		files = append(files, slices.DeleteFunc(named, func(f NamedFile) bool { return !idleToo && !c.usesField(v, f.Field) })...)
 	}
-	add := func(kind, name string, spec protoreflect.ProtoMessage) {
-		files = append(files, filesIn(Key{kind, name}, "", spec.ProtoReflect())...)
+	add := func(kind, name string, spec protoreflect.ProtoMessage, inUse bool) {
+		if inUse || idleToo {
+			files = append(files, filesIn(Key{kind, name}, "", spec.ProtoReflect())...)
+		}
 	}
-	for _, e := range c.SMTPConnectorsOf(server) {
-		add(KindSMTPConnector, e.Name, e.Spec)
+	for _, e := range c.SMTPConnectors() {
+		if isBridgehead(self, e) {
+			add(KindSMTPConnector, e.Name, e.Spec, !e.Spec.GetDisabled())
+		}
 	}
 	for _, s := range c.DirectorySources() {
 		checksPasswords := slices.ContainsFunc(c.VirtualServersOf(server), func(v VirtualServer) bool {
-			return runs(v) && v.Spec.GetAuthentication().GetLdap().GetSource() == s.Name
+			return (runs(v) || idleToo) && v.Spec.GetAuthentication().GetLdap().GetSource() == s.Name
 		})
-		if checksPasswords || c.ImportsFrom(server, s.Spec) { // A paused source is still read for a preview.
-			add(KindDirectorySource, s.Name, s.Spec)
+		inUse := checksPasswords || c.ImportsFrom(server, s.Spec) // A paused source is still read for a preview.
+		if inUse || c.mayImport(server, s.Spec) {
+			add(KindDirectorySource, s.Name, s.Spec, inUse)
 		}
 	}
 	for _, ch := range c.ChannelsOf(server) {
-		if !c.isLastResort(self, ch) {
-			add(KindChannel, ch.Name, ch.Spec)
-		}
+		add(KindChannel, ch.Name, ch.Spec, !c.isLastResort(self, ch))
 	}
 	for _, w := range c.Webhooks() {
-		add(KindWebhook, w.Name, w.Spec)
+		add(KindWebhook, w.Name, w.Spec, true)
 	}
 	if ServesSignIn(self.Spec) {
 		for _, s := range c.SignIns() {
-			add(KindSignIn, s.Name, s.Spec)
+			add(KindSignIn, s.Name, s.Spec, true)
 		}
 	}
 	return files
+}
+
+// mayImport reports whether a server imports a source while all other servers are down.
+func (c *Configuration) mayImport(server string, s *directoryv1.DirectorySource) bool {
+	return !s.GetPasswordsOnly() && c.SourceReader(s, func(up Server) bool { return up.Name == server }) == server
 }
 
 // usesField reports whether a field of a virtual server has an effect on its server. A stopped one still sends.
@@ -121,9 +139,13 @@ func (c *Configuration) isLastResort(s Server, ch Channel) bool {
 func (c *Configuration) SMTPConnectorsOf(server string) []SMTPConnector {
 	self, _ := c.Server(server)
 	return slices.DeleteFunc(slices.Clone(c.SMTPConnectors()), func(e SMTPConnector) bool {
-		heads := e.Spec.GetLocalBridgeheads()
-		return e.Spec.GetDisabled() || !slices.Contains(heads, server) && (len(heads) > 0 || e.Spec.GetRoutingGroup() != self.Spec.GetRoutingGroup())
+		return e.Spec.GetDisabled() || !isBridgehead(self, e)
 	})
+}
+
+func isBridgehead(s Server, e SMTPConnector) bool {
+	heads := e.Spec.GetLocalBridgeheads()
+	return slices.Contains(heads, s.Name) || len(heads) == 0 && e.Spec.GetRoutingGroup() == s.Spec.GetRoutingGroup()
 }
 
 // ImportsFrom reports whether a source names a server for its import, or the server imports it while all are up.

@@ -102,6 +102,29 @@ func TestWhichServersNeedAFile(t *testing.T) {
 	}
 }
 
+func TestIdleFilesAreNamedForTheServersThatWouldReadThem(t *testing.T) {
+	for object, want := range map[string]string{
+		`kind: SMTPConnector, name: c, spec: {routingGroup: g, disabled: true, credentials: {user: u, passwordFile: /f}}`: "one two",
+		`kind: VirtualServer, name: v, spec: {server: far, state: stopped, tls: {keyFile: /f}}`:                           "far",
+		`kind: DirectorySource, name: s, spec: {caFile: /f}`:                                                              "edge far one two",
+		`kind: DirectorySource, name: s, spec: {caFile: /f, servers: [two]}`:                                              "two",
+		`kind: DirectorySource, name: s, spec: {caFile: /f, passwordsOnly: true}`:                                         "",
+		`kind: Channel, name: c, spec: {urlFile: /f, type: slack}`:                                                        "edge far one two",
+		`kind: Channel, name: c, spec: {urlFile: /f, type: slack, servers: [one]}`:                                        "one",
+	} {
+		conf := configurationWith(t, withFiles(t, object))
+		var got []string
+		for _, s := range conf.Servers() {
+			if len(conf.FilesNamedFor(s.Name)) > 0 {
+				got = append(got, s.Name)
+			}
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: got %v, want %s", object, got, want)
+		}
+	}
+}
+
 func TestAFileIsNamedWithItsField(t *testing.T) {
 	conf := configurationWith(t, withFiles(t, `kind: Webhook, name: w, spec: {secretFiles: [/old, /new]}`,
 		`kind: VirtualServer, name: v, spec: {server: one, tls: {certificates: [{certificateFile: a.crt}]}}`))

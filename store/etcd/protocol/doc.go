@@ -14,7 +14,7 @@
 //	ticket/END/NONCE/OPERATION  this permit has made its change
 //	trust/record                further authorities and withdrawn certificates, as JSON
 //	recovery/escrow             the public recovery key, the sealed root and the users
-//	recovery/acme/SERVER        the ACME keys of that server, sealed to the recovery key
+//	recovery/acme/SERVER        the ACME keys and secret files of that server, sealed to the recovery key
 //	object/config/KIND/NAME     marshalled directoryv1.Object without its revision
 //	object/recipient/NAME       the same; a range of its own, for it may be huge
 //	guard/address/KEY           name of the recipient that owns the address
