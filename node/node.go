@@ -310,7 +310,7 @@ func (n *Node) start(ctx context.Context, p *parts) error {
 	}
 	observe.refused = d.Refused
 	n.startRenewal(p, d, c)
-	n.followTrust(p, d)
+	n.followTrust(p, d, c)
 	awaitCatchUp(ctx, c)
 	self, err := n.awaitConfiguration(ctx, c)
 	if err != nil {

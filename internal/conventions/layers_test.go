@@ -144,7 +144,7 @@ var rules = []rule{
 	{pkg: "node/authority/issuer", imports: []string{"node/authority/trust", "proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/authority/judge", imports: []string{"filter", "node/mail", "node/authority/trust", "proto/", "store/directory"}, not: impure},
 	{pkg: "node/authority/member", imports: []string{"internal/intake", "node/authority/judge", "node/authority/recovery", "node/authority/trust", "proto/", "store/directory", "store/directory/vocabulary", "store/etcd/protocol", "store/safefile"}},
-	{pkg: "node/authority/recovery", imports: []string{"node/authority/trust", "node/authority/trustsync", "proto/", "store/directory", "store/directory/vocabulary", "store/directory/document", "store/safefile", "store/textfile"}},
+	{pkg: "node/authority/recovery", imports: []string{"internal/container", "node/authority/trust", "node/authority/trustsync", "proto/", "store/directory", "store/directory/vocabulary", "store/directory/document", "store/safefile", "store/textfile"}},
 	{pkg: "node/authority/trust", imports: []string{"proto/", "store/safefile"}},
 	{pkg: "node/authority/trust/trusttest", imports: []string{"node/authority/trust"}},
 	{pkg: "node/authority/trustsync", imports: []string{"node/authority/trust"}},

@@ -21,7 +21,7 @@ import (
 )
 
 // maxDeposit has room for the keys and chains of some hundred host names.
-const maxDeposit = 1 << 20
+const maxDeposit = recovery.MaxDeposit
 
 // forRecovery reports whether a request is one that every node may make for the backups, and why
 // it is refused. A node may read the escrow, pass on a later one that the root has signed, and keep

@@ -100,9 +100,12 @@ func TestBackupHoldsAllThatRecoveryNeeds(t *testing.T) {
 	acme := t.TempDir()
 	node := ca.holder(t, trust.RoleServer, "paris")
 	check(t, writeMissing(acme, map[string][]byte{"account.key": []byte("a"), "names/mx/certificate.pem": []byte("c"), "names/mx/attempt.json": nil}))
-	check(t, makeDeposit(t.Context(), store, node, acme))
+	restart := func() *Depositor {
+		return &Depositor{Store: store, Node: node, Catalog: &fixedCatalog{&directory.Configuration{}}, ACME: acme}
+	}
+	check(t, errors.Join(restart().update(t.Context(), time.Now())))
 	deposited := store["paris"]
-	check(t, makeDeposit(t.Context(), store, node, acme))
+	check(t, errors.Join(restart().update(t.Context(), time.Now())))
 	if !bytes.Equal(store["paris"], deposited) {
 		t.Error("unchanged keys were deposited again")
 	}

@@ -2,104 +2,93 @@ package recovery
 
 import (
 	"bytes"
-	"context"
+	"crypto/hmac"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/json"
-	"errors"
-	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
-	"time"
-
-	"go.uber.org/zap"
-
-	"github.com/postroad/postroad/internal/pace"
-	"github.com/postroad/postroad/node/authority/trust"
+	"path"
+	"slices"
 )
 
-// lookAtKeys is how often a node compares its ACME keys with its deposit.
-const lookAtKeys = 15 * time.Second
+// MaxDeposit is the size of the largest deposit that a member of any version accepts.
+const MaxDeposit = 1 << 20
 
-// deposit holds the ACME keys of one node in etcd. A member cannot read a node's files, so the
-// node seals them itself.
+// deposit holds the ACME keys and the secret files of one node in etcd. A member cannot read a node's
+// files, so the node seals them itself. A compromised node controls every byte of its deposit.
 type deposit struct {
-	// Digest covers the files and the recovery key, and tells the node whether to deposit again.
+	// Digest covers the ACME keys and the recovery key, and tells the node whether to seal them again.
+	// Nobody can guess a private key, so it stays the plain SHA-256 that 0.8.0 expects.
 	Digest []byte `json:"digest"`
 	Sealed []byte `json:"sealed"`
+	// Files has a copy for each clean path. A node cannot open its deposit, so it could not change one of
+	// several files that were sealed together.
+	Files map[string]sealedFile `json:"files,omitempty"`
 }
 
-// openDeposit returns nil for a deposit that it cannot read: one node must not spoil a whole backup.
-func openDeposit(stored []byte, key Key) (files map[string][]byte) {
-	var d deposit
+type sealedFile struct {
+	// Digest is keyed with a secret of the node, or its readers could guess a password offline.
+	Digest []byte `json:"digest,omitempty"`
+	Sealed []byte `json:"sealed,omitempty"`
+	// Elsewhere says that the path leads out of the node's configuration folder.
+	Elsewhere bool `json:"elsewhere,omitempty"`
+}
+
+// parseDeposit returns an empty deposit for one that it cannot read: one node must not spoil a whole backup.
+func parseDeposit(stored []byte) (d deposit, ok bool) {
 	if json.Unmarshal(stored, &d) != nil {
-		return nil
+		return deposit{}, false
+	}
+	return d, true
+}
+
+// openACME returns nil if the keys are not sealed to this recovery key.
+func (d deposit) openACME(key Key) (files map[string][]byte) {
+	if len(d.Sealed) == 0 {
+		return map[string][]byte{}
 	}
 	if plain, err := key.unseal(bytes.NewReader(d.Sealed)); err != nil || json.Unmarshal(plain, &files) != nil {
 		return nil
 	}
-	maps.DeleteFunc(files, func(name string, _ []byte) bool { return !filepath.IsLocal(name) })
+	maps.DeleteFunc(files, func(name string, _ []byte) bool { return !isPlainName(name) || !isKeyOrCertificate(name) })
 	return files
 }
 
-// KeepDeposit keeps the keys in a node's folder acme deposited in etcd, until ctx ends.
-func KeepDeposit(ctx context.Context, s Store, node *trust.Identity, folder string, log *zap.Logger) {
-	failed := false
-	pace.NowAndEvery(ctx, lookAtKeys, func() {
-		err := makeDeposit(ctx, s, node, folder)
-		if err != nil && !failed && ctx.Err() == nil {
-			log.Warn("backup_lacks_acme_keys", zap.Error(err))
-		}
-		failed = err != nil
-	})
+func isKeyOrCertificate(name string) bool {
+	return path.Ext(name) == ".key" || path.Ext(name) == ".pem"
 }
 
-func makeDeposit(ctx context.Context, s Store, node *trust.Identity, folder string) error {
-	files, err := keysIn(folder)
-	if err != nil || len(files) == 0 { // a host with a new disk leaves the keys of its predecessor
-		return err
-	}
-	stored, err := s.Escrow(ctx)
-	if err != nil || stored == nil {
-		return nil // other events report an etcd that does not answer
-	}
-	e, err := ParseEscrow(stored, node.Roots())
-	if err != nil {
-		return err
-	}
-	plain, err := json.Marshal(files)
-	if err != nil {
-		return err
-	}
-	digest := sha256.Sum256(append([]byte(e.Key), plain...))
-	var d deposit
-	if stored, err = s.Deposit(ctx, node.Name.Name); err != nil || json.Unmarshal(stored, &d) == nil && bytes.Equal(d.Digest, digest[:]) {
-		return err
-	}
-	d.Digest = digest[:]
-	if d.Sealed, err = seal(plain, e.Key); err != nil {
-		return err
-	}
-	if stored, err = json.Marshal(d); err != nil {
-		return err
-	}
-	return s.PutDeposit(ctx, node.Name.Name, stored)
+// fileLabel begins the plaintext of a file. Every node can read the sealed key of the CA. Without the label,
+// a node could deposit that as its password, and recover would decrypt it for the node's successor.
+func fileLabel(server, path string) []byte {
+	return []byte("postroad deposited file\x00" + server + "\x00" + path + "\x00")
 }
 
-// keysIn reads the keys and certificates below a folder, and leaves out the records of attempts.
-func keysIn(folder string) (map[string][]byte, error) {
-	files := map[string][]byte{}
-	root := os.DirFS(folder)
-	err := fs.WalkDir(root, ".", func(path string, entry fs.DirEntry, err error) error {
-		ext := filepath.Ext(path)
-		keyOrCertificate := ext == ".key" || ext == ".pem"
-		if err == nil && entry.Type().IsRegular() && keyOrCertificate {
-			files[path], err = fs.ReadFile(root, path)
-		}
-		return err
-	})
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+// fileBlock is the step in which a file is padded, so that its size does not tell the length of a password.
+const fileBlock = 256
+
+func filePlaintext(server, path string, content []byte) []byte {
+	body := append(binary.BigEndian.AppendUint32(nil, uint32(len(content))), content...)
+	return slices.Concat(fileLabel(server, path), body, make([]byte, fileBlock-len(body)%fileBlock))
+}
+
+func fileDigest(nodeSecret []byte, recoveryKey string, plain []byte) []byte {
+	mac := hmac.New(sha256.New, nodeSecret)
+	mac.Write([]byte(recoveryKey + "\x00"))
+	mac.Write(plain)
+	return mac.Sum(nil)
+}
+
+// open returns nil unless the copy was sealed to this recovery key as that server's file under that path.
+func (f sealedFile) open(key Key, server, path string) []byte {
+	plain, err := key.unseal(bytes.NewReader(f.Sealed))
+	body, labelled := bytes.CutPrefix(plain, fileLabel(server, path))
+	if err != nil || !labelled || len(body) < 4 {
+		return nil
 	}
-	return files, err
+	size, content := binary.BigEndian.Uint32(body), body[4:]
+	if size == 0 || uint64(size) > uint64(len(content)) {
+		return nil
+	}
+	return content[:size]
 }

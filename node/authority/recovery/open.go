@@ -45,14 +45,16 @@ type Backup struct {
 	Record               trust.Record
 	Escrow               *Escrow
 	// ACME has the files of each Server's folder acme, by their paths below it. The entry is nil if
-	// the node has not sealed them to this recovery key.
+	// the node has not sealed them to this recovery key, and empty if it has none.
 	ACME map[string]map[string][]byte
-	// Files are not in the backup.
+	// Files are all that the objects name. [Backup.FilesOf] says which of them the backup has.
 	Files []File
 
 	rootKey  []byte
 	chain    []*x509.Certificate
 	deposits map[string][]byte
+	named    map[string][]ServerFile
+	contents map[serverPath][]byte
 }
 
 // A manifest is mostly keys and certificates, which hardly shrink. Only a small one may be more than
@@ -99,9 +101,7 @@ func Open(r io.Reader, key Key) (*Backup, error) {
 	if b.rootKey, err = key.unseal(bytes.NewReader(b.Escrow.SealedRoot)); err != nil {
 		return nil, fmt.Errorf("%w: the key of the certificate authority: %w", ErrDamaged, err)
 	}
-	for server, stored := range m.ACME {
-		b.ACME[server] = openDeposit(stored, key)
-	}
+	b.openDeposits(key)
 	return b, nil
 }
 
@@ -218,9 +218,6 @@ func (b *Backup) WriteAuthority(dir string) error {
 	}
 	return writeMissing(dir, files)
 }
-
-// WriteACME writes a Server's ACME keys into the folder acme of its node. Files that exist stay.
-func (b *Backup) WriteACME(server, folder string) error { return writeMissing(folder, b.ACME[server]) }
 
 func writeMissing(folder string, files map[string][]byte) error {
 	for name, content := range files {

@@ -45,7 +45,7 @@ type signature struct {
 	Signature []byte   `json:"signature"`
 }
 
-// File is a file on the hosts that the configuration names, such as a password file. No backup holds it.
+// File is a file on the hosts that the configuration names, such as a password file.
 type File struct {
 	Object string `json:"object"`
 	Field  string `json:"field"`

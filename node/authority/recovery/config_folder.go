@@ -1,0 +1,100 @@
+package recovery
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/postroad/postroad/internal/container"
+	"github.com/postroad/postroad/store/safefile"
+)
+
+// ConfigFolder is the folder whose files enter the backups: /etc/postroad, or the folder etc of a container's only volume.
+type ConfigFolder struct {
+	// Path is written as objects write it. Root stands before it, and is empty but in tests.
+	Path, Root string
+	// UID and GID own what is restored. With -1, that stays the current user or group.
+	UID, GID int
+}
+
+// errElsewhere says that a path does not lead to an ordinary file in the folder.
+var errElsewhere = errors.New("the path leads out of the configuration folder")
+
+// placeOf says what a clean path alone tells. It returns FileMissing for one that a node may deposit.
+func placeOf(file string) FileState {
+	for _, layout := range []container.Layout{container.Packaged(), container.OneVolume()} {
+		name, inside := nameIn(layout.Etc, file)
+		if inside && isReserved(name) {
+			return FileOwn
+		}
+		if inside {
+			return FileMissing
+		}
+	}
+	return FileElsewhere
+}
+
+func nameIn(folder, file string) (name string, inside bool) {
+	name, inside = strings.CutPrefix(file, folder+"/")
+	return name, inside && isPlainName(name)
+}
+
+// isPlainName reports whether a name stays below its folder, and whether any file system takes it.
+func isPlainName(name string) bool {
+	const longest = 1024
+	oddPart := slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return len(part) > 255 || part == "." || part == unfinished })
+	return fs.ValidPath(name) && !oddPart && len(name) <= longest && !strings.ContainsRune(name, 0)
+}
+
+// isReserved reports whether Postroad, its package or systemd gives a name in the configuration folder a meaning of its own.
+// Such a file decides whom a host trusts or what it runs as root. Without strict mode a node can change the
+// configuration too, so an object that names the file proves nothing. Some volumes ignore the case of names.
+func isReserved(name string) bool {
+	parts := strings.Split(strings.ToLower(name), "/")
+	own := []string{"ca", "ca.crt", "ca.key", "node.crt", "node.key", "etcd.crt", "etcd.key", "first-password", "trial.secret",
+		KeyFile, container.SetupFile, container.UnappliedFile, container.TroublesFile}
+	return slices.Contains(own, strings.TrimSuffix(parts[0], safefile.Suffix)) || slices.ContainsFunc(parts, func(part string) bool {
+		return slices.Contains([]string{".yaml", ".env", ".saved"}, path.Ext(strings.TrimSuffix(part, safefile.Suffix)))
+	})
+}
+
+// read returns the first limit bytes of a file. Whatever a link leads to counts as elsewhere.
+func (c ConfigFolder) read(file string, limit int64) ([]byte, error) {
+	name, inside := nameIn(c.Path, file)
+	if !inside {
+		return nil, errElsewhere
+	}
+	parent, err := tree{path: c.Root + c.Path}.parentOf(name, false)
+	if err != nil {
+		return nil, err
+	}
+	defer parent.Close()
+	return readOrdinary(parent, path.Base(name), limit)
+}
+
+func readOrdinary(parent *os.Root, name string, limit int64) ([]byte, error) {
+	seen, err := parent.Lstat(name)
+	if err != nil {
+		return nil, err
+	}
+	if seen.Mode()&fs.ModeSymlink != 0 {
+		return nil, errElsewhere
+	}
+	if !seen.Mode().IsRegular() {
+		return nil, fs.ErrInvalid
+	}
+	f, err := parent.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if opened, err := f.Stat(); err != nil || !os.SameFile(seen, opened) {
+		return nil, errors.Join(err, errReplaced)
+	}
+	return io.ReadAll(io.LimitReader(f, limit))
+}
