@@ -47,3 +47,12 @@ func TestNodeCannotSwapTheRecoveryKey(t *testing.T) {
 		}
 	}
 }
+
+// Anybody can encrypt to the recovery key, and recover would give the forged file to the other server's new host.
+func TestNodeThatMayChangeObjectsCannotDepositForAnother(t *testing.T) {
+	node := newOrganization(t, Config{}).node("paris-1")
+	succeeds(t, node.PutDeposit(t.Context(), "paris-1", []byte("sealed")))
+	if node.PutDeposit(t.Context(), "berlin-1", []byte("sealed")) == nil {
+		t.Error("paris-1 has deposited for berlin-1")
+	}
+}

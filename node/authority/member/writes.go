@@ -54,7 +54,7 @@ func (a *admission) needsSignature(ctx context.Context, c caller, req any) (why 
 }
 
 // weakenedBy says which protection an operation would switch off. An organisation that is not
-// strict has two that its nodes cannot lift: the trust record, and the Servers with `perimeter`.
+// strict has three that its nodes cannot lift: the trust record, the deposits, and the Servers with `perimeter`.
 func (a *admission) weakenedBy(ctx context.Context, op *pb.RequestOp) (why string, err error) {
 	switch {
 	case op.GetRequestPut() != nil:
@@ -75,6 +75,8 @@ const shrinksRecord = "this would take back a withdrawal or an authority of the 
 func (a *admission) weakenedByPut(ctx context.Context, r *pb.PutRequest) (why string, err error) {
 	key := string(r.GetKey())
 	switch {
+	case strings.HasPrefix(key, a.keys.Deposit("")): // a node's own deposit has been admitted before
+		return "this would replace the copy of a server's keys and secret files in the backups", nil
 	case !strings.HasPrefix(key, a.keys.Kind(directory.KindServer)) && key != a.keys.TrustRecord():
 		return "", nil
 	case r.GetLease() != 0:

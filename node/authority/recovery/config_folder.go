@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -11,7 +12,7 @@ import (
 	"syscall"
 
 	"github.com/postroad/postroad/internal/container"
-	"github.com/postroad/postroad/store/safefile"
+	"github.com/postroad/postroad/node/authority/trust"
 )
 
 // ConfigFolder is the folder whose files enter the backups: /etc/postroad, or the folder etc of a container's only volume.
@@ -56,10 +57,12 @@ func isPlainName(name string) bool {
 // configuration too, so an object that names the file proves nothing. Some volumes ignore the case of names.
 func isReserved(name string) bool {
 	parts := strings.Split(strings.ToLower(name), "/")
-	own := []string{"ca", "ca.crt", "ca.key", "node.crt", "node.key", "etcd.crt", "etcd.key", "first-password", "trial.secret",
-		KeyFile, container.SetupFile, container.UnappliedFile, container.TroublesFile}
-	return slices.Contains(own, strings.TrimSuffix(parts[0], safefile.Suffix)) || slices.ContainsFunc(parts, func(part string) bool {
-		return slices.Contains([]string{".yaml", ".env", ".saved"}, path.Ext(strings.TrimSuffix(part, safefile.Suffix)))
+	own := []string{"node.yaml", "local.yaml", "etcd.env", trust.AuthorityCert, "node.crt", "node.key", "etcd.crt", "etcd.key", KeyFile, "first-password",
+		"trial.secret", "neighbours.json", "departures", "steward.lock", container.SetupFile, container.UnappliedFile, container.TroublesFile}
+	isOwn := slices.ContainsFunc(own, func(file string) bool { return strings.HasPrefix(parts[0]+".", file+".") }) // also node.yaml.rpmsave
+	return isOwn || parts[0] == "ca" || slices.ContainsFunc(parts, func(part string) bool {
+		isNextRoot := part == trust.AuthorityKey // `ca replace` adopts the key in any folder that it is given
+		return isNextRoot || slices.Contains([]string{".yaml", ".env", ".saved"}, path.Ext(part))
 	})
 }
 
@@ -67,7 +70,8 @@ func isReserved(name string) bool {
 func (c ConfigFolder) read(file string, limit int64) ([]byte, error) {
 	name, inside := nameIn(c.Path, file)
 	if !inside {
-		return nil, errElsewhere
+		_, err := os.Lstat(c.Root + file) // after a move to the other layout, the file is only missing
+		return nil, cmp.Or(err, errElsewhere)
 	}
 	parent, err := tree{path: c.Root + c.Path}.parentOf(name, false)
 	if err != nil {

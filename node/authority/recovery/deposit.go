@@ -9,6 +9,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 )
 
 // MaxDeposit is the size of the largest deposit that a member of any version accepts.
@@ -21,6 +22,8 @@ type deposit struct {
 	// Nobody can guess a private key, so it stays the plain SHA-256 that 0.8.0 expects.
 	Digest []byte `json:"digest"`
 	Sealed []byte `json:"sealed"`
+	// Labelled says that the sealed keys have an ownerEntry. 0.8.0 writes none.
+	Labelled bool `json:"labelled,omitempty"`
 	// Files has a copy for each clean path. A node cannot open its deposit, so it could not change one of
 	// several files that were sealed together.
 	Files map[string]sealedFile `json:"files,omitempty"`
@@ -42,15 +45,28 @@ func parseDeposit(stored []byte) (d deposit, ok bool) {
 	return d, true
 }
 
-// openACME returns nil if the keys are not sealed to this recovery key.
-func (d deposit) openACME(key Key) (files map[string][]byte) {
+const (
+	// ownerEntry names the server among its sealed ACME keys, so that no other can pass them off as its own.
+	// 0.8.0 ignores an absolute path.
+	ownerEntry = "/server"
+	// These are far above what a node has, and keep a forged deposit from using up the inodes of the new host.
+	maxACMEFiles, maxACMEDepth = 5000, 4
+)
+
+// openACME returns nil if the keys are not sealed to this recovery key as those of that server.
+func (d deposit) openACME(key Key, server string) (files map[string][]byte) {
 	if len(d.Sealed) == 0 {
 		return map[string][]byte{}
 	}
 	if plain, err := key.unseal(bytes.NewReader(d.Sealed)); err != nil || json.Unmarshal(plain, &files) != nil {
 		return nil
 	}
-	maps.DeleteFunc(files, func(name string, _ []byte) bool { return !isPlainName(name) || !isKeyOrCertificate(name) })
+	if owner, labelled := files[ownerEntry]; labelled && string(owner) != server || len(files) > maxACMEFiles {
+		return nil
+	}
+	maps.DeleteFunc(files, func(name string, _ []byte) bool {
+		return !isPlainName(name) || !isKeyOrCertificate(name) || strings.Count(name, "/") >= maxACMEDepth
+	})
 	return files
 }
 
@@ -72,8 +88,11 @@ func filePlaintext(server, path string, content []byte) []byte {
 	return slices.Concat(fileLabel(server, path), body, make([]byte, fileBlock-len(body)%fileBlock))
 }
 
-func fileDigest(nodeSecret []byte, recoveryKey string, plain []byte) []byte {
+// fileDigest covers the sealed copy too, so a node repairs one that somebody else has replaced.
+func fileDigest(nodeSecret []byte, recoveryKey string, plain, sealed []byte) []byte {
+	sealedSum := sha256.Sum256(sealed)
 	mac := hmac.New(sha256.New, nodeSecret)
+	mac.Write(sealedSum[:])
 	mac.Write([]byte(recoveryKey + "\x00"))
 	mac.Write(plain)
 	return mac.Sum(nil)

@@ -27,8 +27,10 @@ const (
 	// After a change of the configuration, a node looks at its files after firstLook, and then backs off to lookAtFiles.
 	firstLook   = time.Second
 	lookAtFiles = 15 * time.Second
-	// recheckEtcd is how long a node with unchanged files takes its deposit and the recovery key to be the same.
-	recheckEtcd = 40 * time.Second
+	// A node with unchanged files asks for the recovery key after recheckKey. The deposit is larger, and changes
+	// behind the node's back only if etcd is restored.
+	recheckKey     = 40 * time.Second
+	recheckDeposit = time.Hour
 )
 
 // Catalog is the node's copy of the configuration; see the methods of catalog.Catalog.
@@ -47,9 +49,15 @@ type Depositor struct {
 	Folder ConfigFolder
 	Log    *zap.Logger
 
-	deposited holdings
-	checked   time.Time // when etcd last had all of deposited
-	leftOut   error     // the files of deposited that did not fit
+	last comparison // zero after a failure
+}
+
+// comparison is the last time at which etcd had all that the node holds.
+type comparison struct {
+	has          holdings
+	escrow       []byte
+	at, keyAsked time.Time
+	leftOut      error // names the files that did not fit
 }
 
 // holdings is what a node has on its disk.
@@ -101,25 +109,33 @@ func (d *Depositor) Run(ctx context.Context) {
 func (d *Depositor) update(ctx context.Context, now time.Time) (errKeys, errFiles error) {
 	has := holdings{files: d.readFiles()}
 	has.keys, errKeys = keysIn(d.ACME)
-	unchanged := !d.checked.IsZero() && reflect.DeepEqual(has, d.deposited)
-	if unchanged && (has.isEmpty() || now.Sub(d.checked) < recheckEtcd) {
-		return errKeys, d.leftOut
+	last := d.last
+	unchanged := !last.at.IsZero() && reflect.DeepEqual(has, last.has)
+	if unchanged && (has.isEmpty() || now.Sub(last.keyAsked) < recheckKey) {
+		return errKeys, last.leftOut
 	}
+	d.last = comparison{}
 	escrow, err := d.Store.Escrow(ctx)
-	if err != nil || escrow == nil && !has.isEmpty() {
-		return errKeys, nil // other events report an etcd that does not answer, and doctor the lack of a recovery key
+	if err != nil {
+		return errKeys, nil // other events report an etcd that does not answer
 	}
-	if escrow != nil {
-		err = d.put(ctx, has, escrow)
+	next := comparison{has: has, escrow: escrow, at: now, keyAsked: now}
+	switch {
+	case escrow == nil && !has.isEmpty():
+		return errKeys, nil // init is about to create the recovery key, or doctor reports its lack
+	case unchanged && bytes.Equal(escrow, last.escrow) && now.Sub(last.at) < recheckDeposit:
+		next.at, next.leftOut = last.at, last.leftOut
+	case escrow != nil:
+		next.leftOut, err = d.put(ctx, has, escrow)
 	}
 	if err == nil {
-		d.deposited, d.checked = has, now
+		d.last = next
 	}
 	if len(has.keys) > 0 {
 		errKeys = err
 	}
 	if len(has.files) > 0 {
-		errFiles = cmp.Or(err, d.leftOut)
+		errFiles = cmp.Or(err, next.leftOut)
 	}
 	return errKeys, errFiles
 }
@@ -145,45 +161,50 @@ func (d *Depositor) readFiles() map[string]localFile {
 }
 
 // put writes the deposit if it differs from the stored one.
-func (d *Depositor) put(ctx context.Context, has holdings, escrow []byte) error {
+func (d *Depositor) put(ctx context.Context, has holdings, escrow []byte) (leftOut, err error) {
 	e, err := ParseEscrow(escrow, d.Node.Roots())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	stored, err := d.Store.Deposit(ctx, d.Node.Name.Name)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	earlier, _ := parseDeposit(stored)
 	next := earlier
-	if err := next.sealKeys(has.keys, e.Key); err != nil {
-		return err
+	if err := next.sealKeys(has.keys, d.Node.Name.Name, e.Key); err != nil {
+		return nil, err
 	}
 	if has.files != nil {
 		if next.Files, err = d.sealFiles(has.files, earlier.Files, e.Key); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	d.leftOut = next.fit()
+	leftOut = next.fit()
 	if reflect.DeepEqual(next, earlier) {
-		return nil
+		return leftOut, nil
 	}
 	if stored, err = json.Marshal(next); err != nil {
-		return err
+		return nil, err
 	}
-	return d.Store.PutDeposit(ctx, d.Node.Name.Name, stored)
+	return leftOut, d.Store.PutDeposit(ctx, d.Node.Name.Name, stored)
 }
 
-func (d *deposit) sealKeys(keys map[string][]byte, recoveryKey string) error {
+func (d *deposit) sealKeys(keys map[string][]byte, server, recoveryKey string) error {
 	if len(keys) == 0 { // a host with a new disk leaves the keys of its predecessor
 		return nil
 	}
 	plain, err := json.Marshal(keys)
 	digest := sha256.Sum256(append([]byte(recoveryKey), plain...))
-	if err != nil || bytes.Equal(d.Digest, digest[:]) {
+	if err != nil || d.Labelled && bytes.Equal(d.Digest, digest[:]) {
 		return err
 	}
-	d.Digest = digest[:]
+	labelled := maps.Clone(keys)
+	labelled[ownerEntry] = []byte(server)
+	if plain, err = json.Marshal(labelled); err != nil {
+		return err
+	}
+	d.Digest, d.Labelled = digest[:], true
 	d.Sealed, err = seal(plain, recoveryKey)
 	return err
 }
@@ -197,17 +218,16 @@ func (d *Depositor) sealFiles(files map[string]localFile, earlier map[string]sea
 	next := map[string]sealedFile{}
 	for path, f := range files {
 		plain := filePlaintext(d.Node.Name.Name, path, f.content)
-		digest := fileDigest(nodeSecret, recoveryKey, plain)
 		copied, hasCopy := earlier[path]
 		switch {
 		case f.elsewhere:
 			next[path] = sealedFile{Elsewhere: true}
-		case f.content != nil && !bytes.Equal(copied.Digest, digest):
+		case f.content != nil && !bytes.Equal(copied.Digest, fileDigest(nodeSecret, recoveryKey, plain, copied.Sealed)):
 			sealed, err := seal(plain, recoveryKey)
 			if err != nil {
 				return nil, err
 			}
-			next[path] = sealedFile{Digest: digest, Sealed: sealed}
+			next[path] = sealedFile{Digest: fileDigest(nodeSecret, recoveryKey, plain, sealed), Sealed: sealed}
 		case hasCopy: // also if the file is missing or empty, as on a new disk or while a script writes it
 			next[path] = copied
 		}

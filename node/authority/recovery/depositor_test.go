@@ -294,10 +294,38 @@ func TestNodeWithoutItsConfigurationKeepsTheCopies(t *testing.T) {
 	}
 }
 
+func TestMoveToTheOtherLayoutKeepsTheCopies(t *testing.T) {
+	s := newSite(t, etc+"/a")
+	s.put(etc+"/a", "secret")
+	check(t, s.look())
+	s.replaceHost()
+	s.depositor.Folder.Path = "/var/lib/postroad/etc"
+	check(t, s.look())
+	if got := s.recovered(); got[etc+"/a"] != "secret" {
+		t.Errorf("got %q", got)
+	}
+}
+
+// A member of 0.8.0 lets a node write another's deposit.
+func TestNodeRepairsAReplacedCopy(t *testing.T) {
+	s := newSite(t, etc+"/a")
+	s.put(etc+"/a", "secret")
+	check(t, s.look())
+	d, _ := parseDeposit(s.store["paris"])
+	d.Files[etc+"/a"] = sealedFile{Digest: d.Files[etc+"/a"].Digest, Sealed: must(seal(filePlaintext("paris", etc+"/a", []byte("forged")), s.escrow.Key))(t)}
+	s.store["paris"] = must(json.Marshal(d))(t)
+	s.now = s.now.Add(recheckDeposit)
+	check(t, s.look())
+	if got := s.recovered(); got[etc+"/a"] != "secret" {
+		t.Errorf("got %q", got)
+	}
+}
+
 // flaky is a Store that counts its reads, and can be down or refuse deposits.
 type flaky struct {
 	memory
 	reads         int
+	downloads     int
 	down, refuses bool
 }
 
@@ -306,6 +334,11 @@ func (f *flaky) Escrow(ctx context.Context) ([]byte, error) {
 		return nil, context.DeadlineExceeded
 	}
 	return f.memory.Escrow(ctx)
+}
+
+func (f *flaky) Deposit(ctx context.Context, server string) ([]byte, error) {
+	f.downloads++
+	return f.memory.Deposit(ctx, server)
 }
 
 func (f *flaky) PutDeposit(ctx context.Context, server string, stored []byte) error {
@@ -323,8 +356,8 @@ func TestDepositorCatchesUpAndThenRests(t *testing.T) {
 	s.put(etc+"/a", "secret")
 	// during runs the node for a stretch of virtual time, and returns how often it has asked etcd.
 	during := func(d time.Duration) int {
-		store.reads = 0
-		s.depositor.checked = time.Time{} // each stretch begins at the same virtual time
+		store.reads, store.downloads = 0, 0
+		s.depositor.last = comparison{} // each stretch begins at the same virtual time
 		synctest.Test(t, func(t *testing.T) {
 			ctx, stop := context.WithTimeout(t.Context(), d)
 			defer stop()
@@ -338,8 +371,8 @@ func TestDepositorCatchesUpAndThenRests(t *testing.T) {
 		t.Errorf("an hour of refusals has logged %v", all)
 	}
 	store.refuses = false
-	if reads := during(time.Hour); reads > 90 || len(s.recovered()) != 1 {
-		t.Errorf("an hour took %d reads, and gave %q", reads, s.recovered())
+	if reads := during(time.Hour); reads > 90 || store.downloads > 1 || len(s.recovered()) != 1 {
+		t.Errorf("an hour took %d reads and %d downloads, and gave %q", reads, store.downloads, s.recovered())
 	}
 	s.name()
 	store.down = true

@@ -56,7 +56,7 @@ func (b *Backup) openDeposits(key Key) {
 		b.ACME[server] = nil
 		if d, readable := parseDeposit(stored); readable {
 			deposits[server] = d
-			b.ACME[server] = d.openACME(key)
+			b.ACME[server] = d.openACME(key, server)
 		}
 	}
 	conf, err := directory.NewConfiguration(0, b.Objects)

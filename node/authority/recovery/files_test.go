@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"math/rand/v2"
@@ -13,6 +14,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // filesBelow returns everything but folders by its path from root: the content of a file, or the target of a link.
@@ -43,7 +47,7 @@ func (s *site) forge(paths []string) {
 		keys[path] = []byte("forged")
 		keys[strings.TrimPrefix(path, etc+"/")] = []byte("forged")
 	}
-	check(s.T, d.sealKeys(keys, s.escrow.Key))
+	check(s.T, d.sealKeys(keys, "paris", s.escrow.Key))
 	s.store["paris"] = must(json.Marshal(d))(s.T)
 }
 
@@ -64,7 +68,7 @@ func TestDepositWritesNoFileOfTheHostOrOfPostroad(t *testing.T) {
 	for _, name := range []string{"../passwd", "a/../../shadow", "local.yaml", "LOCAL.YAML", "./local.yaml", "a/../local.yaml", "local.yaml/", "local.yaml/x",
 		"node.yaml", "node.yaml.saved", "node.yaml.new", "node.running.yaml", "organization.yaml", "contexts.yaml", "services.saved", ".env", "etcd.env", "proxy.env",
 		"a/b.env", "ca.crt", "Ca.Crt", "ca.crt.new", "ca/ca.key", "ca/issued/1.crt", "node.key", "node.crt", "etcd.key", "etcd.crt", "recovery.key",
-		"setup.json", "unapplied.json", "steward.json", "first-password", unfinished, unfinished + "/x", "nul\x00", strings.Repeat("x", 256)} {
+		"node.yaml.rpmsave", "ca2/ca.key", "neighbours.json", "departures", "setup.json", "unapplied.json", "steward.json", "first-password", unfinished, unfinished + "/x", "nul\x00", strings.Repeat("x", 256)} {
 		paths = append(paths, etc+"/"+name)
 	}
 	s := newSite(t, paths...)
@@ -81,17 +85,44 @@ func TestDepositDecryptsNothingElse(t *testing.T) {
 	s := newSite(t, etc+"/a")
 	label := fileLabel("paris", etc+"/a")
 	sealed := func(plain []byte) []byte { return must(seal(plain, s.escrow.Key))(t) }
+	var rome deposit
+	check(t, rome.sealKeys(map[string][]byte{"account.key": []byte("key")}, "rome", s.escrow.Key))
 	for name, stolen := range map[string][]byte{
-		"the key of the CA":        s.escrow.SealedRoot,
-		"another server's file":    sealed(filePlaintext("rome", etc+"/a", []byte("secret"))),
-		"another file":             sealed(filePlaintext("paris", etc+"/b", []byte("secret"))),
-		"a size beyond the end":    sealed(slices.Concat(label, []byte{255, 255, 255, 255, 'x'})),
-		"a label and nothing else": sealed(label),
+		"another server's ACME keys": rome.Sealed,
+		"the key of the CA":          s.escrow.SealedRoot,
+		"another server's file":      sealed(filePlaintext("rome", etc+"/a", []byte("secret"))),
+		"another file":               sealed(filePlaintext("paris", etc+"/b", []byte("secret"))),
+		"a size beyond the end":      sealed(slices.Concat(label, []byte{255, 255, 255, 255, 'x'})),
+		"a label and nothing else":   sealed(label),
 	} {
 		s.store["paris"] = must(json.Marshal(deposit{Sealed: stolen, Files: map[string]sealedFile{etc + "/a": {Sealed: stolen}}}))(t)
 		if got := s.recovered(); len(got) > 0 || len(s.backup().ACME["paris"]) > 0 {
 			t.Errorf("%s: got %q", name, got)
 		}
+	}
+}
+
+// Bound on what forged deposits cost: the backup still opens, and recover makes few files.
+func TestDepositsSpoilNoBackup(t *testing.T) {
+	s := newSite(t)
+	for i := range 9 {
+		name := fmt.Sprint("forger-", i)
+		s.objects = append(s.objects, &directoryv1.Object{Metadata: &directoryv1.Metadata{Kind: directory.KindServer, Name: name},
+			Spec: &directoryv1.Object_Server{Server: &directoryv1.Server{RoutingGroup: "g"}}})
+		s.store[name] = make([]byte, MaxDeposit+i/8)
+	}
+	many := map[string][]byte{}
+	for i := range maxACMEFiles {
+		many[fmt.Sprint(i, ".key")] = nil
+	}
+	for server, keys := range map[string]map[string][]byte{"paris": many, "rome": {strings.Repeat("a/", 400) + "x.key": nil}} {
+		var d deposit
+		check(t, d.sealKeys(keys, server, s.escrow.Key))
+		s.store[server] = must(json.Marshal(d))(t)
+	}
+	b := s.backup()
+	if len(b.ACME["paris"])+len(b.ACME["rome"]) > 0 || b.deposits["forger-8"] != nil {
+		t.Error("a deposit beyond the limits was taken")
 	}
 }
 
@@ -194,11 +225,11 @@ func FuzzDeposit(f *testing.F) {
 	f.Add([]byte(`{"sealed":"eA=="}`), filePlaintext("paris", etc+"/a", []byte("secret")))
 	f.Fuzz(func(t *testing.T, stored, plain []byte) {
 		d, _ := parseDeposit(stored)
-		if state, _ := d.openFile(key, "paris", etc+"/a"); state == FileKept || len(d.openACME(key)) > 0 {
+		if state, _ := d.openFile(key, "paris", etc+"/a"); state == FileKept || len(d.openACME(key, "paris")) > 0 {
 			t.Error("something was opened that nobody has sealed")
 		}
 		sealed := must(seal(plain, key.Public()))(t)
-		for name := range (deposit{Sealed: sealed}).openACME(key) {
+		for name := range (deposit{Sealed: sealed}).openACME(key, "paris") {
 			if !strings.HasPrefix(filepath.Join("/acme", name), "/acme/") {
 				t.Errorf("%q leaves the folder", name)
 			}

@@ -74,8 +74,9 @@ func Write(w io.Writer, member *trust.Identity, c Contents) error {
 		return err
 	}
 	archive := zip.NewWriter(sealed)
+	method := zip.Deflate
 	create := func(name string) (io.Writer, error) {
-		return archive.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Deflate, Modified: m.Created})
+		return archive.CreateHeader(&zip.FileHeader{Name: name, Method: method, Modified: m.Created})
 	}
 	file, err := create(configurationFile)
 	if err != nil {
@@ -95,6 +96,9 @@ func Write(w io.Writer, member *trust.Identity, c Contents) error {
 	// A backup that would be refused on the day of the accident must fail today.
 	if _, err := m.author(s, text); err != nil {
 		return err
+	}
+	if len(text) > smallManifest {
+		method = zip.Store // Open refuses a large manifest that shrinks much, as forged deposits would
 	}
 	if file, err = create(manifestFile); err == nil {
 		_, err = file.Write(text)
@@ -130,7 +134,7 @@ func (m *manifest) addConfiguration(w io.Writer, c Contents) error {
 			return err
 		}
 		for _, o := range page {
-			if name := o.GetMetadata().GetName(); o.GetServer() != nil && c.ACME[name] != nil {
+			if name := o.GetMetadata().GetName(); o.GetServer() != nil && c.ACME[name] != nil && len(c.ACME[name]) <= MaxDeposit {
 				m.ACME[name] = c.ACME[name]
 			}
 			if o.GetRecipient() == nil {
