@@ -19,9 +19,11 @@ survived, or on a new host if none has. It asks for the recovery key.
 The command opens the newest backup, finds out what is lost, shows what it will do, and asks before
 it changes anything. It brings back the certificate authority and an administrator's context,
 replaces a lost issuer, lets the last member of etcd go on alone, or restores the configuration into
-a new etcd. It ends with the commands that bring the lost hosts back. After a failure, run it again.
+a new etcd. It restores the secret files and certificates that this host lacks, and overwrites none.
+It ends with the commands that bring the lost hosts back. After a failure, run it again.
 
-A new host needs --backup, and takes the place of a Server in that backup.
+A new host needs --backup, and takes the place of a Server in that backup. If etcd still works, the
+host only gets that server's files, and then joins with "postroad join".
 
 If the recovery key is lost too, run the command with --new-authority on one surviving host. It
 prints a line to run on each other host.

@@ -159,9 +159,11 @@ func (f *founder) resumeAsFirst(ctx context.Context, p *progress, a Answers) err
 	if _, err := f.writeCopies(a.asLater().copies()); err != nil {
 		return err
 	}
-	if err := f.writeSecrets(&a, *p); err != nil {
+	// The flags' secrets replace those that came from the backup, which may be older.
+	if _, err := f.writeCopies(a.copies()); err != nil {
 		return err
 	}
+	a = a.withoutSecrets()
 	p.Init = &a
 	return f.writeProgress(*p)
 }

@@ -80,11 +80,11 @@ func Recover(ctx context.Context, h *Host, options Recovery) error {
 	nothingToDo := len(steps) == 0 && !h.Foreground
 	staysWithoutNode := r.fresh && !slices.Contains(steps, foundEtcd)
 	if r.DryRun || nothingToDo || staysWithoutNode {
-		if !r.DryRun && slices.Contains(steps, restoreACME) {
-			err = r.writeACME()
+		if err := r.writeDeposit(steps); err != nil { // a dry run that comes here has no steps
+			return err
 		}
 		r.adviseNext(steps)
-		return err
+		return nil
 	}
 	return launch(ctx, h, func(ctx context.Context, l launcher) error { return r.carryOut(ctx, l, steps) })
 }

@@ -17,16 +17,13 @@ func (r *rescue) adviseNext(steps []step) {
 			"  If no administrator has a context, first run 'postroad recover' on a host that has survived.", r.server)}
 	} else {
 		advice = append(advice, r.lostHosts(steps)...)
+		advice = append(advice, r.filesOfLostHosts()...)
 	}
 	if r.fresh && slices.Contains(steps, foundEtcd) {
 		advice = append(advice, fmt.Sprintf("Restore the mailboxes of %s from your own backup. "+
 			"'postroadctl node replace %[1]s' reports the waiting mail that was lost with the old disk.", r.server))
-		for _, file := range r.backup.Files {
-			if !exists(r.root + file.Path) {
-				advice = append(advice, fmt.Sprintf("The backup does not hold %s. Put it back on the hosts that need it.", file))
-			}
-		}
 	}
+	advice = append(advice, r.missingFiles()...)
 	advice = append(advice, r.lostKeys(steps)...)
 	if slices.Contains(steps, restoreAuthority) {
 		advice = append(advice, fmt.Sprintf("Move %s to a safe place off this host. Anyone who has it can create administrators.", r.etc("ca")))

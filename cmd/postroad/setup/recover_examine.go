@@ -42,6 +42,7 @@ func (r *rescue) examine(ctx context.Context) error {
 	r.canStart = !r.beside || r.DryRun
 	r.caFolder = r.etc("ca")
 	r.hasACME = len(r.backup.ACME[r.server]) > 0
+	r.restorable = r.restorableFiles()
 	r.hasAuthority = r.ownContext() != nil
 	r.lostAdmins = r.findLostAdmins()
 	return cmp.Or(r.noteEtcd(ctx, survivors), ctx.Err())
@@ -101,10 +102,11 @@ func (r *rescue) takePlace(ctx context.Context) error {
 		return fmt.Errorf("say with --as which server this host replaces; the backup has %s", strings.Join(names, ", "))
 	case !ok:
 		return fmt.Errorf("the backup has no Server/%s, which is this host; name a newer backup with --backup", r.server)
-	case exposed(s):
-		return fmt.Errorf("%s is in the perimeter, where the certificate authority and etcd must not be; use a server inside", s.Name)
+	case exposed(s) && !r.fresh:
+		return refusePerimeter(s.Name)
 	}
 	r.server = s.Name
+	r.perimeter = exposed(s)
 	if !r.fresh && !r.interrupted {
 		return nil
 	}

@@ -14,6 +14,8 @@ type findings struct {
 	// server is the Server that this host is, or will be if it is fresh.
 	server string
 	fresh  bool
+	// perimeter says that a fresh host replaces a server in the perimeter. It may get only that server's own files.
+	perimeter bool
 	// interrupted says that an earlier run began a new etcd on this host, and has not finished.
 	interrupted bool
 	// hasData says that this host's member has a database, and canStart that the command can start a new member.
@@ -25,6 +27,8 @@ type findings struct {
 	lostAdmins []string
 	// hasACME says that the backup holds ACME keys of server.
 	hasACME bool
+	// restorable are the paths of the files of server that the backup has and this host lacks.
+	restorable []string
 
 	// running and lost are the other Servers. unsure are those of lost at whose address something listens.
 	running, lost, unsure []string
@@ -74,6 +78,7 @@ type step int
 const (
 	restoreAuthority step = iota
 	withdrawAdmins
+	restoreFiles
 	restoreACME
 	moveIssuer
 	foundEtcd
@@ -116,25 +121,28 @@ func (f findings) isVoter(name string) bool {
 func (f findings) plan(force bool) (steps []step, err error) {
 	lives := f.etcdLives()
 	rebuild := !lives && !f.hasData || f.interrupted
-	switch {
-	case f.fresh && slices.Contains(f.running, f.server):
-		return nil, fmt.Errorf("the server %s still runs, so this host cannot take its place; run 'postroad recover' there, or choose another with --as", f.server)
-	case f.fresh && lives && f.hasACME:
-		return []step{restoreACME}, nil
-	case f.fresh && lives:
-		return nil, nil
-	case rebuild && len(f.others(true)) > 0 && !f.hasData:
-		return nil, fmt.Errorf("the member of etcd on %s has survived; run 'postroad recover' on that host", f.others(true)[0])
-	case rebuild && !f.hasData && !f.canStart:
-		return nil, errors.New("this host has to start a new member of etcd; stop the command that runs its services, and run this one with --foreground")
-	}
 	add := func(s step, needed bool) {
 		if needed {
 			steps = append(steps, s)
 		}
 	}
+	switch {
+	case f.fresh && slices.Contains(f.running, f.server):
+		return nil, fmt.Errorf("the server %s still runs, so this host cannot take its place; run 'postroad recover' there, or choose another with --as", f.server)
+	case f.fresh && lives:
+		add(restoreFiles, len(f.restorable) > 0)
+		add(restoreACME, f.hasACME)
+		return steps, nil
+	case f.perimeter:
+		return nil, refusePerimeter(f.server)
+	case rebuild && len(f.others(true)) > 0 && !f.hasData:
+		return nil, fmt.Errorf("the member of etcd on %s has survived; run 'postroad recover' on that host", f.others(true)[0])
+	case rebuild && !f.hasData && !f.canStart:
+		return nil, errors.New("this host has to start a new member of etcd; stop the command that runs its services, and run this one with --foreground")
+	}
 	add(restoreAuthority, !f.hasAuthority || len(f.lostAdmins) > 0) // the withdrawal may end this host's context too
 	add(withdrawAdmins, len(f.lostAdmins) > 0)
+	add(restoreFiles, len(f.restorable) > 0)
 	add(restoreACME, f.hasACME && (f.fresh || f.interrupted))
 	add(moveIssuer, rebuild || !f.issuerWorks)
 	add(foundEtcd, rebuild)
@@ -145,6 +153,10 @@ func (f findings) plan(force bool) (steps []step, err error) {
 		return nil, fmt.Errorf("it is not safe to go on:\n- %s\nFix that and run the command again, or add --force if you are sure", strings.Join(doubts, "\n- "))
 	}
 	return steps, nil
+}
+
+func refusePerimeter(server string) error {
+	return fmt.Errorf("%s is in the perimeter, where the certificate authority and etcd must not be; use a server inside", server)
 }
 
 // doubts are the signs that the steps would leave two etcds at work, lose changes, or restore a thief's backup.
@@ -253,6 +265,8 @@ func (f findings) describe(s step) string {
 		}
 		return "Withdraw all earlier certificates of the administrator " + strings.Join(f.lostAdmins, " and of ") +
 			", whose context was on " + host + ". This cannot be undone."
+	case restoreFiles:
+		return "Restore these files of " + f.server + " from the backup:\n    " + strings.Join(f.restorable, "\n    ")
 	case restoreACME:
 		return "Put back the keys of the public certificates of " + f.server + "."
 	case moveIssuer:

@@ -79,10 +79,8 @@ func (r *rescue) writeFiles(steps []step) error {
 	if _, err := r.visitor.Learn(trust.Record{Withdrawn: r.adminWithdrawals()}); err != nil {
 		return err
 	}
-	if slices.Contains(steps, restoreACME) {
-		if err := r.writeACME(); err != nil {
-			return err
-		}
+	if err := r.writeDeposit(steps); err != nil {
+		return err
 	}
 	if slices.Contains(steps, moveIssuer) {
 		if err := r.becomeIssuer(found); err != nil {
@@ -146,6 +144,19 @@ func (r *rescue) writeAuthority() error {
 	r.say("Wrote the certificate authority and its list of users to %s.", r.etc("ca"))
 	_, _, err = contextSaver{host: r.Host, replaces: true}.save(ca, r.answers())
 	return err
+}
+
+// writeDeposit restores what the server's own node has put into the backup.
+func (r *rescue) writeDeposit(steps []step) error {
+	if slices.Contains(steps, restoreFiles) {
+		if err := r.writeNamedFiles(); err != nil {
+			return err
+		}
+	}
+	if slices.Contains(steps, restoreACME) {
+		return r.writeACME()
+	}
+	return nil
 }
 
 func (r *rescue) writeACME() error {

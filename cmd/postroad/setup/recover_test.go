@@ -17,6 +17,7 @@ import (
 func TestRecoveryPlan(t *testing.T) {
 	three := func(a, b, c bool) []voter { return []voter{{"a", a}, {"b", b}, {"c", c}} }
 	rebuild := []step{restoreAuthority, moveIssuer, foundEtcd, restoreConfiguration}
+	secret := []string{"/etc/postroad/gmail.secret"}
 	for name, c := range map[string]struct {
 		findings
 		want    []step
@@ -57,7 +58,16 @@ func TestRecoveryPlan(t *testing.T) {
 		"the backup's author is withdrawn": {findings: findings{fresh: true, canStart: true, distrust: "stolen"}, refusal: "stolen", forced: rebuild},
 		"the replaced server runs":         {findings: findings{fresh: true, canStart: true, running: []string{"b"}}, refusal: "still runs"},
 		"a new host finds a sound etcd":    {findings: findings{fresh: true, canStart: true, majority: true, hasACME: true}, want: []step{restoreACME}},
-		"a survivor's copy is less safe":   {findings: findings{canStart: true, weakened: []string{"strict"}}, refusal: "--backup-only", forced: rebuild},
+		"a new host gets its files before it joins": {findings: findings{fresh: true, canStart: true, majority: true, restorable: secret},
+			want: []step{restoreFiles}},
+		"the only host gets its files before it starts": {findings: findings{fresh: true, canStart: true, restorable: secret},
+			want: []step{restoreAuthority, restoreFiles, moveIssuer, foundEtcd, restoreConfiguration}},
+		"a survivor lacks a file": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, majority: true, restorable: secret},
+			want: []step{restoreFiles}},
+		"a new host in the perimeter gets only its files": {findings: findings{fresh: true, perimeter: true, canStart: true, majority: true,
+			restorable: secret, hasACME: true}, want: []step{restoreFiles, restoreACME}},
+		"the perimeter never gets etcd":  {findings: findings{fresh: true, perimeter: true, canStart: true, restorable: secret}, refusal: "perimeter"},
+		"a survivor's copy is less safe": {findings: findings{canStart: true, weakened: []string{"strict"}}, refusal: "--backup-only", forced: rebuild},
 		"an empty etcd runs beside the real one": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, majority: true, empty: true,
 			clusters: []string{"a, c", "b"}}, refusal: "one at a, c and another at b", forced: []step{restoreConfiguration}},
 		"a rebuild was interrupted": {findings: findings{interrupted: true, hasData: true, hasAuthority: true, issuerWorks: true, majority: true},

@@ -51,9 +51,9 @@ func (f *founder) startBackups(ctx context.Context, a Answers, ca *trust.Authori
 		return nil
 	})
 	if a.Type == TypeRelay {
-		f.say("\nThe configuration is backed up automatically. Only the recovery key opens the backups.")
+		f.say("\nThe configuration and its secret files are backed up automatically. Only the recovery key opens the backups.")
 	} else {
-		f.say("\nAutomatic backups are written to %s. Only the recovery key opens them.", recovery.Folder(f.etcdData()))
+		f.say("\nAutomatic backups are written to %s. They include secret files, and only the recovery key opens them.", recovery.Folder(f.etcdData()))
 	}
 	return f.handOverKey(key)
 }

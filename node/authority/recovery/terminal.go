@@ -23,5 +23,6 @@ func IsTerminal(stream any) bool {
 // Notice is the text that shows the key to a person.
 func (k Key) Notice() string {
 	return "This is your recovery key. It is shown only once, and no host keeps it:\n\n    " + k.Secret() +
-		"\n\nPut it into your password manager now. Whoever has it and a backup controls the organisation."
+		"\n\nPut it into your password manager now. Whoever has it and a backup controls the organisation,\n" +
+		"and can read the secrets of your providers."
 }
