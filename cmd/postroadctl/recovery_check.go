@@ -51,6 +51,10 @@ func recoveryCheck(c *cli) *cobra.Command {
 		Long: `Fetch the newest automatic backup from the members of etcd, open it with the recovery key, check its
 signature, and say what it holds. With BACKUP, test that file instead, which needs no node.
 
+The command lists the secret files and certificates that the backup has and lacks, with their servers.
+With -o json, "files" has an entry for each server and file, whose state is held, missing, other-key,
+elsewhere or own.
+
 The command reads the key from standard input, or from --key-file. The key is not sent anywhere.`,
 		Example: "  postroadctl recovery test\n  postroadctl recovery test --key-file recovery.key example_20261227T084817Z_paris-1.zip.age",
 		Args:    cobra.MaximumNArgs(1),
@@ -122,15 +126,17 @@ type testedBackup struct {
 	Users         []string        `json:"users"`
 	ACME          []string        `json:"acme_servers"`
 	FilesNotHeld  []recovery.File `json:"files_not_held"`
+	Files         []backupFile    `json:"files"`
 }
 
 func (p *printer) printBackup(name string, b *recovery.Backup) error {
 	t := testedBackup{File: name, Organization: b.Organization, Member: b.Member, CreatedUnixMs: b.Created.UnixMilli(),
-		Revision: b.Origin.GetRevision(), Objects: len(b.Objects), Root: b.Escrow.Root(), Users: b.Users(), FilesNotHeld: b.Files}
+		Revision: b.Origin.GetRevision(), Objects: len(b.Objects), Root: b.Escrow.Root(), Users: b.Users(), Files: backupFiles(b)}
+	t.FilesNotHeld = filesNotHeld(b.Files, t.Files)
 	for _, server := range slices.Sorted(maps.Keys(b.ACME)) {
 		if b.ACME[server] == nil {
 			p.warn([]string{"the ACME keys of " + server + " are sealed to an earlier recovery key; its node seals them again within a minute if it runs"})
-		} else {
+		} else if len(b.ACME[server]) > 0 {
 			t.ACME = append(t.ACME, server)
 		}
 	}
@@ -147,11 +153,5 @@ func (p *printer) printBackup(name string, b *recovery.Backup) error {
 	if len(t.ACME) > 0 {
 		text += "  the ACME keys of " + strings.Join(t.ACME, ", ") + "\n"
 	}
-	if len(b.Files) > 0 {
-		text += "It does not hold these files, so keep copies of them:\n"
-	}
-	for _, f := range b.Files {
-		text += "  " + f.String() + "\n"
-	}
-	return printText(p.out, text)
+	return printText(p.out, text+describeFiles(b.Files, t.Files))
 }

@@ -39,7 +39,7 @@ func TestBackupsHappenByThemselves(t *testing.T) {
 	h.run("sudo postroadctl apply -f /partner.yaml").OK(t)
 	h.run("sudo postroadctl user add bob --role viewer --file /bob.context").OK(t)
 	h.write("/var/lib/postroad/acme/account.key", "the key of an ACME account")
-	shows(test+"/first.key", "viewer/bob", "/etc/postroad/partner (passwordFile of SMTPConnector/partner)", "the ACME keys of mail")
+	shows(test+"/first.key", "viewer/bob", "/etc/postroad/partner (credentials.passwordFile of SMTPConnector/partner)", "the ACME keys of mail")
 
 	before := h.run(test + "/first.key -o json").OK(t).Stdout
 	h.run("sudo postroadctl ca replace /etc/postroad/ca2").OK(t)
