@@ -1,0 +1,83 @@
+package secretfile
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"syscall"
+	"time"
+)
+
+const (
+	// MaxSize is several times the size of a bundle with all public certificate authorities.
+	MaxSize = 4 << 20
+	// pipeTimeout is how long the program behind a named pipe may take to write a secret.
+	pipeTimeout = 2 * time.Second
+)
+
+// Read returns the bytes of a file, which may be none. It follows links, as Kubernetes and certbot need.
+// A named pipe serves only if a program is waiting to write into it, as some secret managers do.
+func Read(path string) ([]byte, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, unopened(path, err)
+	}
+	if err := checkType(path, info); err != nil { // before the open, which can have an effect on a device
+		return nil, err
+	}
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOCTTY, 0)
+	if err != nil {
+		return nil, unopened(path, err)
+	}
+	defer f.Close()
+	_ = f.SetReadDeadline(time.Now().Add(pipeTimeout)) // fails for a regular file, which needs none
+	content, err := readBounded(path, f)
+	isPipe := info.Mode()&fs.ModeNamedPipe != 0
+	_, isOfSystem := errors.AsType[*fs.PathError](err)
+	switch {
+	case errors.Is(err, os.ErrDeadlineExceeded), isPipe && len(content) == 0 && err == nil:
+		return nil, unusable(path, "is a pipe that gives no complete content", nameRegularFile)
+	case isOfSystem:
+		return nil, unopened(path, err)
+	}
+	return content, err
+}
+
+const nameRegularFile = "write the content into a regular file, and name that file"
+
+func checkType(path string, info fs.FileInfo) error {
+	switch {
+	case info.Mode().IsRegular(), info.Mode()&fs.ModeNamedPipe != 0:
+		return nil
+	case info.IsDir():
+		return unusable(path, "is a folder", "name a regular file, or put one in its place (Docker makes a folder if the source of a mount does not exist)")
+	}
+	if null, err := os.Stat(os.DevNull); err == nil && os.SameFile(info, null) {
+		return nil
+	}
+	return unusable(path, "is a device or a socket", nameRegularFile)
+}
+
+// ReadInput is [Read] for a command that a person runs, never for a node. It waits for a pipe or a terminal,
+// such as /dev/stdin. A file that is out of reach gives a bare [*fs.PathError], because the fixes for a node do not apply.
+func ReadInput(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return readBounded(path, f)
+}
+
+func readBounded(path string, r io.Reader) ([]byte, error) {
+	content, err := io.ReadAll(io.LimitReader(r, MaxSize+1))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(content) > MaxSize:
+		return nil, unusable(path, fmt.Sprintf("is larger than %d MiB", MaxSize>>20), "name the file that holds only the secret or the certificates")
+	}
+	return content, nil
+}
