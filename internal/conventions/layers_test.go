@@ -55,7 +55,7 @@ var rules = []rule{
 	// the protocol, and the rules for it.
 	{pkg: "node/inbound/smtpd", imports: []string{"node/mail", "node/mail/dialog"}},
 	{pkg: "node/inbound/httpd", imports: []string{"internal/intake", "node/inbound/smtpd", "node/mail", "node/mail/journey", "node/mail/draft", "node/mail/header", "proto/"}},
-	{pkg: "node/inbound/vserver", imports: []string{"node/inbound/checkpoint", "node/border/scanticket", "filter", "node/inbound/httpd", "node/border/authenticate", "node/border/mailrule", "node/border/milter", "node/inbound/policy", "node/mail/access", "node/inbound/winauth", "node/cluster/cutoff", "node/inbound/ratelimit", "node/inbound/smtpd", "node/inbound/w3clog", "node/mail", "node/mail/codec", "node/mail/dialog", "node/mail/draft", "node/mail/header", "node/mail/recode", "node/mail/rewrite", "proto/", "store/directory", "store/ldap", "internal/syntax", "store/safefile"}},
+	{pkg: "node/inbound/vserver", imports: []string{"node/inbound/checkpoint", "node/border/scanticket", "filter", "node/inbound/httpd", "node/border/authenticate", "node/border/mailrule", "node/border/milter", "node/inbound/policy", "node/mail/access", "node/inbound/winauth", "node/cluster/cutoff", "node/inbound/ratelimit", "node/inbound/smtpd", "node/inbound/w3clog", "node/mail", "node/mail/codec", "node/mail/dialog", "node/mail/draft", "node/mail/header", "node/mail/recode", "node/mail/rewrite", "proto/", "store/directory", "store/ldap", "internal/syntax", "store/safefile", "store/secretfile"}},
 	{pkg: "node/inbound/submit", imports: []string{"node/border/dkim", "node/mail", "node/mail/codec", "node/mail/header", "store/spool"}},
 	{pkg: "node/inbound/dequeue", imports: []string{"node/mail"}},
 	{pkg: "node/inbound/pickup", imports: []string{"internal/syntax", "node/mail", "node/mail/codec", "node/mail/header", "store/safefile"}},
@@ -64,7 +64,7 @@ var rules = []rule{
 	{pkg: "node/inbound/ratelimit"},
 	{pkg: "node/inbound/w3clog"},
 	{pkg: "node/inbound/policy", imports: []string{"node/mail/access"}},
-	{pkg: "node/inbound/winauth"},
+	{pkg: "node/inbound/winauth", imports: []string{"store/secretfile"}},
 
 	{pkg: "node/categorize", imports: []string{"node/mail", "proto/", "store/directory", "internal/syntax"}},
 	{pkg: "node/route", imports: []string{"node/mail", "node/mail/provider", "proto/", "routing", "store/directory", "store/directory/document"}},
@@ -79,7 +79,7 @@ var rules = []rule{
 	{pkg: "node/secondcopy/custody", imports: []string{"node/mail"}, not: impure},
 
 	{pkg: "node/outbound/resolve", imports: []string{"internal/dialfault", "node/border/dane", "node/mail", "store/directory"}},
-	{pkg: "node/outbound/deliver", imports: []string{"internal/envproxy", "internal/container", "node/mail/cure", "internal/dialfault", "node/border/dane", "node/border/mtasts", "node/outbound/graph", "node/outbound/signin", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/provider", "node/mail/codes", "node/mail/dialog", "node/mail/header", "node/mail/recode", "store/safefile", "store/textfile"}},
+	{pkg: "node/outbound/deliver", imports: []string{"internal/envproxy", "internal/container", "node/mail/cure", "internal/dialfault", "node/border/dane", "node/border/mtasts", "node/outbound/graph", "node/outbound/signin", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/provider", "node/mail/codes", "node/mail/dialog", "node/mail/header", "node/mail/recode", "store/secretfile"}},
 	{pkg: "node/outbound/graph", imports: []string{"node/mail", "node/mail/header"}},
 	{pkg: "node/outbound/departure", imports: []string{"node/mail", "node/mail/header", "node/mail/rewrite", "node/mail/srs", "node/outbound/deliver", "store/catalog", "store/directory"}},
 	{pkg: "node/outbound/proofs", imports: []string{"node/border/mtasts", "node/mail", "node/outbound/deliver", "node/outbound/resolve", "proto/", "store/directory"}},
@@ -91,7 +91,7 @@ var rules = []rule{
 	{pkg: "node/outbound/dsn", imports: []string{"node/mail", "node/mail/header", "node/mail/codes", "node/mail/rewrite"}, not: impure},
 	{pkg: "node/outbound/failed", imports: []string{"node/mail", "node/mail/codec", "node/mail/codes", "store/safefile", "node/mail/header", "node/mail/rewrite", "store/directory"}},
 	{pkg: "node/outbound/badmail", imports: []string{"node/mail", "store/safefile"}},
-	{pkg: "node/outbound/signin", imports: []string{"internal/envproxy", "internal/container", "node/mail/cure", "internal/clientauth", "node/mail", "node/mail/provider", "node/mail/codes", "store/textfile"}},
+	{pkg: "node/outbound/signin", imports: []string{"internal/envproxy", "internal/container", "node/mail/cure", "internal/clientauth", "node/mail", "node/mail/provider", "node/mail/codes", "store/secretfile"}},
 
 	{pkg: "node/observe/devices", imports: []string{"proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/observe/flow", imports: []string{"node/mail", "proto/"}},
@@ -106,10 +106,10 @@ var rules = []rule{
 	{pkg: "node/notice", imports: []string{"node/admin/doctor", "node/post", "node/notice/", "proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/notice/troubles", imports: []string{"node/admin/doctor", "proto/", "internal/syntax"}, not: impure},
 	{pkg: "node/notice/channel", imports: []string{"node/mail/oneshot", "node/post", "node/mail", "proto/", "store/directory", "internal/syntax"}},
-	{pkg: "node/post", imports: []string{"internal/envproxy", "store/textfile"}},
+	{pkg: "node/post", imports: []string{"internal/envproxy", "store/secretfile"}},
 
 	// border checks, filters and signs mail.
-	{pkg: "node/border/acme", imports: []string{"internal/envproxy", "proto/", "store/directory", "store/safefile", "store/textfile"}},
+	{pkg: "node/border/acme", imports: []string{"internal/envproxy", "proto/", "store/directory", "store/safefile", "store/secretfile"}},
 	{pkg: "node/border/authenticate", imports: []string{"node/border/dkim", "node/mail", "node/mail/draft", "node/mail/header"}},
 	{pkg: "node/border/dane", not: impure},
 	{pkg: "node/border/dkim", imports: []string{"node/mail", "node/mail/header"}, not: impure},
@@ -139,13 +139,13 @@ var rules = []rule{
 
 	// authority decides who is who, and who may change what.
 	{pkg: "node/authority/changes", imports: []string{"internal/intake", "node/authority/judge", "node/authority/trust", "node/authority/trustsync", "proto/", "store/directory", "store/directory/vocabulary", "store/etcd/"}},
-	{pkg: "node/authority/consoleusers", imports: []string{"internal/envproxy", "internal/clientauth", "proto/", "store/directory", "store/ldap", "store/textfile"}},
+	{pkg: "node/authority/consoleusers", imports: []string{"internal/envproxy", "internal/clientauth", "proto/", "store/directory", "store/ldap", "store/secretfile"}},
 	{pkg: "node/authority/grants", imports: []string{"node/authority/consoleusers", "node/authority/judge", "node/authority/trust", "proto/", "store/directory", "store/etcd", "store/safefile"}},
 	{pkg: "node/authority/issuer", imports: []string{"node/authority/trust", "proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/authority/judge", imports: []string{"filter", "node/mail", "node/authority/trust", "proto/", "store/directory"}, not: impure},
 	{pkg: "node/authority/member", imports: []string{"internal/intake", "node/authority/judge", "node/authority/recovery", "node/authority/trust", "proto/", "store/directory", "store/directory/vocabulary", "store/etcd/protocol", "store/safefile"}},
 	{pkg: "node/authority/recovery", imports: []string{"internal/container", "node/authority/trust", "node/authority/trustsync", "proto/", "store/directory", "store/directory/vocabulary", "store/directory/document", "store/safefile", "store/textfile"}},
-	{pkg: "node/authority/trust", imports: []string{"proto/", "store/safefile"}},
+	{pkg: "node/authority/trust", imports: []string{"proto/", "store/safefile", "store/secretfile"}},
 	{pkg: "node/authority/trust/trusttest", imports: []string{"node/authority/trust"}},
 	{pkg: "node/authority/trustsync", imports: []string{"node/authority/trust"}},
 
@@ -193,17 +193,18 @@ var rules = []rule{
 	{pkg: "store/catalog", imports: []string{"proto/", "store/directory", "store/safefile"}},
 	{pkg: "store/counts", imports: []string{"store/safefile"}},
 	{pkg: "store/directory", imports: []string{"node/mail/header", "filter", "node/mail", "node/mail/provider", "node/mail/access", "node/mail/rewrite", "node/mail/srs", "proto/", "store/people", "store/textfile", "internal/syntax"}, not: []string{"net/http", "context", "log/slog", "go.uber.org/zap"}},
-	{pkg: "store/directory/document", imports: []string{"proto/", "store/directory", "store/textfile", "internal/syntax"}},
+	{pkg: "store/directory/document", imports: []string{"proto/", "store/directory", "store/textfile", "internal/syntax", "store/secretfile"}},
 	{pkg: "store/directory/essential", imports: []string{"proto/", "store/directory"}},
 	{pkg: "store/directory/layout", imports: []string{"node/mail", "proto/", "store/directory"}, not: []string{"os", "context", "go.uber.org/zap"}},
 	{pkg: "store/directory/vocabulary", imports: []string{"filter", "proto/", "store/directory"}, not: impure},
 	{pkg: "store/etcd", imports: []string{"internal/tcpline", "proto/", "store/directory", "store/directory/essential", "store/directory/vocabulary", "store/etcd/protocol", "store/safefile"}},
 	{pkg: "store/etcd/protocol", imports: []string{"proto/", "store/directory"}},
 	{pkg: "store/export", imports: []string{"proto/", "store/people", "store/textfile", "internal/syntax"}, not: impure},
-	{pkg: "store/ldap", imports: []string{"proto/", "store/directory", "store/people", "store/textfile"}},
+	{pkg: "store/ldap", imports: []string{"proto/", "store/directory", "store/people", "store/secretfile"}},
 	{pkg: "store/maildir", imports: []string{"store/safefile"}},
 	{pkg: "store/people", imports: []string{"proto/", "internal/syntax"}, not: impure},
 	{pkg: "store/safefile"},
+	{pkg: "store/secretfile", imports: []string{"internal/container", "node/mail/cure", "store/textfile"}},
 	{pkg: "store/spool", imports: []string{"store/spool/disk", "store/spool/salvage"}},
 	{pkg: "store/spool/disk"},
 	{pkg: "store/spool/salvage"},
@@ -242,7 +243,7 @@ var rules = []rule{
 	{pkg: "cmd/contexts", imports: []string{"internal/container", "node/authority/trust", "store/directory/document", "store/safefile", "store/textfile", "internal/syntax"}},
 	{pkg: "cmd/endpoints", imports: []string{"store/safefile"}},
 	{pkg: "cmd/postroad/steward/kube"},
-	{pkg: "cmd/postroad/", imports: []string{"docs", "node/review", "cmd/render", "internal/container", "internal/journald", "node/admin/verify", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/post", "node/authority/changes", "node/authority/grants", "node/authority/consoleusers", "node/authority/issuer", "node/authority/member", "node/cluster/reach", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/mail/rewrite", "node/mail/provider", "node/observe/pressure", "node/queue", "node/secondcopy", "node/outbound/hostusers", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax"}},
+	{pkg: "cmd/postroad/", imports: []string{"docs", "node/review", "cmd/render", "internal/container", "internal/journald", "node/admin/verify", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/post", "node/authority/changes", "node/authority/grants", "node/authority/consoleusers", "node/authority/issuer", "node/authority/member", "node/cluster/reach", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/mail/rewrite", "node/mail/provider", "node/observe/pressure", "node/queue", "node/secondcopy", "node/outbound/hostusers", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax", "store/secretfile"}},
 	{pkg: "cmd/postroadctl/", imports: []string{"cmd/render", "node/review", "internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "filter", "movein/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/overview", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/mail", "node/mail/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
 
 	// End-to-end tests see the product from outside only. reference writes pages; only tests

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 const secretPath = "/services/hush-path?sig=hush%2Fquery"
@@ -113,12 +115,12 @@ func TestFiles(t *testing.T) {
 	for text, want := range map[string]string{
 		"https://a.test/hush":                "",
 		"\ufeff https://a.test/hush\r\n\r\n": "",
-		"":                                   "exactly one line",
-		"https://a.test/hush\nhttps://b.test/hush\n": "exactly one line",
-		`"https://a.test/hush"`:                      "holds no URL",
-		"https://a.test/%hush":                       "holds no URL",
-		"file:///hush":                               "holds no URL",
-		strings.Repeat("hush", maxFile):              "at most 8 KiB",
+		"":                                   "is empty",
+		"https://a.test/hush\nhttps://b.test/hush\n":   "exactly one line",
+		`"https://a.test/hush"`:                        "holds no URL",
+		"https://a.test/%hush":                         "holds no URL",
+		"file:///hush":                                 "holds no URL",
+		strings.Repeat("hush", secretfile.MaxSize/4+1): "larger than 4 MiB",
 	} {
 		file := filepath.Join(folder, "url")
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -133,7 +135,7 @@ func TestFiles(t *testing.T) {
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for file, want := range map[string]string{pipe: "not a plain file", folder: "not a plain file", pipe + "s": "does not exist"} {
+	for file, want := range map[string]string{pipe: "is a pipe", folder: "is a folder", pipe + "s": "no such file"} {
 		if _, err := ReadURL(file); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v, want %q", file, err, want)
 		}

@@ -8,33 +8,27 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
-	"os"
-	"strings"
 	"time"
 
 	goldap "github.com/go-ldap/ldap/v3"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
-	"github.com/postroad/postroad/store/textfile"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 // access is how the servers of a source are entered. Its files are read anew for each reading.
 type access struct {
 	user, password string
-	doubt          string              // see [textfile.Password]
+	doubt          string              // see [secretfile.Password]
 	roots          *x509.CertPool      // nil: the host's
 	pins           [][sha256.Size]byte // if there are any, they count instead of roots
 	plaintext      bool
 	timeout        time.Duration
 	maxAnswer      int64
 }
-
-const (
-	maxPasswordFile = 1 << 10
-	maxCAFile       = 4 << 20
-)
 
 func newAccess(spec *directoryv1.DirectorySource) (access, error) {
 	a := access{plaintext: spec.GetPlaintext(), timeout: directory.SourceTiming(spec).Timeout, maxAnswer: maxImportAnswer}
@@ -45,43 +39,27 @@ func newAccess(spec *directoryv1.DirectorySource) (access, error) {
 		}
 		a.pins = append(a.pins, sum)
 	}
+	var err error
 	if file := spec.GetCaFile(); file != "" {
-		b, err := readFile("caFile", file, maxCAFile)
-		if err != nil {
-			return a, err
-		}
-		a.roots = x509.NewCertPool()
-		if c, err := x509.ParseCertificate(b); err == nil { // DER, as Windows exports it
-			a.roots.AddCert(c)
-		} else if !a.roots.AppendCertsFromPEM(textfile.Unmark(b)) {
-			return a, fmt.Errorf("caFile %s has no certificate; put that of the directory's authority there, as PEM or DER", file)
+		if a.roots, err = secretfile.Pool(file); err != nil {
+			return a, fileError("caFile", err)
 		}
 	}
 	if cr := spec.GetCredentials(); cr != nil {
-		b, err := readFile("passwordFile", cr.GetPasswordFile(), maxPasswordFile)
-		if err != nil {
-			return a, err
-		}
 		a.user = cr.GetUser()
-		a.password, a.doubt = textfile.Password(b)
-		// An empty one binds anonymously (RFC 4513 section 5.1.2); several lines are some other file, such as a key.
-		if a.password == "" || strings.ContainsAny(a.password, "\n\x00") {
-			return a, fmt.Errorf("passwordFile %s must have one line, which is not empty; write the password of %s into it", cr.GetPasswordFile(), a.user)
+		// An empty password is an error, because it would bind anonymously (RFC 4513 section 5.1.2).
+		if a.password, a.doubt, err = secretfile.BindPassword(cr.GetPasswordFile()); err != nil {
+			return a, fileError("passwordFile", err)
 		}
 	}
 	return a, nil
 }
 
-func readFile(field, name string, limit int64) ([]byte, error) {
-	if info, err := os.Stat(name); err == nil && (!info.Mode().IsRegular() || info.Size() > limit) {
-		return nil, fmt.Errorf("%s %s must be a regular file of at most %d bytes; correct the path", field, name, limit)
+func fileError(field string, err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s: %w; each server that uses the source needs the file, so for an import name those that have it in servers", field, err)
 	}
-	b, err := os.ReadFile(name)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w; put it on each server that uses the source, for the node's user, or for an import name those that have it in servers",
-			field, err)
-	}
-	return b, nil
+	return fmt.Errorf("%s: %w", field, err)
 }
 
 // conn is a connection that has signed in.

@@ -80,6 +80,9 @@ func (a access) bindError(res *goldap.SimpleBindResult, err error) error {
 		why = "its password has expired; set a new one in the directory and write it into passwordFile"
 	case windowsError(e, "775"), policy == goldap.BeheraAccountLocked:
 		why = "the account is locked; see that passwordFile is right, then unlock it"
+		if a.doubt != "" {
+			why = "the account is locked, and passwordFile has " + a.doubt + "; write it again, then unlock the account"
+		}
 	case windowsError(e, "533", "701"):
 		why = "the account is disabled or has expired; enable it in the directory"
 	case windowsError(e, "530", "531"):

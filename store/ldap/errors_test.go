@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 func fails(t *testing.T, r *Reader, want string) {
@@ -93,12 +94,13 @@ func TestSigningIn(t *testing.T) {
 		password, refusal, want string
 		binds                   int
 	}{
-		{"", "", "not empty", 0},
-		{"\r\n", "", "not empty", 0},
+		{"", "", "is empty", 0},
+		{"\r\n", "", "is empty", 0},
 		{"-----BEGIN\nkey\n", "", "one line", 0},
-		{strings.Repeat("x", 2000), "", "at most 1024", 0},
+		{strings.Repeat("x", secretfile.MaxSize+1), "", "larger than 4 MiB", 0},
 		{"x", "data 52e, v4563", "the name or the password is wrong", 1},
-		{"x ", "data 52e, v4563", "write it again", 1},
+		{"x ", "data 52e, v4563", "passwordFile has spaces at the end of the line; write it again", 1},
+		{"x ", "data 775, v4563", "locked, and passwordFile has spaces at the end", 1},
 		{"x", "data 532, v4563", "password has expired", 1},
 		{"x", "data 533, v4563", "disabled", 1},
 		{"x", "data 775, v4563", "locked", 1},

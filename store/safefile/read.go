@@ -6,11 +6,11 @@ import (
 	"os"
 )
 
-// maxFile is several times the size of a bundle with all public certificate authorities.
+// maxFile is far above any file of state.
 const maxFile = 4 << 20
 
-// ReadFile reads a password, a key or certificates from a file that an object of the configuration
-// names. Such a path may lead to a device without an end, and it is read on every server.
+// ReadFile reads a small file that Postroad has written, which may be damaged. Package secretfile reads
+// the files that the configuration names.
 func ReadFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -19,7 +19,7 @@ func ReadFile(path string) ([]byte, error) {
 	defer f.Close()
 	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
 	if len(text) > maxFile {
-		return nil, fmt.Errorf("%s has more than %d MiB; correct the path", path, maxFile>>20)
+		return nil, fmt.Errorf("%s has more than %d MiB", path, maxFile>>20)
 	}
 	return text, err
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Bound on a password, key or certificate file that an object names: 4 MiB or less. Beyond the bound, the file counts as
+// Bound on a file of state: 4 MiB or less. Beyond the bound, the file counts as
 // unreadable.
 func TestReadFileIsBounded(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "password")

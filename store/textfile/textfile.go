@@ -77,8 +77,10 @@ func Password(file []byte) (password, doubt string) {
 		doubt = "no text"
 	case strings.ContainsAny(password, "\r\n"):
 		doubt = "several lines"
-	case strings.Trim(password, " \t") != password:
-		doubt = "blanks around the password"
+	case strings.TrimRight(password, " \t") != password:
+		doubt = "spaces at the end of the line"
+	case strings.TrimLeft(password, " \t") != password:
+		doubt = "spaces at the start of the line"
 	case syntax.Stray(password) != "": // which one is not said: senders read it in reports
 		doubt = "a typographic quote or an invisible character"
 	}

@@ -99,7 +99,8 @@ func TestPassword(t *testing.T) {
 	for file, want := range map[string][2]string{
 		mark + "a b\r\n": {"a b", ""},
 		"a\n  \n":        {"a", ""},
-		"a \r\n":         {"a ", "blanks around the password"},
+		"a \r\n":         {"a ", "spaces at the end of the line"},
+		"\ta\n":          {"\ta", "spaces at the start of the line"},
 		"a\nb\n":         {"a\nb", "several lines"},
 		"“a”\n":          {"“a”", "a typographic quote or an invisible character"},
 		"\n":             {"", "no text"},

@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 // connectorName is the name of the connector that the flags describe.
@@ -59,7 +59,7 @@ func (c *change) follow(ctx context.Context, given Answers) ([]directory.Change,
 	next.LaterIdentity = next.LaterIdentity || c.overwrite && next.providerSecret != ""
 	if next.SecretKind != "" && next.providerSecret == "" && next.secretFile() != now.secretFile() {
 		// The flags name no new secret, and withProviderOf has found that the present one may serve.
-		text, err := os.ReadFile(c.host.etc(now.secretFile()))
+		text, err := secretfile.Read(c.host.etc(now.secretFile()))
 		if err != nil {
 			return nil, fmt.Errorf("--%s: a value is required, because the present secret cannot be read: %w", secretFlag, err)
 		}

@@ -59,8 +59,8 @@ func (p prompter) completeChannel(ctx context.Context, terminal *bufio.Scanner, 
 }
 
 func (a *Answers) readChannelURL() error {
-	if _, err := readMounted(a.ChannelURLFile); errors.Is(err, errReplaced) {
-		return fmt.Errorf("--channel-url-file: %w", err)
+	if err := checkRereadable(a.ChannelURLFile); err != nil {
+		return fmt.Errorf("--channel-url-file: %s %w", a.ChannelURLFile, err)
 	}
 	text, err := post.ReadSecret(a.ChannelURLFile)
 	if err == nil {

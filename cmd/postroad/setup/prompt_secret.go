@@ -45,13 +45,16 @@ func (p prompter) askProviderSecret(ctx context.Context, terminal *bufio.Scanner
 	}
 }
 
+// maxPasted is far above a certificate with its chain and key.
+const maxPasted = 64 << 10
+
 // takePasted asks before it takes one line for the secret, because that line may be the mistyped name of a file.
 func (p prompter) takePasted(ctx context.Context, terminal *bufio.Scanner, a *Answers, text string) (refusal, err error) {
 	kind, refusal := a.kindOf([]byte(text))
 	switch {
 	case refusal != nil:
 		return fmt.Errorf("the pasted text %w", refusal), nil
-	case len(text) > maxSecret:
+	case len(text) > maxPasted:
 		return errors.New("the pasted text is too large for a secret"), nil
 	case kind == secretPassword && syntax.Stray(text) != "":
 		return errors.New("the pasted text has an invisible or unusual character; copy it again, or write it into a file"), nil
@@ -86,7 +89,7 @@ func (p prompter) readHidden(ctx context.Context, terminal *bufio.Scanner, q que
 		if line, err = readLine(ctx, terminal, q); err != nil || strings.TrimSpace(line) == "" {
 			return answer, err
 		}
-		if len(answer) <= maxSecret {
+		if len(answer) <= maxPasted {
 			answer += "\n" + line
 		}
 	}

@@ -3,7 +3,6 @@ package setup
 import (
 	"bytes"
 	"cmp"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,8 +10,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/postroad/postroad/node/mail/provider"
+	"github.com/postroad/postroad/store/secretfile"
 	"github.com/postroad/postroad/store/textfile"
 )
 
@@ -22,9 +23,6 @@ const (
 	secretCertificate = "certificate"
 	secretGoogleKey   = "google-key"
 )
-
-// maxSecret is far above a certificate with its chain and key.
-const maxSecret = 64 << 10
 
 func (a *Answers) needsSecret() bool { return a.provider().NeedsCredentials() || a.ProviderUser != "" }
 
@@ -66,20 +64,17 @@ func (a *Answers) readSecret(path string) (string, error) {
 	if a.destination() == "" {
 		return "", errors.New("is only used with --provider or --smart-host")
 	}
-	text, err := readMounted(path)
-	switch {
-	case errors.Is(err, fs.ErrPermission):
-		return "", fmt.Errorf("cannot be read; let the user %d read the file and its folder", os.Geteuid())
-	case errors.Is(err, errReplaced):
-		return "", errReplaced
-	case isFolder(path):
-		return "", errors.New("is a folder; Docker makes one if the source of a mount does not exist")
-	case err != nil:
-		return "", errors.New("is not a regular file; write the secret into a file, and give the path of that file")
-	case len(text) > maxSecret:
-		return "", errors.New("is too large for a secret; name the file that holds only the secret")
+	if err := checkRereadable(path); err != nil {
+		return "", err
 	}
-	text = textfile.Unmark(text)
+	content, err := secretfile.Read(path)
+	if err == nil {
+		err = secretfile.CheckNotDER(path, content)
+	}
+	if err != nil {
+		return "", withoutPath(err)
+	}
+	text := textfile.Unmark(content)
 	kind, err := a.kindOf(text)
 	if err != nil {
 		return "", err
@@ -87,6 +82,31 @@ func (a *Answers) readSecret(path string) (string, error) {
 	a.SecretKind = kind
 	a.providerSecret = string(text)
 	return path, nil
+}
+
+// checkRereadable refuses a flag's file whose later changes would not be seen, or that cannot be read twice.
+func checkRereadable(path string) error {
+	switch info, err := os.Stat(path); {
+	case err != nil: // the reader says why
+	case info.Mode()&fs.ModeNamedPipe != 0:
+		return errNotRegular
+	case info.Mode().IsRegular() && info.Sys().(*syscall.Stat_t).Nlink == 0:
+		return errReplaced
+	}
+	return nil
+}
+
+var errNotRegular = errors.New("is not a regular file; write the secret into a file, and give the path of that file")
+
+// withoutPath words an error of the reader as a predicate of a flag, for the user who runs the command.
+func withoutPath(err error) error {
+	if e, ok := errors.AsType[*secretfile.Error](err); ok && e.Reason != "" {
+		return errors.New(e.Reason + "; " + e.Fix)
+	}
+	if errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("cannot be read; let the user %d read the file and its folder", os.Geteuid())
+	}
+	return errNotRegular
 }
 
 func isFolder(path string) bool {
@@ -110,8 +130,8 @@ func (a *Answers) kindOf(text []byte) (string, error) {
 	case isPEM && a.ProviderTenant == "" && !a.provider().RefusesCredentials():
 		return "", errors.New("holds a certificate or a key, which only Microsoft's connector and OAuth take; name a file with the password")
 	case isPEM:
-		if _, err := tls.X509KeyPair(text, text); err != nil {
-			return "", errors.New("must hold a certificate and its key, without a passphrase; put both into the one file")
+		if _, err := secretfile.ParseKeyPair("", text); err != nil {
+			return "", fmt.Errorf("must hold a certificate and its key in the one file, but %w", withoutPath(err))
 		}
 		return secretCertificate, nil
 	case a.provider().RefusesCredentials():

@@ -144,6 +144,7 @@ func TestBadProviderFlags(t *testing.T) {
 		"--provider-secret-file: a value is required": {Provider: "gmail", Sender: devices},
 		"is not a regular file":                       {Provider: "gmail", Sender: devices, ProviderSecretFile: "hush/hush"},
 		"is a folder":                                 {Provider: "gmail", Sender: devices, ProviderSecretFile: t.TempDir()},
+		"is a PFX":                                    {Provider: "microsoft365-connector", ProviderSecretFile: secretIn(t, "\x30\x82\x09\x00\x02\x01\x03\x30hush")},
 		"on one line":                                 {Provider: "gmail", Sender: devices, ProviderSecretFile: secretIn(t, "user\nhush\n")},
 		"holds a certificate or a key":                {Provider: "gmail", Sender: devices, ProviderSecretFile: secretIn(t, keyPair(t))},
 		"only Google takes":                           {SmartHost: "192.0.2.1", Sender: devices, ProviderSecretFile: secretIn(t, `{"private_key": "hush"}`)},

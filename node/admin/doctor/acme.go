@@ -71,7 +71,7 @@ func Orders(orders []Order, now time.Time) (found []Finding) {
 func (o Order) cure() string {
 	switch o.Cause {
 	case "file":
-		return "Put the file on this host, and let the node's user read it. No restart is needed."
+		return "Install or correct the file on this host, as the error says. No restart is needed."
 	case "storage":
 		return "Make room in the data folder, and let the node's user write to it. Restore a damaged file, or remove it to get a new key."
 	case "port":

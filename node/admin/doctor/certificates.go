@@ -42,7 +42,9 @@ type Certificate struct {
 	// Subject names an authority among the certificates of File.
 	Subject string
 	// Err says why the files cannot be used. The other facts are missing then.
-	Err          string
+	Err string
+	// Fix is the reader's fix for Err, and may be empty.
+	Fix          string
 	Begins, Ends time.Time
 	// WrongName is what the certificate is for, if that is not WantedName.
 	WrongName, WantedName string
@@ -90,9 +92,15 @@ func Certificates(certs []Certificate, user string, now time.Time) (found []Find
 			f.Cure = "Put the certificate, its key and any CA file in place in PEM format, and let the node's user read them " +
 				"and enter their folders. The node reads changed files without a restart."
 			f.Paste = ""
+			if c.Fix != "" {
+				f.Cure = instruction(c.Fix) + " The node reads changed files without a restart."
+			}
 			if before, denied := strings.CutSuffix(c.Err, ": "+string(phrase.PermissionDenied)); denied {
 				f.Paste = letRead(user, strings.TrimPrefix(lastClause(before), "open "))
 				f.InImage, f.InPod = advise(f.Cure, mountReadable), advise(f.Cure, podReadable)
+				if c.Fix != "" { // it suits the place already
+					f.InImage, f.InPod = advise(f.Cure), advise(f.Cure)
+				}
 			}
 		case c.Ends.IsZero():
 			continue

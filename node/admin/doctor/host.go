@@ -18,8 +18,11 @@ import (
 type Password struct {
 	Object, File, User string
 	// Err says why the file cannot be read.
-	Err   string
-	Empty bool
+	Err string
+	// Fix is the reader's fix for Err, unless the file is missing.
+	Fix string
+	// Denied says that the node may not open the file.
+	Denied, Empty bool
 	// Doubt is what the file has that a password rarely has.
 	Doubt string
 }
@@ -29,10 +32,17 @@ func Passwords(at Place, files []Password, owner string) (found []Finding) {
 	for _, p := range files {
 		mounted := cure.Unreadable(at, ConnectorName(p.Object), p.File)
 		f := Finding{Code: PasswordFile, Result: Fail, Object: p.Object,
-			Cure:    fmt.Sprintf("Write the password of %s into the file as its only line, and let the node's user read it. No restart is needed.", p.User),
-			Paste:   fmt.Sprintf("(umask 077 && ${EDITOR:-vi} %s) && chown %s %[1]s && chmod 600 %[1]s", shellWord(p.File), shellWord(owner)),
+			Cure:    fmt.Sprintf("Write the password of %s into the file as its only line, and give the file %s. No restart is needed.", p.User, cure.HostAccess),
+			Paste:   fmt.Sprintf("(umask 077 && ${EDITOR:-vi} %s) && %s", shellWord(p.File), shareSecret(owner, p.File)),
 			InImage: &Variant{Cure: "The file must hold the password of " + p.User + " as its only line. " + instruction(mounted.Steps), Paste: mounted.Command}}
 		switch {
+		case p.Fix != "":
+			f.Text = "The password file cannot be read: " + sentence(p.Err)
+			f.Cure, f.Paste = instruction(p.Fix), ""
+			f.InImage = advise(f.Cure)
+			if p.Denied {
+				f.Paste = shareSecret(owner, p.File)
+			}
 		case p.Err != "":
 			f.Text = "The password file cannot be read: " + sentence(p.Err)
 			f.Cure += " If another host has the file, copy it to the same path on this host."
@@ -47,6 +57,15 @@ func Passwords(at Place, files []Password, owner string) (found []Finding) {
 		found = append(found, f)
 	}
 	return found
+}
+
+// shareSecret returns the command that gives a secret file the owner and the mode of the manual. A node that runs as
+// another user may have been started without root, so there the owner stays.
+func shareSecret(user, path string) string {
+	if user == "postroad" {
+		return fmt.Sprintf("chown root:postroad %s && chmod 640 %[1]s", shellWord(path))
+	}
+	return fmt.Sprintf(`chgrp "$(id -g %s)" %s && chmod 640 %[2]s`, shellWord(user), shellWord(path))
 }
 
 // CannotListen judges an address at which the node failed to listen. setting is where that

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/postroad/postroad/node/mail/cure"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -37,14 +38,15 @@ func JudgeWindowsSignIns(all []WindowsSignIn) (found []Finding) {
 		switch {
 		case s.KeytabFault != nil:
 			add(Finding{Result: Fail, Text: "Clients cannot authenticate with Kerberos, and get the reply 454 (" + s.KeytabFault.Error() + ").",
-				Cure: "Export the AES keys of the service's account to " + s.KeytabFile + ", and let the node's user read the file."})
+				Cure: "Export the AES keys of the service's account to " + s.KeytabFile + ", unless the error names another fix."})
 		case s.KeytabFile != "" && !forWindows:
 			add(Finding{Result: Warn, Text: "Windows programs ask for the service SMTPSVC/HOST, but the keytab has only " + strings.Join(s.Names, ", ") + ".",
 				Cure: "Register SMTPSVC/HOST for the service's account with setspn or samba-tool, and export the keytab under that name."})
 		}
 		if s.Public {
 			add(Finding{Result: Warn, Text: "Every user of the host can read " + s.KeytabFile + ", and can authenticate as any user with its keys.",
-				Cure: "Give the file the group postroad and the mode 0640."})
+				Cure: "Give the file " + cure.HostAccess + ".", InImage: advise(mountReadable),
+				InPod: advise("Mount the Secret with defaultMode: 0440, as the chart does.")})
 		}
 		if s.NTLMFault != nil {
 			add(Finding{Result: Fail, Text: "Clients cannot authenticate with NTLM, and get the reply 454 (" + s.NTLMFault.Error() + ").",

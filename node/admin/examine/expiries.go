@@ -4,16 +4,13 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
-	"io"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/postroad/postroad/node/admin/doctor"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
-	"github.com/postroad/postroad/store/textfile"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 // secrets returns the secrets of this server whose end is noted.
@@ -49,12 +46,17 @@ func (h Host) consoleCertificates() []doctor.Certificate {
 		return nil
 	}
 	c := doctor.Certificate{Object: "console of " + h.Name, Use: doctor.UsePublic, File: h.Console.Cert}
-	pair, err := tls.LoadX509KeyPair(h.Console.Cert, h.Console.Key)
+	return readPair(c, h.Console.Key)
+}
+
+// readPair completes c from its file and the file of its key.
+func readPair(c doctor.Certificate, keyFile string) []doctor.Certificate {
+	pair, err := secretfile.KeyPair(c.File, keyFile)
 	if err != nil {
-		c.Err = "console.cert and console.key: " + err.Error()
+		c.Err, c.Fix = secretfile.Explain(err)
 		return []doctor.Certificate{c}
 	}
-	return withChain(c, &pair)
+	return withChain(c, pair)
 }
 
 // withChain gives c the dates of a pair, and adds the intermediate authorities that end before it.
@@ -97,20 +99,9 @@ const mostAuthorities = 10
 // caFile returns the certificates of a file in PEM or DER, without those that a later one of the
 // same subject replaces.
 func caFile(path string) []*x509.Certificate {
-	f, err := os.Open(path)
-	if err != nil {
+	all, _ := secretfile.Authorities(path)
+	if len(all) > mostAuthorities {
 		return nil
-	}
-	defer f.Close()
-	text, _ := io.ReadAll(io.LimitReader(f, 1<<20))
-	if bytes.Count(text, []byte("BEGIN CERTIFICATE")) > mostAuthorities {
-		return nil
-	}
-	all, _ := x509.ParseCertificates(text)
-	for block, rest := pem.Decode(textfile.Unmark(text)); block != nil; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-			all = append(all, c)
-		}
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(c *x509.Certificate) bool {
 		return slices.ContainsFunc(all, func(o *x509.Certificate) bool {

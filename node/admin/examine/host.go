@@ -3,10 +3,8 @@ package examine
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"os/user"
@@ -27,8 +25,7 @@ import (
 	"github.com/postroad/postroad/node/authority/trustsync"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
-	"github.com/postroad/postroad/store/safefile"
-	"github.com/postroad/postroad/store/textfile"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 // Host is what node.yaml says about the files of a node. Its exams need no running node. They
@@ -179,7 +176,8 @@ func (h Host) etcdCertificates() []doctor.Certificate {
 	object := "Server/" + h.Name
 	client, err := trust.LoadClient(*h.EtcdTLS)
 	if err != nil {
-		return []doctor.Certificate{{Object: object, Use: verify.UseEtcdClient, Err: "etcd.tls." + err.Error()}}
+		problem, fix := secretfile.Explain(err)
+		return []doctor.Certificate{{Object: object, Use: verify.UseEtcdClient, Err: "etcd.tls." + problem, Fix: fix}}
 	}
 	u := client.InUse()
 	return []doctor.Certificate{
@@ -212,14 +210,14 @@ func (h Host) publicCertificates(conf *directory.Configuration) (all []doctor.Ce
 		var names []string
 		for _, p := range pairs {
 			c := doctor.Certificate{Object: "VirtualServer/" + v.Name, Use: doctor.UsePublic, File: p.GetCertificateFile()}
-			if pair, err := tls.LoadX509KeyPair(c.File, p.GetKeyFile()); err != nil {
-				c.Err = fmt.Sprintf("certificate %s with key %s: %v", c.File, p.GetKeyFile(), err)
+			if pair, err := secretfile.KeyPair(c.File, p.GetKeyFile()); err != nil {
+				c.Err, c.Fix = secretfile.Explain(err)
 				covered = true // its names are not known
 				all = append(all, c)
 			} else {
 				covered = covered || pair.Leaf.VerifyHostname(fqdn) == nil
 				names = append(names, pair.Leaf.DNSNames...)
-				all = append(all, withChain(c, &pair)...)
+				all = append(all, withChain(c, pair)...)
 			}
 		}
 		if len(pairs) > 0 && !covered {
@@ -237,13 +235,20 @@ func (h Host) passwords(conf *directory.Configuration) (all []doctor.Password) {
 			return
 		}
 		p := doctor.Password{Object: object, File: c.GetPasswordFile(), User: c.GetUser()}
-		text, err := safefile.ReadFile(p.File)
-		if err != nil {
-			p.Err = err.Error()
+		readFile := secretfile.Password
+		if strings.HasPrefix(object, directory.KindDirectorySource+"/") {
+			readFile = secretfile.BindPassword
 		}
-		password, doubt := textfile.Password(text)
-		p.Empty = password == ""
-		p.Doubt = doubt
+		var err error
+		switch _, p.Doubt, err = readFile(p.File); {
+		case errors.Is(err, secretfile.ErrEmpty):
+			p.Empty = true
+		case secretfile.IsAbsent(err):
+			p.Err, _ = secretfile.Explain(err)
+		case err != nil:
+			p.Err, p.Fix = secretfile.Explain(err)
+			p.Denied = errors.Is(err, fs.ErrPermission)
+		}
 		all = append(all, p)
 	}
 	h.eachCredentials(conf, read)

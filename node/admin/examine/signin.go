@@ -11,6 +11,7 @@ import (
 	"github.com/postroad/postroad/node/outbound/signin"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 // connectors returns the enabled SMTP connectors of which this server is a bridgehead.
@@ -54,17 +55,12 @@ func (h Host) signInCertificates(conf *directory.Configuration) (all []doctor.Ce
 	for _, c := range h.connectors(conf) {
 		if files := c.Spec.GetClientCertificate(); files.GetCertificateFile() != "" {
 			cert := doctor.Certificate{Object: "SMTPConnector/" + c.Name, Use: doctor.UsePublic, File: files.GetCertificateFile()}
-			if pair, err := signin.KeyPair(cert.File, files.GetKeyFile()); err != nil {
-				cert.Err = err.Error()
-				all = append(all, cert)
-			} else {
-				all = append(all, withChain(cert, pair)...)
-			}
+			all = append(all, readPair(cert, files.GetKeyFile())...)
 		}
 	}
 	h.eachAccount(conf, func(object string, c *directoryv1.OutboundCredentials) {
 		if o := c.GetOauth(); o.GetCertificateFile() != "" {
-			if pair, err := signin.KeyPair(o.GetCertificateFile(), o.GetKeyFile()); err == nil { // oauthFiles reports an error.
+			if pair, err := secretfile.KeyPair(o.GetCertificateFile(), o.GetKeyFile()); err == nil { // oauthFiles reports an error.
 				all = append(all, doctor.Certificate{
 					Object: object, Use: doctor.UseApplication, File: o.GetCertificateFile(), Begins: pair.Leaf.NotBefore, Ends: pair.Leaf.NotAfter,
 				})
@@ -87,7 +83,7 @@ func (n *Node) clientUsage() []doctor.Finding {
 		if files.ACMEName != "" {
 			pair, file = n.Stages.ACME.Certificate(files.ACMEName)
 		} else {
-			pair, _ = signin.KeyPair(file, files.KeyFile)
+			pair, _ = secretfile.KeyPair(file, files.KeyFile)
 		}
 		if pair != nil {
 			all = append(all, doctor.ClientCertificate{Object: "SMTPConnector/" + c.Name, File: file, ForClients: forClients(pair.Leaf),

@@ -12,7 +12,7 @@ import (
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/route"
 	"github.com/postroad/postroad/store/directory"
-	"github.com/postroad/postroad/store/safefile"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 // target is a list of smart hosts or an LMTP server. Exits with the same hosts and settings share one target, and so one attempt.
@@ -61,7 +61,7 @@ func (t target) fingerprint() string {
 	sum := sha256.New()
 	fmt.Fprintf(sum, "%q", t.hop.Key())
 	for _, file := range files {
-		secret, _ := safefile.ReadFile(file) // The session reports a file that cannot be read.
+		secret, _ := secretfile.Read(file) // The session reports a file that cannot be read.
 		fmt.Fprintf(sum, "%q", secret)
 	}
 	return fmt.Sprintf("%x", sum.Sum(nil))

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/store/safefile"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 // logins keeps repeated runs from locking an account: it remembers the answer of a check in which
@@ -30,7 +30,7 @@ type login[T any] struct {
 // attempt calls check, unless the same settings and password have been refused lately. Runs at
 // the same time share one call.
 func (l *logins[T]) attempt(ctx context.Context, settings, passwordFile string, check func(context.Context) (_ T, refused bool)) (_ T, remembered bool) {
-	password, _ := safefile.ReadFile(passwordFile) // The check reports a file that cannot be read.
+	password, _ := secretfile.Read(passwordFile) // The check reports a file that cannot be read.
 	key := sha256.Sum256(append([]byte(settings+"\x00"), password...))
 
 	l.mu.Lock()

@@ -17,7 +17,7 @@ import (
 	"github.com/postroad/postroad/internal/secret"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
-	"github.com/postroad/postroad/store/textfile"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 const errNoRefresh Refusal = "the provider does not renew ID tokens"
@@ -141,11 +141,10 @@ func readSecret(spec *directoryv1.OpenIDProvider) (string, error) {
 	if spec.GetSecretFile() == "" {
 		return "", nil
 	}
-	b, err := readFile("oidc.secretFile", spec.GetSecretFile())
+	clientSecret, doubt, err := secretfile.Password(spec.GetSecretFile())
 	if err != nil {
-		return "", err
+		return "", fmt.Errorf("oidc.secretFile: %w", err)
 	}
-	clientSecret, doubt := textfile.Password(b)
 	if doubt != "" {
 		return "", fmt.Errorf("oidc.secretFile %s has %s; write only the client secret into it", spec.GetSecretFile(), doubt)
 	}

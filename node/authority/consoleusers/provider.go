@@ -3,13 +3,11 @@ package consoleusers
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 	"unicode"
@@ -19,7 +17,7 @@ import (
 	"github.com/postroad/postroad/internal/envproxy"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
-	"github.com/postroad/postroad/store/textfile"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 const (
@@ -107,15 +105,9 @@ func (p *provider) checkKeys(ctx context.Context) error {
 func newHTTPClient(caFile string) (*http.Client, error) {
 	config := &tls.Config{}
 	if caFile != "" {
-		b, err := readFile("oidc.caFile", caFile)
-		if err != nil {
-			return nil, err
-		}
-		config.RootCAs = x509.NewCertPool()
-		if c, err := x509.ParseCertificate(b); err == nil { // Windows exports DER
-			config.RootCAs.AddCert(c)
-		} else if !config.RootCAs.AppendCertsFromPEM(textfile.Unmark(b)) {
-			return nil, fmt.Errorf("oidc.caFile %s has no certificate; put that of the provider's CA there, as PEM or DER", caFile)
+		var err error
+		if config.RootCAs, err = secretfile.Pool(caFile); err != nil {
+			return nil, fmt.Errorf("oidc.caFile: %w", err)
 		}
 	}
 	return &http.Client{
@@ -136,17 +128,6 @@ func (b boundedAnswers) RoundTrip(r *http.Request) (*http.Response, error) {
 		res.Body = http.MaxBytesReader(nil, res.Body, maxAnswer)
 	}
 	return res, err
-}
-
-func readFile(field, name string) ([]byte, error) {
-	if info, err := os.Stat(name); err == nil && (!info.Mode().IsRegular() || info.Size() > maxAnswer) {
-		return nil, fmt.Errorf("%s %s must be a regular file of at most %d bytes; correct the path", field, name, maxAnswer)
-	}
-	b, err := os.ReadFile(name)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w; put the file on this host, readable for the service's user", field, err)
-	}
-	return b, nil
 }
 
 // unreachable explains a request that brought no usable answer.

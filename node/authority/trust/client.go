@@ -4,7 +4,8 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"os"
+
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 // Client holds the certificates for a service outside the organisation's authority, such as
@@ -45,23 +46,23 @@ func (c *Client) read() (*material, error) {
 	m := new(material)
 	m.stamps, _ = f.stamps() // first, so that a file that changes meanwhile is read again
 	if f.Cert != "" {
-		var err error
-		if m.cert, err = tls.LoadX509KeyPair(f.Cert, f.Key); err != nil {
+		pair, err := secretfile.KeyPair(f.Cert, f.Key)
+		if err != nil {
 			return nil, fmt.Errorf("cert %s with key %s: %w", f.Cert, f.Key, err)
 		}
+		m.cert = *pair
 	}
 	if f.CA == "" {
 		return m, nil
 	}
-	ca, err := os.ReadFile(f.CA)
+	ca, err := secretfile.Authorities(f.CA)
 	if err != nil {
 		return nil, fmt.Errorf("ca: %w", err)
 	}
-	if m.pool = x509.NewCertPool(); !m.pool.AppendCertsFromPEM(ca) {
-		return nil, fmt.Errorf("ca %s: holds no certificate in PEM form", f.CA)
-	}
+	m.pool = x509.NewCertPool()
 	// The files do not tell which authority the service uses, so the last one to expire counts.
-	for _, cert := range ParseCertificates(ca) {
+	for _, cert := range ca {
+		m.pool.AddCert(cert)
 		if cert.NotAfter.After(m.authorityEnds) {
 			m.authorityEnds = cert.NotAfter
 		}

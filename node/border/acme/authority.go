@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -20,8 +19,7 @@ import (
 	acmev1 "github.com/postroad/postroad/proto/postroad/acme/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
-	"github.com/postroad/postroad/store/safefile"
-	"github.com/postroad/postroad/store/textfile"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 const (
@@ -43,14 +41,11 @@ type authority struct {
 func newAuthority(s *directoryv1.ACME, version string) (*authority, error) {
 	a := &authority{email: s.GetEmail(), transport: &http.Transport{Proxy: envproxy.For, DisableKeepAlives: true, MaxResponseHeaderBytes: maxResponse}}
 	if path := s.GetCaFile(); path != "" {
-		text, err := safefile.ReadFile(path)
+		roots, err := secretfile.Pool(path)
 		if err != nil {
 			return nil, problemf(causeFile, "tls.acme.caFile: %v", err)
 		}
-		a.transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
-		if !a.transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(textfile.Unmark(text)) {
-			return nil, problemf(causeFile, "tls.acme.caFile: %s holds no certificate in PEM format", path)
-		}
+		a.transport.TLSClientConfig = &tls.Config{RootCAs: roots}
 	}
 	a.client = &protocol.Client{
 		Directory: directory.ACMEURL(s), UserAgent: "Postroad/" + version, HTTPClient: &http.Client{Transport: a, Timeout: requestLimit},

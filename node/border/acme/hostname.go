@@ -21,6 +21,7 @@ import (
 	acmev1 "github.com/postroad/postroad/proto/postroad/acme/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 const (
@@ -162,7 +163,7 @@ func chosenKey(s *directoryv1.ACME) (crypto.Signer, error) {
 	if s.GetKeyFile() == "" {
 		return nil, nil
 	}
-	key, err := readKey(s.GetKeyFile())
+	key, err := secretfile.PrivateKey(s.GetKeyFile())
 	if err != nil {
 		return nil, problemf(causeFile, "tls.acme.keyFile: %v", err)
 	}

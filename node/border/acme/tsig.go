@@ -9,8 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/postroad/postroad/internal/lazyregexp"
-	"github.com/postroad/postroad/store/safefile"
-	"github.com/postroad/postroad/store/textfile"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 // tsigKey signs dynamic updates (RFC 8945).
@@ -27,11 +26,11 @@ var (
 // readTSIG reads BIND's key statement, or the ALGORITHM:NAME:SECRET of nsupdate and Knot. Its errors
 // quote nothing from the file.
 func readTSIG(path string) (tsigKey, error) {
-	file, err := safefile.ReadFile(path)
+	file, err := secretfile.Text(path)
 	if err != nil {
 		return tsigKey{}, problemf(causeFile, "tls.acme.dnsUpdate.tsigKeyFile: %v", err)
 	}
-	text := strings.TrimSpace(bindComment().ReplaceAllString(string(textfile.Unmark(file)), ""))
+	text := strings.TrimSpace(bindComment().ReplaceAllString(string(file), ""))
 	only := func(field *regexp.Regexp) string {
 		if m := field.FindAllStringSubmatch(text, -1); len(m) == 1 {
 			return m[0][1]

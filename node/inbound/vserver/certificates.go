@@ -3,7 +3,6 @@ package vserver
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -13,7 +12,7 @@ import (
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 
-	"github.com/postroad/postroad/store/safefile"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 // This file loads a virtual server's own TLS certificates, which come from files or by ACME, and chooses one for each
@@ -62,20 +61,14 @@ func loadCertificates(files []certificateFiles) (*certificates, error) {
 	return c, err
 }
 
-// stampOf returns the present stamp of a pair of files.
-func stampOf(f certificateFiles) (fileStamp, error) {
-	cert, err := os.Stat(f.cert)
-	if err != nil {
-		return fileStamp{}, err
+// stampOf returns the present stamp of a pair of files. It is zero if one is out of reach, so that the next reload says why.
+func stampOf(f certificateFiles) fileStamp {
+	cert, certErr := os.Stat(f.cert)
+	key, keyErr := os.Stat(f.key)
+	if certErr != nil || keyErr != nil {
+		return fileStamp{}
 	}
-	key, err := os.Stat(f.key)
-	if err != nil {
-		return fileStamp{}, err
-	}
-	if !cert.Mode().IsRegular() || !key.Mode().IsRegular() { // Opening a named pipe would block all virtual servers.
-		return fileStamp{}, errors.New("both must be regular files")
-	}
-	return fileStamp{cert.ModTime(), key.ModTime(), cert.Size(), key.Size()}, nil
+	return fileStamp{cert.ModTime(), key.ModTime(), cert.Size(), key.Size()}
 }
 
 // reload reads all files again if one has changed. After an error the old certificates stay in use, and the next call
@@ -85,18 +78,18 @@ func (c *certificates) reload() (changed bool, err error) {
 	defer c.mu.Unlock()
 	stamps := make([]fileStamp, len(c.files))
 	for i, f := range c.files {
-		if stamps[i], err = stampOf(f); err != nil {
-			return false, fmt.Errorf("tls: certificate %s with key %s: %w", f.cert, f.key, err)
-		}
+		stamps[i] = stampOf(f)
 	}
 	if c.loaded.Load() != nil && slices.Equal(stamps, c.stamps) {
 		return false, nil
 	}
 	all := make([]tls.Certificate, len(c.files))
 	for i, f := range c.files {
-		if all[i], err = loadKeyPair(f.cert, f.key); err != nil {
+		pair, err := secretfile.KeyPair(f.cert, f.key)
+		if err != nil {
 			return false, fmt.Errorf("tls: certificate %s with key %s: %w", f.cert, f.key, err)
 		}
+		all[i] = *pair
 	}
 	c.stamps = stamps
 	c.loaded.Store(&all)
@@ -196,17 +189,4 @@ func (v *virtual) presented() (list []Presented) {
 		}
 	}
 	return list
-}
-
-// loadKeyPair is tls.LoadX509KeyPair with a bound on the size of the files.
-func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
-	cert, err := safefile.ReadFile(certFile)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	key, err := safefile.ReadFile(keyFile)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	return tls.X509KeyPair(cert, key)
 }

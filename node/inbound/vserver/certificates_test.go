@@ -153,6 +153,21 @@ func TestCertificateIsReadAgain(t *testing.T) {
 	open.say("NOOP", "250") // nobody was disturbed
 }
 
+func TestCertificateSavedOnWindows(t *testing.T) {
+	cert, key := writePair(t, t.TempDir(), "one", 101, false, "mx.example.test")
+	for _, file := range []string{cert, key} {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		write(t, file, []byte("\uFEFF"+strings.ReplaceAll(string(text), "\n", "\r\n")))
+	}
+	s := newSite(t, fmt.Sprintf(", tls: {certificateFile: %s, keyFile: %s}", cert, key), "")
+	if got := s.shown(&tls.Config{}); got != 101 {
+		t.Errorf("shown %d: %+v", got, s.set.Status())
+	}
+}
+
 func copyFile(t testing.TB, from, to string) {
 	t.Helper()
 	b, err := os.ReadFile(from)

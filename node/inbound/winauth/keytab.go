@@ -2,18 +2,15 @@ package winauth
 
 import (
 	"fmt"
-	"io"
 	"os"
 	"slices"
-	"syscall"
 
 	"github.com/oiweiwei/gokrb5.fork/v9/iana/etypeID"
 	"github.com/oiweiwei/gokrb5.fork/v9/keytab"
 	"github.com/oiweiwei/gokrb5.fork/v9/types"
-)
 
-// maxKeytab is room for some hundred keys.
-const maxKeytab = 64 << 10
+	"github.com/postroad/postroad/store/secretfile"
+)
 
 // Keytab has the AES keys of a keytab file.
 type Keytab struct {
@@ -27,19 +24,11 @@ type Keytab struct {
 
 // ReadKeytab reads a keytab, which must have an AES key.
 func ReadKeytab(path string) (*Keytab, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a named pipe must not block
+	data, err := secretfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return nil, err
-	}
-	if !info.Mode().IsRegular() || info.Size() > maxKeytab {
-		return nil, fmt.Errorf("%s is not a regular file of at most 64 KiB", path)
-	}
-	data, err := io.ReadAll(f)
+	info, err := os.Stat(path)
 	if err != nil {
 		return nil, err
 	}

@@ -89,7 +89,7 @@ func followsInit(at container.Place, connector, file string) bool {
 	return connector == initConnector && isCopy(at, file)
 }
 
-// Unreadable returns the fix for a secret whose file is missing, empty or closed to the node.
+// Unreadable returns the fix for a secret whose file is missing or empty, or holds something else.
 func Unreadable(at container.Place, connector, file string) Fix {
 	f := ReplaceSecret(at, connector, file)
 	name, _, mounted := secretKey(file)
@@ -97,9 +97,9 @@ func Unreadable(at container.Place, connector, file string) Fix {
 	case at.Kind == container.Pod && mounted:
 		f.Steps = "check that the Secret " + name + " is listed in secrets in the values of the chart, " + f.Steps
 	case at.Kind == container.Image:
-		f.Steps = "let the group 6910 read the mounted file, " + f.Steps
+		f.Steps = "give the mounted file " + imageAccess + ", " + f.Steps
 	case at.Kind == container.Package && !followsInit(at, connector, file): // sudoedit would create a missing file that everybody can read.
-		return Fix{Steps: "write the new value into " + file + " on each server that uses it, and let the node's user read the file"}
+		return Fix{Steps: "write the new value into " + file + " on each server that uses it, and give the file " + HostAccess}
 	}
 	return f
 }

@@ -16,8 +16,7 @@ import (
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/cure"
 	"github.com/postroad/postroad/node/mail/dialog"
-	"github.com/postroad/postroad/store/safefile"
-	"github.com/postroad/postroad/store/textfile"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 // authenticate signs in: at a node with our certificate (EXTERNAL), and at another host with the
@@ -47,13 +46,16 @@ func (a *Agent) authenticate(ctx context.Context, p *peer, limit time.Duration) 
 	if o.OAuth != nil {
 		return a.logInByToken(ctx, p, limit)
 	}
-	content, err := safefile.ReadFile(o.PasswordFile)
-	if err != nil {
-		e := refuse(mail.Defer(statusCredentials, "the connector's password cannot be read: "+err.Error()))
-		e.fix = cure.Unreadable(a.opts.Place, p.hop.ConnectorName, o.PasswordFile)
+	password, doubt, err := secretfile.Password(o.PasswordFile)
+	if err != nil && !errors.Is(err, secretfile.ErrEmpty) { // some hosts accept any password, even an empty one
+		problem, fix := secretfile.Explain(err)
+		e := refuse(mail.Defer(statusCredentials, "the connector's password cannot be read: "+problem))
+		e.fix = cure.Fix{Steps: fix}
+		if secretfile.IsAbsent(err) {
+			e.fix = cure.Unreadable(a.opts.Place, p.hop.ConnectorName, o.PasswordFile)
+		}
 		return e
 	}
-	password, doubt := textfile.Password(content)
 	err = p.logIn(password, limit)
 	if e := (*ConnectError)(nil); doubt != "" && errors.As(err, &e) {
 		e.Outcome.Text += "; the password file has " + doubt + ": write it again"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codes"
-	"github.com/postroad/postroad/node/outbound/signin"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 // present makes a handshake use the connector's client certificate. Without the certificate the mail
@@ -17,9 +17,12 @@ func (a *Agent) present(c *mail.ClientCertificate, conf *tls.Config) error {
 	var pair *tls.Certificate
 	if c.ACMEName == "" {
 		var err error
-		if pair, err = signin.KeyPair(c.CertificateFile, c.KeyFile); err != nil {
-			return refuse(mail.Defer(statusCredentials, "the connector's client certificate cannot be used: "+err.Error())).
+		if pair, err = secretfile.KeyPair(c.CertificateFile, c.KeyFile); err != nil {
+			problem, fix := secretfile.Explain(err)
+			e := refuse(mail.Defer(statusCredentials, "the connector's client certificate cannot be used: "+problem)).
 				withCure("put the certificate and its key in place in PEM format, and let the node's user read them")
+			e.fix.Steps = fix // It depends on this installation, so it stays out of the outcome.
+			return e
 		}
 	} else if pair, _ = a.opts.ACME(c.ACMEName); pair == nil {
 		return refuse(mail.Defer(statusSecurity, "the client certificate for "+c.ACMEName+" has not arrived by ACME yet")).

@@ -9,6 +9,7 @@ import (
 	"crypto/tls"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
 	"strings"
@@ -24,7 +25,7 @@ import (
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/cure"
 	"github.com/postroad/postroad/node/mail/provider"
-	"github.com/postroad/postroad/store/textfile"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 const (
@@ -67,15 +68,20 @@ func readGrant(at container.Place, o mail.OAuth) (*grant, *Problem) {
 		err = g.readServiceAccount()
 		needed = "download a JSON key of the service account from the Google Cloud console"
 	case o.SecretFile != "":
-		err = g.readSecret()
+		g.secret, g.doubt, err = secretfile.Password(o.SecretFile)
 		needed = "have the value of the client secret at hand"
 	default:
 		err = g.readPair()
 		needed = "have the application's certificate and its RSA key at hand in PEM format"
 	}
 	if err != nil {
-		rewrite := func(connector string) cure.Fix { return cure.Unreadable(at, connector, o.Files()[0]) }
-		return nil, &Problem{Text: "no token can be requested: " + err.Error(), Cure: needed, change: rewrite}
+		text, fix := secretfile.Explain(err)
+		p := &Problem{Text: "no token can be requested: " + text, change: func(string) cure.Fix { return cure.Fix{Steps: fix} }}
+		if fix == "" || secretfile.IsAbsent(err) {
+			p.Cure = needed
+			p.change = func(connector string) cure.Fix { return cure.Unreadable(at, connector, faultyFile(err, o)) }
+		}
+		return nil, p
 	}
 	if g.Tenant != "" { // Other providers have no default.
 		g.TokenURL = cmp.Or(g.TokenURL, provider.Worldwide().TokenURL(g.Tenant))
@@ -84,16 +90,16 @@ func readGrant(at container.Place, o mail.OAuth) (*grant, *Problem) {
 	return g, nil
 }
 
-func (g *grant) readSecret() error {
-	b, err := readFile(g.SecretFile)
-	if g.secret, g.doubt = textfile.Password(b); err == nil && g.secret == "" {
-		return fmt.Errorf("%s is empty", g.SecretFile)
+// faultyFile returns the file that an error is about, which may be the key beside a certificate.
+func faultyFile(err error, o mail.OAuth) string {
+	if e, ok := errors.AsType[*secretfile.Error](err); ok {
+		return e.Path
 	}
-	return err
+	return o.Files()[0]
 }
 
 func (g *grant) readPair() (err error) {
-	if g.pair, err = KeyPair(g.CertificateFile, g.KeyFile); err != nil {
+	if g.pair, err = secretfile.KeyPair(g.CertificateFile, g.KeyFile); err != nil {
 		return err
 	}
 	if _, ok := g.pair.PrivateKey.(*rsa.PrivateKey); !ok {
@@ -103,7 +109,7 @@ func (g *grant) readPair() (err error) {
 }
 
 func (g *grant) readServiceAccount() error {
-	b, err := readFile(g.ServiceAccountFile)
+	b, err := secretfile.Text(g.ServiceAccountFile)
 	if err != nil {
 		return err
 	}
@@ -121,7 +127,7 @@ func (g *grant) readServiceAccount() error {
 // parseServiceAccount returns nil for any other file. It gives no reason, since that could quote the key.
 func parseServiceAccount(file []byte) *serviceAccount {
 	var s serviceAccount
-	if json.Unmarshal(textfile.Unmark(file), &s) != nil || s.Type != "service_account" || s.Email == "" {
+	if json.Unmarshal(file, &s) != nil || s.Type != "service_account" || s.Email == "" {
 		return nil
 	}
 	if _, err := jwt.ParseRSAPrivateKeyFromPEM([]byte(s.Key)); err != nil {

@@ -92,7 +92,7 @@ func TestGrantsAndTheirCures(t *testing.T) {
 		"service account":     {oauth: google},
 		"expired secret":      {good, standin.SecretExpired, "the client secret has expired (AADSTS7000222)", "sudoedit " + good.SecretFile},
 		"ID for the value":    {bySecret(t, standin.ClientID), nil, "the client secret is wrong", "not its ID"},
-		"space in the file":   {bySecret(t, standin.Secret+" "), nil, "the secret's file has", "value"},
+		"space in the file":   {bySecret(t, standin.Secret+" "), nil, "the secret's file has spaces at the end", "value"},
 		"empty file":          {bySecret(t, "\n"), nil, "is empty", "the value of the client secret"},
 		"other certificate":   {application(rsaCertificate(t)), nil, "unknown or has expired", "upload "},
 		"elliptic key":        {application(standin.NewAuthority(t).Issue("a.example")), nil, "is not an RSA key", "RSA key"},
@@ -204,23 +204,6 @@ func TestOddAnswersGiveNoToken(t *testing.T) {
 		}), nil)
 		if _, p := tokens.Fetch(t.Context(), bySecret(t, "secret"), user); p == nil || requests != 1 {
 			t.Errorf("%d %s: %+v after %d requests", status, body, p, requests)
-		}
-	}
-}
-
-func TestKeyPairAsItWasSaved(t *testing.T) {
-	certificateFile, keyFile := standin.Files(t, standin.NewAuthority(t).Issue("a.example"))
-	both := "Bag Attributes\n    friendlyName: B\xfcro\n" + read(t, keyFile) + read(t, certificateFile)
-	utf16 := "\xff\xfe" + strings.Join(strings.Split(read(t, certificateFile)+read(t, keyFile), ""), "\x00") + "\x00"
-	for text, want := range map[string]string{
-		both: "", strings.ReplaceAll(both, "\n", "\r\n"): "", strings.ReplaceAll(both, "\n", "\r"): "", utf16: "",
-		"\ufeff" + read(t, certificateFile) + read(t, keyFile):                                                          "",
-		read(t, certificateFile) + "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n": "has a passphrase",
-		"\x30\x82\x0a": "converts a .pfx file",
-	} {
-		name := file(t, text)
-		if _, err := KeyPair(name, name); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("%.40q: %v, want %q", text, err, want)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/internal/envproxy"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 const (
@@ -210,7 +211,7 @@ func (a *account) settle(token Token, problem *Problem, log *zap.Logger, file st
 func digest(files []string) [sha256.Size]byte {
 	var all []byte
 	for _, name := range files {
-		b, _ := readFile(name) // The request reports a file that cannot be read.
+		b, _ := secretfile.Read(name) // The request reports a file that cannot be read.
 		all = append(all, b...)
 	}
 	return sha256.Sum256(all)

@@ -3,18 +3,15 @@ package document
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"unicode/utf8"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/secretfile"
 	"github.com/postroad/postroad/store/textfile"
 )
-
-// maxSecret is far more than the longest key, and ends the reading of a device that was named by mistake.
-const maxSecret = 64 << 10
 
 // anchorSecretFiles makes the relative paths of secrets start at the folder of the file that names them.
 // For standard input and other pipes, they start at the working folder.
@@ -40,14 +37,7 @@ func anchorSecretFiles(objs []*directoryv1.Object, file string) {
 // ReadSecret replaces an object's passwordFile or privateKeyFile by the secret in that file. It must never
 // see an object that came over the network. An error that wraps an [*os.PathError] means that the file is out of reach.
 func ReadSecret(o *directoryv1.Object) error {
-	return readSecret(o, func(path string) ([]byte, error) {
-		f, err := os.Open(path)
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		return io.ReadAll(io.LimitReader(f, maxSecret+1))
-	})
+	return readSecret(o, secretfile.ReadInput)
 }
 
 func readSecret(o *directoryv1.Object, read func(path string) ([]byte, error)) error {
@@ -71,9 +61,6 @@ func readSecret(o *directoryv1.Object, read func(path string) ([]byte, error)) e
 
 // putSecret completes an object with the text of its file. The error never quotes that text.
 func putSecret(o *directoryv1.Object, text []byte) error {
-	if len(text) > maxSecret {
-		return fmt.Errorf("is larger than %d KiB; name the file that holds only the secret", maxSecret>>10)
-	}
 	if k := o.GetDkimKey(); k != nil {
 		private, _, err := directory.KeyPair(string(text))
 		if err == nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/secretfile"
 )
 
 // watched is a folder under a watch, with a clock of its own.
@@ -115,8 +116,8 @@ func TestSecretFiles(t *testing.T) {
 		w.yields("apä", "")
 	}
 	for text, want := range map[string]string{
-		"\n": "has no text", "user\npassword\n": "several lines", "password \r\n": "blanks around", "p\xe4": "save it as UTF-8",
-		strings.Repeat("x", maxSecret+1): "larger than",
+		"\n": "has no text", "user\npassword\n": "several lines", "password \r\n": "spaces at the end", "p\xe4": "save it as UTF-8",
+		strings.Repeat("x", secretfile.MaxSize+1): "larger than",
 	} {
 		w.put("secret", text)
 		w.yields("", want)

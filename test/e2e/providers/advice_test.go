@@ -53,6 +53,20 @@ func TestDoctorBelievesACorrectedSecret(t *testing.T) {
 	accepts(t, provider, 1)
 }
 
+func TestSecretThatEndsInSpaces(t *testing.T) {
+	provider, settings, passwordFile := startMicrosoft(t, 0)
+	harness.WriteFile(t, passwordFile, "secret  \r\n")
+	c := harness.Up(t, oneRelay+connector(settings))
+	harness.Must(t, c.Send("relay", mailbox, "spaces@example.test", "", pat))
+	for _, command := range []string{"queue list", "doctor --check smart-host-login", "doctor --check provider-hold", "doctor --check password-file"} {
+		shows(t, c, command, "spaces at the end")
+	}
+
+	harness.WriteFile(t, passwordFile, "secret\r\n")
+	c.Ctl("queue", "retry").OK(t)
+	accepts(t, provider, 1)
+}
+
 // The relay was set up before relay.only existed.
 func TestPrinterOutsideTheRelayNetworks(t *testing.T) {
 	provider, settings, _ := startMicrosoft(t, 0)
