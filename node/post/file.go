@@ -1,6 +1,8 @@
 package post
 
 import (
+	"errors"
+	"io/fs"
 	"net/url"
 	"strings"
 	"unicode"
@@ -17,6 +19,9 @@ func ReadSecret(file string) (string, error) {
 	secret, err := secretfile.Word(file)
 	if err != nil {
 		problem, fix := secretfile.Explain(err)
+		if errors.Is(err, fs.ErrNotExist) {
+			problem = file + " does not exist"
+		}
 		return "", &Error{Text: problem, Cure: fix}
 	}
 	return secret, nil

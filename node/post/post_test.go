@@ -135,7 +135,7 @@ func TestFiles(t *testing.T) {
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for file, want := range map[string]string{pipe: "is a pipe", folder: "is a folder", pipe + "s": "no such file"} {
+	for file, want := range map[string]string{pipe: "is a pipe", folder: "is a folder", pipe + "s": "does not exist"} {
 		if _, err := ReadURL(file); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v, want %q", file, err, want)
 		}

@@ -211,7 +211,7 @@ func TestFaultsAreNoRefusals(t *testing.T) {
 	spec.SecretFile = harness.TempFile(t, "an-old-secret")
 	expect(t, failure(r.Exchange(ctx, spec, r.attempt, r.visit(t, "s", nil))), `fault: the provider refuses the application \(Invalid client secret: \[secret\]\)`)
 	spec.SecretFile = harness.TempFile(t, "\n")
-	expect(t, check(), "fault: oidc.secretFile .* has no text")
+	expect(t, check(), "fault: oidc.secretFile: .* is empty")
 	spec.SecretFile += ".missing"
 	expect(t, check(), "fault: oidc.secretFile: .*no such file")
 	spec.SecretFile = ""

@@ -86,7 +86,7 @@ func TestContainerCuresForTheProvider(t *testing.T) {
 
 	t.Log("the node's copy of the secret is lost")
 	e.sh("rm $(docker volume inspect -f '{{.Mountpoint}}' " + e.name + ")/etc/*.secret").OK(t)
-	p.replaceSecret(p.cure("password-file", "let the group 6910 read the mounted file, "+intoMountedFile)[1], standin.Secret)
+	p.replaceSecret(p.cure("password-file", "give the mounted file the group 6910 and the mode 640, "+intoMountedFile)[1], standin.Secret)
 
 	t.Log("the application lacks its role")
 	microsoft.Refuse(standin.AtData, standin.MicrosoftNoPermission)
