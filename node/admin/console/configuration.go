@@ -123,6 +123,14 @@ func objectsPage(r *request) (*content, error) {
 	return &content{title: "Configuration", template: "configuration", data: list}, nil
 }
 
+// New returns the address at which an object of a kind is created.
+func (objectList) New(kind string) string {
+	if kind == directory.KindSMTPConnector {
+		return newConnectorAddress
+	}
+	return link("/configuration/edit", "kind", kind)
+}
+
 // objectLink has the name in the query, because a name such as ".." cannot be part of a path.
 func objectLink(key directory.Key) string {
 	return link("/configuration/object", "kind", key.Kind, "name", key.Name)

@@ -55,6 +55,8 @@ type form struct {
 	review
 	About, Back string
 	Fields      []*field
+	// YAML is the address of the editor for the same object, if there is one.
+	YAML string
 	// Outcome says in plain sentences what the change does.
 	Outcome []string
 	// Links lead to the pages that help with a problem or a decision.
@@ -223,6 +225,13 @@ func (f *form) blame(key directory.Key, line string) bool {
 	for _, fd := range f.Fields {
 		if ok && fd.Path == path {
 			f.fail(fd.Name, "%s: %s.", fd.Label, rule)
+			return true
+		}
+	}
+	// The fault of a whole block is shown at a field that the person has changed in it.
+	for _, fd := range f.Fields {
+		if ok && fd.Value != fd.Was && strings.HasPrefix(fd.Path, path+".") {
+			f.fail(fd.Name, "%s: %s.", path, rule)
 			return true
 		}
 	}

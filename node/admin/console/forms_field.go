@@ -36,12 +36,24 @@ type field struct {
 	Stored bool
 	// Folded puts the field among those that are seldom needed.
 	Folded bool
+	// group and fold are the place of the field in a form that has groups.
+	group *settingGroup
+	fold  string
+	// Generated is true in a form that is made from the schema. The page then shows Path beside the label.
+	Generated bool
+	// Fixed replaces the input by a note, for a value that only YAML can hold.
+	Fixed bool
+	// Links lead to other settings that affect this one.
+	Links []formLink
 
 	Problem string
 	Was     string // the stored value that the person has seen
 	Secret  bool   // Value is then a sealed password
 	Hidden  bool
 }
+
+// Labelled reports whether the field has a plain label beside its name.
+func (fd *field) Labelled() bool { return fd.Label != fd.Path }
 
 type choice struct{ Value, Label, Help string }
 
@@ -59,7 +71,7 @@ func (f *form) ask(fd field) string {
 		switch was := tidy(f.r.PostForm.Get("was." + fd.Name)); {
 		case fd.Value == was:
 			fd.Value = now
-		case was != tidy(now) && fd.Value != now:
+		case was != tidy(strings.Map(legible, now)) && fd.Value != now: // the page has shown the value in its legible form
 			f.fail(fd.Name, "Somebody else has changed this to “%s” since you opened the form. To replace that value, review the change again.", now)
 		}
 	}
@@ -100,7 +112,6 @@ func (f *form) fail(name, format string, args ...any) {
 		f.Fields = append(f.Fields, &field{Name: name, Value: f.r.Form.Get(name), Hidden: true})
 	}
 	f.Fields[i].Problem = strings.TrimSpace(f.Fields[i].Problem + "\n" + fmt.Sprintf(format, args...))
-	f.Fields[i].Folded = false
 }
 
 // keepUnasked carries the values of the fields that an error kept from being asked, so that they
@@ -121,11 +132,6 @@ func (f *form) typed() string {
 		fmt.Fprintf(&b, "%s=%q\n", fd.Name, fd.Value)
 	}
 	return b.String()
-}
-
-// HasFolded reports whether some fields are folded away.
-func (f *form) HasFolded() bool {
-	return slices.ContainsFunc(f.Fields, func(fd *field) bool { return fd.Folded })
 }
 
 // askPassword adds the field "password" and returns its value. The following pages carry the

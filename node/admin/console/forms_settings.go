@@ -9,17 +9,39 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"
 )
 
+const (
+	settingsPath = "/tasks/settings"
+	// settingPrefix keeps the names of an object's fields apart from the other names of a form.
+	settingPrefix = "set."
+)
+
+func settingsLink(key directory.Key) string {
+	return link(settingsPath, "kind", key.Kind, "name", key.Name)
+}
+
 // changeSettings makes its form from the schema, so a new field of an object needs no code here.
 func changeSettings(f *form) error {
 	key := requestedObject(f.r)
-	if !directory.IsKind(key.Kind) || holdsSecret(key.Kind) {
+	switch {
+	case !directory.IsKind(key.Kind) || holdsSecret(key.Kind):
 		return status.Error(codes.InvalidArgument, "This kind of object has no form for its settings. Choose an object on the Configuration page.")
+	case key.Name == "" && key.Kind == directory.KindSMTPConnector:
+		return addConnector(f)
+	case key.Name == "" && key.Kind == directory.KindOrganization:
+		all, err := f.r.objects(key.Kind)
+		if len(all) == 0 {
+			f.Nothing = "The configuration has no Organization, so all its settings have their defaults."
+			f.link("Create the Organization", link("/configuration/edit", "kind", key.Kind))
+			return err
+		}
+		key = directory.KeyOf(all[0])
 	}
 	f.title = "Settings of " + key.Name
 	f.Back = objectLink(key)
@@ -29,27 +51,87 @@ func changeSettings(f *form) error {
 		return err
 	}
 	f.done = f.Back
-	f.link("Edit the object as YAML", link("/configuration/edit", "kind", key.Kind, "name", key.Name))
-	for _, s := range document.Editable(o) {
-		typed := f.ask(settingField(s))
-		if typed == s.Value || !f.sent {
-			continue
-		}
-		if err := document.Set(o, s.Path, typed); err != nil {
-			f.fail("set."+s.Path, "The value %v.", err)
-		} else if source := o.GetMetadata().GetSource().GetName(); source != "" && typed == "" {
-			f.say("%s is imported from %s. If that source has a value for %s, the next import brings it back.", key.Name, source, s.Path)
-		}
+	f.YAML = link("/configuration/edit", "kind", key.Kind, "name", key.Name)
+	before := proto.CloneOf(o)
+	settings := arrange(o)
+	for _, s := range settings {
+		f.askSetting(o, s)
+	}
+	if f.ready() {
+		f.sayChanges(o, settings)
 	}
 	f.change(o)
-	return nil
+	return f.explainSizeLimits(before, o)
+}
+
+// askSetting adds the input for a field of an object, and puts what was typed into the object.
+func (f *form) askSetting(o *directoryv1.Object, s setting) {
+	if s.Fixed {
+		f.Fields = append(f.Fields, &s.input)
+		return
+	}
+	typed := f.ask(s.input)
+	if typed == s.Value || !f.sent {
+		return
+	}
+	block, _, _ := strings.Cut(s.Path, ".")
+	turnsOff := func(fd *field) bool { return fd.Path == block && block != s.Path && fd.Was != "" && fd.Value == "" }
+	if typed != "" && slices.ContainsFunc(f.Fields, turnsOff) {
+		f.fail(s.input.Name, "This change also turns %s off, which removes this field. Turn %[1]s on again, or empty this field.", block)
+		return
+	}
+	if s.Path == "smartHosts" {
+		typed = bracketAddresses(typed)
+	}
+	if err := document.Set(o, s.Path, typed); err != nil {
+		f.fail(s.input.Name, "The value %v.", err)
+	}
+}
+
+// sayChanges compares the settings as they were with the changed object. It thus also names what
+// nobody has typed, such as a block that one of its fields has turned on.
+func (f *form) sayChanges(o *directoryv1.Object, before []setting) {
+	now := map[string]string{}
+	for _, s := range document.Editable(o) {
+		now[s.Path] = s.Value
+	}
+	words := func(value string) string { return someOf(strings.Split(cmp.Or(value, "the default"), "\n")) }
+	for _, s := range before {
+		name := s.input.Label
+		if s.input.Labelled() {
+			name += " (" + s.Path + ")"
+		}
+		value := now[s.Path]
+		switch {
+		case value == s.Value:
+			continue
+		case s.Switch && value == "":
+			f.say("%s is turned off.", name)
+		case s.Block:
+			f.say("%s is turned on. %s", name, s.Text)
+		case s.Switch:
+			f.say("%s is turned on.", name)
+		case s.List && strings.Count(s.Value+value, "\n") > 2:
+			f.say("%s changes as the difference below shows.", name)
+		default:
+			f.say("%s changes from %s to %s.", name, words(s.Value), words(value))
+		}
+		if source := o.GetMetadata().GetSource().GetName(); source != "" && value == "" {
+			f.say("%s is imported from %s. If that source has a value for %s, the next import brings it back.", o.GetMetadata().GetName(), source, s.Path)
+		}
+	}
 }
 
 func settingField(s document.EditableField) field {
-	fd := field{Name: "set." + s.Path, Label: s.Path, Path: s.Path, Help: s.Text, Value: s.Value, Stored: true,
-		Required: s.Required && s.Value != "", Lines: s.List, Check: s.Switch, Folded: s.Value == ""}
-	if s.List {
+	fd := field{Name: settingPrefix + s.Path, Label: s.Path, Path: s.Path, Help: s.Text, Value: s.Value, Stored: true, Generated: true,
+		Required: s.Required && s.Value != "", Lines: s.List, Check: s.Switch, Fixed: s.Fixed}
+	switch {
+	case s.Block:
+		fd.Help += " A value in one of its fields turns this on, and turning it off removes those values."
+	case s.List:
 		fd.Help += " Write one entry on each line."
+	case s.Type == "size":
+		fd.Help += " Write the unit, as in 25MB."
 	}
 	if s.Default != "" && !s.Switch {
 		fd.Help += " Default: " + s.Default + "."
@@ -61,6 +143,10 @@ func settingField(s document.EditableField) field {
 		fd.Choices = []choice{{Label: "(default)"}}
 		for _, v := range s.Values {
 			fd.Choices = append(fd.Choices, choice{Value: v.Name, Help: v.Text})
+		}
+		// A newer version may have stored a value that has no name here. A browser would send the first choice for it.
+		if !slices.ContainsFunc(fd.Choices, func(c choice) bool { return c.Value == s.Value }) {
+			fd.Choices = append(fd.Choices, choice{Value: s.Value})
 		}
 	}
 	return fd
@@ -104,6 +190,15 @@ func costValue(key directory.Key, s *directoryv1.AddressSpace) string {
 	return strings.Join([]string{key.String(), s.GetType(), s.GetPattern()}, "/")
 }
 
+// readCost returns the value of the field "cost". If that is no cost, the field says so.
+func (f *form) readCost(typed string) int32 {
+	n, err := strconv.ParseInt(typed, 10, 32)
+	if err != nil || n < 1 || n > 100 {
+		f.fail("cost", "“%s” is not a cost. Write a whole number from 1 to 100.", typed)
+	}
+	return int32(n)
+}
+
 func changeCost(f *form) error {
 	all, err := costs(f.r)
 	if len(all) == 0 {
@@ -117,10 +212,9 @@ func changeCost(f *form) error {
 	chosen := f.ask(field{Name: "connector", Label: "Connector", Choices: choices})
 	typed := f.ask(field{Name: "cost", Label: "New cost", Path: "cost", Required: true, Help: "From 1 to 100. Mail takes the route with the lowest total cost."})
 	both := f.ask(field{Name: "both", Label: "Also change the opposite direction between the two routing groups", Check: true}) != ""
-	n, err := strconv.ParseInt(typed, 10, 32)
-	validCost := err == nil && n >= 1 && n <= 100
-	if f.ready() && !validCost {
-		f.fail("cost", "“%s” is not a cost. Write a whole number from 1 to 100.", typed)
+	var n int32
+	if f.ready() {
+		n = f.readCost(typed)
 	}
 	if !f.ready() {
 		return nil
@@ -138,9 +232,9 @@ func changeCost(f *form) error {
 			return err
 		}
 		if back != nil {
-			back.Cost = int32(n)
+			back.Cost = n
 		} else {
-			addressSpaces(c.object)[c.space].Cost = int32(n)
+			addressSpaces(c.object)[c.space].Cost = n
 		}
 		f.change(c.object)
 		f.say("The cost of %s changes from %d to %d.", c.Label, c.now, n)

@@ -45,7 +45,12 @@ func taskGroups() []taskGroup {
 		{"Domains and routes", []task{
 			{Path: "/tasks/domain", Title: "Add a domain", About: "Receive mail for another domain.", fill: addDomain},
 			{Path: "/tasks/dns", Title: "See the DNS records of a domain", About: "Look up the MX, SPF, DMARC and DKIM records to publish.", ForAll: true},
+			{Path: newConnectorAddress, Title: "Route a domain to a host", About: "Add an SMTP connector, such as one for a partner's domain."},
 			{Path: "/tasks/cost", Title: "Change a cost", About: "Make mail prefer or avoid a connector.", fill: changeCost},
+		}},
+		{"Limits and ports", []task{
+			{Path: link(settingsPath, "kind", directory.KindOrganization), Title: "Change the size limit", About: "Set the size of the largest message for all servers."},
+			{Path: link("/configuration", "kind", directory.KindVirtualServer), Title: "Change a virtual server", About: "Set its ports, access, message limits and retries."},
 		}},
 		{"Alerts", []task{
 			{Path: "/tasks/channel", Title: "Add a channel", About: "Get alerts by mail when something goes wrong.", fill: addChannel},
@@ -57,10 +62,10 @@ func tasksSection() section {
 	pages := []page{{pattern: "GET /tasks", load: func(*request) (*content, error) {
 		return &content{title: "Tasks", template: "forms", data: taskGroups()}, nil
 	}}, {pattern: "GET /tasks/dns", load: dnsPage}}
-	pages = append(pages, task{Path: "/tasks/settings", Title: "Settings", About: "An empty field has its default.", fill: changeSettings}.pages()...)
+	pages = append(pages, task{Path: settingsPath, Title: "Settings", About: "An empty field has its default.", fill: changeSettings}.pages()...)
 	for _, g := range taskGroups() {
 		for _, t := range g.Tasks {
-			if !t.ForAll && strings.HasPrefix(t.Path, "/tasks/") { // the other tasks belong to their own sections
+			if t.fill != nil { // the other tasks lead to pages that exist without them
 				pages = append(pages, t.pages()...)
 			}
 		}
@@ -72,7 +77,7 @@ func tasksSection() section {
 func mayUse(role trust.Role, address string) bool {
 	path, _, _ := strings.Cut(address, "?")
 	for _, g := range taskGroups() {
-		if i := slices.IndexFunc(g.Tasks, func(t task) bool { return t.Path == path }); i >= 0 {
+		if i := slices.IndexFunc(g.Tasks, func(t task) bool { return t.Path == path || t.Path == address }); i >= 0 {
 			return role.Includes(g.Tasks[i].role())
 		}
 	}
@@ -114,7 +119,7 @@ func objectTasks(o *directoryv1.Object, file *directoryv1.File) (links []formLin
 		add(len(domains) > 0, "See the DNS records", "/tasks/dns", "domain", cmp.Or(domains...))
 	}
 	if free && !holdsSecret(key.Kind) {
-		links = append(links, formLink{"Change settings", link("/tasks/settings", "kind", key.Kind, "name", key.Name)})
+		links = append(links, formLink{"Change settings", settingsLink(key)})
 	}
 	return links
 }

@@ -128,7 +128,7 @@ func TestFormsNeedAnAdministrator(t *testing.T) {
 	c.get(trust.RoleViewer, "/tasks/dns").is(http.StatusOK).has("10 mail.example.test.", "v=spf1", "_dmarc.example.test")
 	for _, g := range taskGroups() {
 		for _, task := range g.Tasks {
-			if !task.ForAll {
+			if strings.HasPrefix(task.Path, "/tasks/") && !task.ForAll {
 				c.post(trust.RoleOperator, task.Path, nil).is(http.StatusForbidden)
 			}
 		}

@@ -1,0 +1,117 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/postroad/postroad/internal/syntax"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// mostSizeLimits bounds the other limits that a page names.
+const mostSizeLimits = 5
+
+// sizeLimit is a setting that limits the size of messages.
+type sizeLimit struct {
+	object directory.Key
+	path   string // empty if the kind has no such setting
+	size   int64  // math.MaxInt64 if it is not set
+	// mail is the mail to which the limit applies.
+	mail string
+}
+
+func sizeLimitOf(o *directoryv1.Object) sizeLimit {
+	limit := func(path string, size int64, mail string) sizeLimit {
+		return sizeLimit{directory.KeyOf(o), path, cmp.Or(size, math.MaxInt64), mail}
+	}
+	const restriction, routed = "restrictions.maxMessageSize", "the mail that takes this connector"
+	switch s := o.GetSpec().(type) {
+	case *directoryv1.Object_Organization:
+		return limit("maxMessageSize", s.Organization.GetMaxMessageSize(), "all mail")
+	case *directoryv1.Object_VirtualServer:
+		return limit("limits.maxMessageSize", s.VirtualServer.GetLimits().GetMaxMessageSize(), "the mail that arrives there")
+	case *directoryv1.Object_SmtpConnector:
+		return limit(restriction, directory.WithConnectorPreset(s.SmtpConnector).GetRestrictions().GetMaxMessageSize(), routed)
+	case *directoryv1.Object_RoutingGroupConnector:
+		return limit(restriction, s.RoutingGroupConnector.GetRestrictions().GetMaxMessageSize(), routed)
+	case *directoryv1.Object_ForeignConnector:
+		return limit(restriction, s.ForeignConnector.GetRestrictions().GetMaxMessageSize(), routed)
+	}
+	return limit("", 0, "")
+}
+
+// otherSizeLimits returns the limits that an object's mail can meet elsewhere. That of the Organization is the first.
+func (r *request) otherSizeLimits(own directory.Key) (limits []sizeLimit, err error) {
+	for _, kind := range []string{directory.KindOrganization, directory.KindVirtualServer, directory.KindSMTPConnector,
+		directory.KindRoutingGroupConnector, directory.KindForeignConnector} {
+		if kind == own.Kind && kind != directory.KindRoutingGroupConnector { // only those follow each other on a route
+			continue
+		}
+		objs, err := r.objects(kind)
+		if err != nil {
+			return nil, err
+		}
+		for _, o := range objs {
+			disabled := o.GetSmtpConnector().GetDisabled() || o.GetRoutingGroupConnector().GetDisabled() || o.GetForeignConnector().GetDisabled()
+			l := sizeLimitOf(o)
+			if session := o.GetVirtualServer().GetLimits().GetMaxSessionSize(); session > 0 && session < l.size {
+				l.path = "limits.maxSessionSize"
+				l.size = session
+			}
+			if l.size < math.MaxInt64 && !disabled && l.object != own {
+				limits = append(limits, l)
+			}
+		}
+	}
+	return limits, nil
+}
+
+// explainSizeLimits names the other size limits beside the input of an object's own. If the change raises
+// that limit, the review warns of each that stays lower. before is nil for a new object.
+func (f *form) explainSizeLimits(before, after *directoryv1.Object) error {
+	own := sizeLimitOf(after)
+	if own.path == "" {
+		return nil
+	}
+	others, err := f.r.otherSizeLimits(own.object)
+	if err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(f.Fields, func(fd *field) bool { return fd.Path == own.path }); i >= 0 {
+		for _, l := range others[:min(len(others), mostSizeLimits)] {
+			f.Fields[i].Links = append(f.Fields[i].Links, formLink{fmt.Sprintf("%s also limits %s to %s", l.object, l.mail, syntax.FormatSize(l.size)), settingsLink(l.object)})
+		}
+	}
+
+	was := sizeLimitOf(before).size
+	if len(others) > 0 && others[0].object.Kind == directory.KindOrganization {
+		// An empty field stands for the Organization's limit.
+		inherited := func(size int64) int64 {
+			if size == math.MaxInt64 {
+				return others[0].size
+			}
+			return size
+		}
+		was = inherited(was)
+		own.size = inherited(own.size)
+	}
+	if !f.ready() || own.size <= was {
+		return nil
+	}
+	lower := slices.DeleteFunc(others, func(l sizeLimit) bool { return l.size >= own.size })
+	for _, l := range lower[:min(len(lower), mostSizeLimits)] {
+		f.edit.Notes = append(f.edit.Notes, fmt.Sprintf("%s still limits %s to %s. To allow larger messages, raise its %s too.",
+			l.object, l.mail, syntax.FormatSize(l.size), l.path))
+	}
+	if more := len(lower) - mostSizeLimits; more > 0 {
+		f.edit.Notes = append(f.edit.Notes, fmt.Sprintf("The size limit is also lower in %s.", syntax.Count(more, "other object")))
+	}
+	if len(lower) > 0 && lower[0].object.Kind == directory.KindOrganization {
+		f.say("The Organization still limits all mail to %s. The next page has its settings, where you can raise that limit.", syntax.FormatSize(lower[0].size))
+		f.done = settingsLink(lower[0].object)
+	}
+	return nil
+}
