@@ -73,7 +73,7 @@ func TestEveryCureWorksInTheImage(t *testing.T) {
 		"../examine/other_mta.go:otherMTAs", "../examine/other_mta.go:judgeMTAs", "../examine/other_mta.go:cannotAskSystemd",
 		"../examine/member_key.go:memberKey",
 		// The judges that use these words have the advice.
-		"startMember", "ifItStops", "words.go:applyCommand", "host.go:letRead", "network.go:silenceCure",
+		"startMember", "ifItStops", "words.go:applyCommand", "host.go:letRead", "host.go:shareSecret", "network.go:silenceCure",
 		"../examine/world_peers.go:answerOf",
 	}
 	for name, d := range declarations(t) {

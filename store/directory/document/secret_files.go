@@ -61,6 +61,9 @@ func readSecret(o *directoryv1.Object, read func(path string) ([]byte, error)) e
 
 // putSecret completes an object with the text of its file. The error never quotes that text.
 func putSecret(o *directoryv1.Object, text []byte) error {
+	if len(text) > secretfile.MaxSize { // a [Watch] has a reader of its own
+		return fmt.Errorf("is larger than %d MiB; name the file that holds only the secret", secretfile.MaxSize>>20)
+	}
 	if k := o.GetDkimKey(); k != nil {
 		private, _, err := directory.KeyPair(string(text))
 		if err == nil {
