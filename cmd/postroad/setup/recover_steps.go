@@ -41,7 +41,7 @@ func (r *rescue) carryOut(ctx context.Context, l launcher, steps []step) error {
 		}
 		r.say("This host's member is the only member of etcd. Its earlier data is kept in %s.", kept)
 	}
-	if len(steps) > 0 {
+	if slices.ContainsFunc(steps, func(s step) bool { return s != restoreFiles }) { // a running node finds restored files by itself
 		if err := r.writeEtcd(ctx, l, steps); err != nil {
 			return err
 		}
