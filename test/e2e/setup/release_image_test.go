@@ -33,12 +33,9 @@ type contained struct {
 func newContained(t *testing.T, unknown ...string) *contained {
 	t.Helper()
 	hosts := newHosts(t, "relay", "world")
-	c := &contained{host: hosts["relay"], world: hosts["world"], provider: standin.Microsoft365HVE("example.test")}
-	harness.Must(t, errors.Join(os.Remove(c.path("/etc/postroad/node.yaml")), os.MkdirAll(c.path(volume), 0o755), os.Chown(c.path(volume), postroad, postroad)))
-	harness.Must(t, c.Mount(c.path(volume), c.path(volume)))
-	c.Visit(t, func() { // Docker lets every user of a container listen on port 25
-		harness.Must(t, os.WriteFile("/proc/sys/net/ipv4/ip_unprivileged_port_start", []byte("0"), 0o644))
-	})
+	c := contain(hosts["relay"])
+	c.world = hosts["world"]
+	c.provider = standin.Microsoft365HVE("example.test")
 
 	authority := standin.NewAuthority(t)
 	c.write("/etc/ssl/certs/ca-certificates.crt", harness.ReadFile(t, authority.File))
@@ -58,6 +55,18 @@ func newContained(t *testing.T, unknown ...string) *contained {
 	harness.Must(t, err)
 	go func() { _ = dns.ActivateAndServe(nil, questions, names) }()
 	t.Cleanup(func() { _ = questions.Close() })
+	return c
+}
+
+// contain makes a host look like a new container. It starts no provider.
+func contain(h *host) *contained {
+	t := h.t
+	c := &contained{host: h}
+	harness.Must(t, errors.Join(os.Remove(c.path("/etc/postroad/node.yaml")), os.MkdirAll(c.path(volume), 0o755), os.Chown(c.path(volume), postroad, postroad)))
+	harness.Must(t, c.Mount(c.path(volume), c.path(volume)))
+	c.Visit(t, func() { // Docker lets every user of a container listen on port 25
+		harness.Must(t, os.WriteFile("/proc/sys/net/ipv4/ip_unprivileged_port_start", []byte("0"), 0o644))
+	})
 	return c
 }
 
