@@ -43,6 +43,7 @@ var cases = []struct {
 	{"essential-server", essentialServer},
 	{"connector-test", connectorTest},
 	{"renamed-group", renamedGroup},
+	{"files-in-backups", filesInBackups},
 }
 
 func TestMixed(t *testing.T) {
