@@ -170,6 +170,6 @@ func (c *checker) oldDevices(v *directoryv1.VirtualServer) {
 		c.warnf("oldDevices.bareLineFeeds", smuggling) // see [checker.exposure]
 	case WeakensForStrangers(v):
 		c.warnf("oldDevices", "applies to every client; once `postroadctl top devices` shows which devices need it, "+
-			"list them in clients of a virtual server of their own, or remove it if none does")
+			"move it to a copy of this virtual server that lists them in clients, or remove it if none does")
 	}
 }

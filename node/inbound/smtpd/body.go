@@ -46,7 +46,7 @@ func (c *Conn) newBody(src source) *body {
 	ends := c.lenient()
 	nuls := c.cfg.NULs == NULsDrop
 	if ends || nuls {
-		r := &repair{src: src, ends: ends, nuls: nuls}
+		r := &repair{src: src, ends: ends, nuls: nuls, allowed: &c.tx.repaired}
 		if c.takesBareLF() {
 			r.allowed = &c.tx.allowed
 		}

@@ -93,6 +93,7 @@ type transaction struct {
 	completed  bool            // the RCPT in hand had no domain
 	binary     bool            // BODY=BINARYMIME
 	allowed    Allowances      // that the transaction has used
+	repaired   Allowances      // that it would have needed without LineEndsRepair
 	chunks     bool            // BDAT has begun, or must come next
 	domains    map[string]bool // of the accepted recipients, where they are limited
 	failed     *reply          // why a BDAT of it failed; repeated until LAST

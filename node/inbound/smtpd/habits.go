@@ -75,7 +75,7 @@ func (c *Conn) Habits() (h Habits) {
 	add(WrapsPaths, c.tx.allowed&WrappedPath != 0)
 	add(LoosePaths, c.loosePaths)
 	add(BareLF, c.allowed&BareLineFeeds != 0)
-	add(BareLFInContent, c.tx.allowed&BareLineFeeds != 0)
+	add(BareLFInContent, (c.tx.allowed|c.tx.repaired)&BareLineFeeds != 0)
 	add(ProxyHeader, c.began.forward.Proxy.IsValid())
 	add(XClient, c.forward != c.began.forward)
 	add(OmitsSize, c.tx.size == 0 && c.request == nil)

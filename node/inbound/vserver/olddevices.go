@@ -175,7 +175,8 @@ func (v *virtual) cureFor(lacks smtpd.Allowances) string {
 			return fmt.Sprintf("to allow this, add oldDevices: {%s} to VirtualServer/%s", a.setting, v.name)
 		}
 		if a.Allowances == lacks {
-			return fmt.Sprintf("if this is an old device of yours, list it in clients of a virtual server with oldDevices: {%s}", a.setting)
+			// A new virtual server inherits nothing, so only a copy still accepts all that this one accepts.
+			return fmt.Sprintf("if this is an old device of yours, list it in clients of a copy of VirtualServer/%s with oldDevices: {%s}", v.name, a.setting)
 		}
 	}
 	return ""

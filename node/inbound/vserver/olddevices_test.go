@@ -67,6 +67,40 @@ func TestOldDeviceGetsItsAllowancesAndOthersDoNot(t *testing.T) {
 	node.say("a\n.\nb\r\n.", "554 5.6.0")
 }
 
+// These forms are stored by 0.8.0, and must stay as strict as they were there, also beside a lenient virtual server.
+func TestVirtualServerForDevicesAllowsOnlyWhatItSays(t *testing.T) {
+	const lenient = "relay: {networks: [127.0.0.0/8], only: true}, protocol: {lineEnds: repair}, completeAddresses: true"
+	for settings, want := range map[string]struct{ bareSender, bareLF string }{
+		"relay: {networks: [127.0.1.0/24]}":                                  {"501", "554 5.6.0"},
+		"preset: relay":                                                      {"501", "554 5.6.0"},
+		"preset: relay, protocol: {lineEnds: reject}":                        {"501", "554 5.6.0"},
+		"preset: relay, oldDevices: {}":                                      {"501", "554 5.6.0"},
+		"preset: relay, oldDevices: {tls: true}":                             {"501", "554 5.6.0"},
+		"preset: relay, oldDevices: {tls: true, senderDomain: example.test}": {"250", "554 5.6.0"},
+		"preset: relay, oldDevices: {bareLineFeeds: true}":                   {"501", "250"},
+		"preset: relay, protocol: {lineEnds: repair}":                        {"501", "250"},
+		"preset: relay, completeAddresses: true":                             {"250", "554 5.6.0"},
+	} {
+		t.Run(settings, func(t *testing.T) {
+			device := newSharedPort(t, lenient, "clients: [127.0.1.0/24], "+settings).greeted("127.0.1.1", "220")
+			device.begin()
+			device.say("MAIL FROM:<scanner>", want.bareSender)
+			device.say("RSET", "250")
+			device.say("MAIL FROM:<scan@mfp3.local>", "250")
+			device.say("RCPT TO:<bob@example.test>", "250")
+			device.say("DATA", "354")
+			device.say("Subject: scan\n\npage\r\n.", want.bareLF)
+		})
+	}
+}
+
+func TestAdviceForAnOldDeviceKeepsItsPresentSettings(t *testing.T) {
+	_, events := refusalsUntilTheEnd(t, ", protocol: {lineEnds: repair}", func(p *typist) { io.WriteString(p.conn, "HELO c\n") })
+	if !strings.Contains(events, "a copy of VirtualServer/") {
+		t.Errorf("the advice leads to a virtual server without lineEnds: %s", events)
+	}
+}
+
 func TestSelfSignedCertificateIsKeptUntilItExpires(t *testing.T) {
 	folder := t.TempDir()
 	now := time.Now()

@@ -91,6 +91,20 @@ func TestAReplayEndsAsTheRealSessionDoes(t *testing.T) {
 	}
 }
 
+// The review can say who would be refused without lineEnds: repair only if the record tells whose mail was repaired.
+func TestRepairedLineEndsAreRecorded(t *testing.T) {
+	const envelope = "EHLO c\r\nMAIL FROM:<a@b.test>\r\nRCPT TO:<x@y.test>\r\n"
+	_, sessions := recorded(t, trustsLoopback+", protocol: {lineEnds: repair}", envelope+"DATA\r\nSubject: s\n\r\n.\r\n"+envelope+shortContent)
+	if len(sessions) != 2 {
+		t.Fatalf("recorded %v", sessions)
+	}
+	for i, want := range []bool{true, false} {
+		if got := smtpd.ParseHabits(sessions[i].Habits).Has(smtpd.BareLFInContent); got != want {
+			t.Errorf("message %d has the habits %q", i+1, sessions[i].Habits)
+		}
+	}
+}
+
 func TestWhichSessionsAreRecorded(t *testing.T) {
 	const begin = "EHLO c\r\nMAIL FROM:<a@b.test>\r\n"
 	for _, settings := range []string{"", ", relay: {allExcept: true, force: true}"} {
