@@ -29,6 +29,7 @@ func TestGuide(t *testing.T) {
 	defer receiver.Close()
 	local := strings.NewReplacer(
 		"mail.example.com:8587", s.api, ":8587", s.api, "127.0.0.1:2587", s.smtp, "https://shop.example.com", receiver.URL,
+		"routingGroup: office", "server: mail", // both servers of the group share this machine's ports
 		"/etc/postroad/ca.crt", s.ca, "/etc/postroad", folder, " -g postroad", "",
 		"postroadctl ", harness.Binary(t, "postroadctl")+" --data "+s.Data+" ", "grpcurl ", harness.Binary(t, "tools/grpcurl")+" ",
 	)
