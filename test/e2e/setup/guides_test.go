@@ -5,74 +5,127 @@ package setup
 import (
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/postroad/postroad/test/e2e/harness"
 )
-
-// guideStep is a command `postroadctl edit` in the text of a guide, a heading, or a block of YAML or shell commands.
-var guideStep = regexp.MustCompile("`(postroadctl edit [^`]+)`|(?m:^#+ )|(?ms:^( *)```(yaml|sh)\n(.*?)^ *```)")
 
 // One organisation takes the examples of the guides that continue the Internet guide, each on top of those before it.
 // No change is refused, no new object replaces another, and no object counts as one from a file.
 func TestChangesOfTheGuides(t *testing.T) {
 	t.Parallel()
-	h := newHosts(t, "mail")["mail"]
-	h.start("sudo postroad init --foreground --domain example.com --hostname mail.example.test --admin ada").says(setUp)
-	h.env = []string{harness.Editor}
-	h.write("/run/secrets/scanner", "q7Zr+Lw0/xUe5tKp2Nbd\n")
-	for _, page := range []string{"internet-mail", "configuration", "recipients", "smtp-auth", "tls", "virtual-servers", "refusing", "scanners", "programs",
-		"providers#Sending limits", "dkim", "rules", "queues", "tracking", "monitoring#Test mail flow with probes", "second-copy#Turn it on"} {
-		if h.follow(page) == 0 {
-			t.Errorf("%s has no example that this test understands", page)
+	o := newOffice(t)
+	o.start("sudo postroad init --foreground --domain example.com --admin ada --hostname " + officeHostname).says(setUp)
+	for _, part := range []string{"internet-mail", "configuration#Change a field", "configuration#Add or delete an object", "recipients", "smtp-auth", "tls",
+		"virtual-servers", "refusing", "scanners", "programs", "providers#Sending limits", "dkim", "rules", "queues", "tracking",
+		"monitoring#Test mail flow with probes", "second-copy#Turn it on"} {
+		page, heading, oneSection := strings.Cut(part, "#")
+		recipes := slices.DeleteFunc(recipesOf(t, page), func(r recipe) bool { return r.skip != "" || oneSection && r.heading != heading })
+		if len(recipes) == 0 {
+			t.Errorf("%s has no example that this test understands", part)
+		}
+		for _, r := range recipes {
+			o.follow(r)
 		}
 	}
 }
 
-// follow makes the changes that a page shows, and counts them. Lines of a spec belong to the last `edit` of their section.
-func (h *host) follow(page string) (changes int) {
-	var edit string
-	page, heading, oneSection := strings.Cut(page, "#")
-	text := harness.ReadFile(h.t, filepath.Join(harness.Root(h.t), "docs", page+".md"))
-	if oneSection {
-		_, text, _ = strings.Cut(text, "\n## "+heading+"\n")
-		text, _, _ = strings.Cut(text, "\n## ")
+// otherSetups are the pages whose examples do not continue the quick start. A new page is followed unless it is listed here.
+func otherSetups() map[string]string {
+	return map[string]string{
+		"internet-mail":      "sets up an Internet host",
+		"containers":         "sets up a container",
+		"kubernetes":         "installs the chart",
+		"tour":               "runs the demo",
+		"install":            "sets up hosts by hand or with Ansible",
+		"cluster":            "needs further hosts, which TestThreeSites and the package printers have",
+		"backup":             "begins with a lost host or a lost configuration",
+		"move-from-postfix":  "replaces the whole configuration with a converted one",
+		"move-from-exchange": "replaces the whole configuration with a converted one",
 	}
-	for _, m := range guideStep.FindAllStringSubmatch(text, -1) {
-		block := strings.ReplaceAll("\n"+m[4], "\n"+m[2], "\n")[1:]
-		var line, want string
-		harness.InstallEditor(h.t, h.root, block)
-		switch {
-		case block == "":
-			edit = m[1]
-			continue
-		case m[3] == "sh" && strings.Contains(block, "apply -f - <<"):
-			h.write("/step", "PATH=/usr/bin\nopenssl() { echo q7Zr+Lw0/xUe5tKp2Nbd; }\n"+block)
-			line, want = "sh -e /step", "created"
-		case m[3] == "sh" && strings.HasPrefix(block, "postroadctl patch "):
-			if strings.Contains(block, "acme") {
-				block = strings.ReplaceAll(block, " patch ", " patch --dry-run ") // the node must not call a public authority
+}
+
+// guidesOfARelay lists the pages that the administrator of the quick start's relay may follow.
+func guidesOfARelay(t *testing.T) (pages []string) {
+	files, err := filepath.Glob(filepath.Join(harness.Root(t), "docs", "*.md"))
+	harness.Must(t, err)
+	for _, file := range files {
+		if page := strings.TrimSuffix(filepath.Base(file), ".md"); otherSetups()[page] == "" {
+			pages = append(pages, page)
+		}
+	}
+	return pages
+}
+
+// Each guide begins with a new relay of the quick start. After each of its recipes, the printers' mail reaches the smart host.
+func TestChangesOfTheGuidesOnARelay(t *testing.T) {
+	t.Parallel()
+	for _, page := range guidesOfARelay(t) {
+		relays := map[string][]recipe{}
+		for _, r := range recipesOf(t, page) {
+			name := page
+			if r.alone {
+				name += "#" + r.heading
 			}
-			h.write("/step", "PATH=/usr/bin\n"+block)
-			line, want = "sh -e /step", "changed"
-		case strings.HasPrefix(block, "kind:"):
-			h.write("/step", "/usr/bin/postroadctl apply -f - <<'EOF'\n"+block+"EOF\n")
-			line, want = "sh -e /step", "created"
-		case m[3] == "yaml" && strings.HasPrefix(block, "  ") && edit != "":
-			line = edit
-			want = "changed"
-		default:
-			continue
+			if r.skip == "" {
+				relays[name] = append(relays[name], r)
+			}
 		}
-		r := h.run(line)
-		replaced := want == "created" && strings.Contains(r.Stdout, " changed\n")
-		if r.Says(0, want) != nil || replaced || strings.Contains(r.Stderr, "from the file") {
-			h.t.Errorf("%s: %s\n%s\n%s%s", page, line, block, r.Stdout, r.Stderr)
+		for name, recipes := range relays {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				o := newRelay(t)
+				o.printersSend("the quick start")
+				for _, r := range recipes {
+					o.hasPrinterAmongClients(r)
+					o.follow(r)
+					o.printersSend(r.String())
+				}
+			})
 		}
-		changes++
 	}
-	return changes
+}
+
+// A virtual server inherits nothing, so the review must say which printers a new one would refuse.
+func TestReviewNamesThePrintersThatANewVirtualServerRefuses(t *testing.T) {
+	t.Parallel()
+	o := newRelay(t)
+	o.printersSend("the quick start")
+	review := func(settings string) func() string {
+		o.write("/new.yaml", "{kind: VirtualServer, name: old, spec: {routingGroup: office, preset: relay, clients: [10.1.0.40], "+settings+"}}")
+		return func() string {
+			r := o.run("sudo postroadctl apply --dry-run -f /new.yaml").OK(t)
+			return harness.OneLine(r.Stdout + r.Stderr)
+		}
+	}
+	const refuses = "this change refuses 1 recent client: 10.1.0.40, with "
+	harness.Shows(t, time.Minute, review("completeAddresses: true"), refuses+"554 5.6.0")
+	harness.Has(t, review("protocol: {lineEnds: repair}")(), refuses+"501")
+	harness.Has(t, review("completeAddresses: true, protocol: {lineEnds: repair}")(), "!recent client")
+}
+
+// A relay has only some of the objects that init can make, so the names are also compared with all of them.
+func TestNoExampleHasTheNameOfAnObjectOfInit(t *testing.T) {
+	object := regexp.MustCompile(`kind: (\w+),?\s+name: ([^,\n]+)`)
+	template := strings.NewReplacer("{{name .Admin}}", "ada", "{{name .Group}}", "office", "{{name .Organization}}", "example").
+		Replace(harness.ReadFile(t, filepath.Join(harness.Root(t), "cmd/postroad/setup/organization.yaml.tmpl")))
+	ofInit := []string{"Account/ada", "Channel/slack", "Channel/teams", "Channel/ntfy", "Channel/webhook", "Channel/mail", "Channel/heartbeat"}
+	for _, m := range object.FindAllStringSubmatch(template, -1) {
+		ofInit = append(ofInit, m[1]+"/"+m[2])
+	}
+	harness.Has(t, strings.Join(ofInit, " "), "MailRule/one-sender", "Recipient/ada", "VirtualServer/mx")
+	for _, page := range append(guidesOfARelay(t), "internet-mail", "cluster") {
+		for _, r := range recipesOf(t, page) {
+			for _, m := range object.FindAllStringSubmatch(r.text, -1) {
+				if r.skip == "" && slices.Contains(ofInit, m[1]+"/"+m[2]) {
+					t.Errorf("%s would replace %s/%s of init", r, m[1], m[2])
+				}
+			}
+		}
+	}
 }
 
 // The converted file of docs/move-from-postfix.md replaces the objects of init, and a later edit finds no file behind them.
