@@ -78,18 +78,16 @@ func checkSignIns(next, stored []*directoryv1.Object) (err error) {
 		}
 		before, after := stored[i].GetSmtpConnector(), o.GetSmtpConnector()
 		file := cmp.Or(before.GetCredentials().GetPasswordFile(), before.GetCredentials().GetOauth().GetSecretFile())
-		if what := changedSignIn(before, after); what != "" && file != "" && slices.Contains(signInFiles(after), file) {
+		kept := slices.ContainsFunc(directory.FilesOf(o), func(f directory.NamedFile) bool {
+			return f.Path == file && !strings.HasPrefix(f.Field, "dequeue.") // That sign-in is at a host of its own.
+		})
+		if what := changedSignIn(before, after); what != "" && kept {
 			err = errors.Join(err, fmt.Errorf("%s: %s changes, but the secret is still in %s, which the pods use for the earlier sign-in; "+
 				"leave the earlier secret there, put the secret for the new sign-in under a new key, and name its file in providerSecretFile "+
 				"or in your own connector", directory.KeyOf(o), what, file))
 		}
 	}
 	return err
-}
-
-func signInFiles(c *directoryv1.SMTPConnector) []string {
-	o := c.GetCredentials().GetOauth()
-	return []string{c.GetCredentials().GetPasswordFile(), o.GetSecretFile(), o.GetKeyFile(), o.GetServiceAccountFile(), c.GetClientCertificate().GetKeyFile()}
 }
 
 // changedSignIn names a difference by which another party would see the secret, or returns "". Another user, tenant or client ID

@@ -13,14 +13,14 @@ import (
 func (c *converter) noteCertificates() {
 	var files []string
 	for _, o := range c.Objects() {
-		server, client := o.GetVirtualServer().GetTls(), o.GetSmtpConnector().GetClientCertificate()
-		files = append(files, server.GetCertificateFile(), server.GetKeyFile(), client.GetCertificateFile(), client.GetKeyFile())
-		for _, pair := range server.GetCertificates() {
-			files = append(files, pair.GetCertificateFile(), pair.GetKeyFile())
+		for _, f := range directory.FilesOf(o) {
+			if strings.HasPrefix(f.Field, "tls.") || strings.HasPrefix(f.Field, "clientCertificate.") {
+				files = append(files, f.Path)
+			}
 		}
 	}
 	slices.Sort(files)
-	if files = slices.DeleteFunc(slices.Compact(files), func(file string) bool { return file == "" }); len(files) > 0 {
+	if files = slices.Compact(files); len(files) > 0 {
 		c.Step("The user postroad on " + c.Server() + " must be able to read these certificates and keys, so copy them to a new host: " +
 			strings.Join(files, ", ") + ". Until then, the settings that name them do not apply, and mail that needs those settings waits.")
 	}

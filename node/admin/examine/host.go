@@ -263,13 +263,15 @@ func (h Host) eachCredentials(conf *directory.Configuration, visit func(object s
 	}
 }
 
-// sourcesInUse returns the LDAP directories to which this server connects.
+// sourcesInUse returns the LDAP directories whose files this server reads.
 func (h Host) sourcesInUse(conf *directory.Configuration) (all []directory.Entry[*directoryv1.DirectorySource]) {
 	if conf == nil {
 		return nil
 	}
+	needed := conf.FilesNeededBy(h.Name)
 	for _, s := range conf.DirectorySources() {
-		if conf.ImportsFrom(h.Name, s.Spec) || checksPasswordsAt(conf.VirtualServersOf(h.Name), s) {
+		key := directory.Key{Kind: directory.KindDirectorySource, Name: s.Name}
+		if slices.ContainsFunc(needed, func(f directory.NamedFile) bool { return f.Object == key }) {
 			all = append(all, s)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"slices"
+	"strings"
 
 	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/admin/doctor"
@@ -27,8 +28,12 @@ func (h Host) eachAccount(conf *directory.Configuration, visit func(object strin
 	if conf == nil {
 		return
 	}
+	needed := conf.FilesNeededBy(h.Name)
 	for _, v := range conf.VirtualServersOf(h.Name) {
-		if v.Spec.GetSmartHost() != "" {
+		signsIn := slices.ContainsFunc(needed, func(f directory.NamedFile) bool {
+			return f.Object == directory.Key{Kind: directory.KindVirtualServer, Name: v.Name} && strings.HasPrefix(f.Field, "outbound.credentials.")
+		})
+		if signsIn {
 			visit("VirtualServer/"+v.Name, v.Spec.GetOutbound().GetCredentials())
 		}
 	}

@@ -29,13 +29,6 @@ func (w *world) ownSources() []source {
 	})
 }
 
-// checksPasswordsAt says whether one of the virtual servers checks passwords against a source.
-func checksPasswordsAt(servers []directory.VirtualServer, s source) bool {
-	return slices.ContainsFunc(servers, func(v directory.VirtualServer) bool {
-		return v.Spec.GetAuthentication().GetLdap().GetSource() == s.Name
-	})
-}
-
 func (w *world) sources(ctx context.Context) []doctor.Finding {
 	sources := w.ownSources()
 	all := make([]doctor.SourceAnswer, len(sources))
