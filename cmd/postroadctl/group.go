@@ -47,8 +47,12 @@ func groupEdit(c *cli, cmd *cobra.Command, how editing, plan func(l layout.Layou
 			return unplanned(err)
 		}
 		done, err := c.editLayout(ctx, c.prose(c.out), l, e, how)
-		if err != nil || !c.structured() {
+		if err != nil {
 			return err
+		}
+		c.adviseOfNewFiles(l, e)
+		if !c.structured() {
+			return nil
 		}
 		return c.members(c.out, done.members())
 	})

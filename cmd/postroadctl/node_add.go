@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/internal/syntax"
 	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
@@ -29,6 +30,9 @@ func nodeAdd(c *cli) *cobra.Command {
 as root on that host: 'postroad join TOKEN'. The token is a secret, works once and expires. Run the
 command again to get a new token; the earlier one then stops working. Everything but that line
 goes to standard error.
+
+The command also lists the files that the server needs, such as the provider's secret and the URL of
+an alert channel. For those in /etc/postroad, it prints a line that copies them with ssh and sudo.
 
 NAME is a short name such as oslo-1, or the host's full name in DNS. A short name gets the domain
 of the other servers' host names.
@@ -105,6 +109,7 @@ func (a *addition) add(ctx context.Context) error {
 	} else if done, err = a.editLayout(ctx, a.prose(a.stderr), l, e, a.editing); err != nil {
 		return err
 	}
+	a.adviseOfFiles(l, e, name)
 	var token *issuerv1.CreateTokenResponse
 	if !a.dryRun {
 		if token, err = a.createToken(ctx, name, len(e.Put) > 0); err != nil {
@@ -126,6 +131,17 @@ func (a *addition) add(ctx context.Context) error {
 	}
 	fmt.Fprintf(a.stderr, "\nRun this as root on %s. The token works once, until %s.\n", server.GetServer().GetFqdn(), until)
 	return printText(a.out, "postroad join "+token.GetToken()+"\n")
+}
+
+// adviseOfFiles names all files of a server, also if it exists already, because its host may be a new one.
+func (a *addition) adviseOfFiles(l layout.Layout, e layout.Edit, server string) {
+	needs, err := l.AllNeeds(e, server)
+	a.warnOfUnknownFiles(err)
+	if len(e.Put) == 0 && len(needs.Files) > 0 {
+		a.note([]string{"If the host replaces a lost one, first run 'postroad recover --backup FILE' on it. That restores the files of its " +
+			"configuration folder, including its own keys. Of the files below, install only those that the host then still lacks."})
+	}
+	a.note(fileAdvice(needs, container.Inside()))
 }
 
 // mayJoin refuses before the Server is created what would leave it without a token.

@@ -102,9 +102,6 @@ func (f *founder) tryChannel(ctx context.Context, a Answers) {
 	case a.Channel == channelMail && a.AwaitsProvider():
 		f.say("- When the connector works, run 'postroadctl notify test'. Alerts by mail fail when the provider does, so add a second channel.")
 	default:
-		if a.Channel != channelMail && a.Channel != "heartbeat" {
-			f.say("- Copy %s, with its owner and mode, to each host that you add.", f.etc(channelFile))
-		}
 		f.say("\nRunning 'postroadctl notify test':\n")
 		_ = f.ctl.command(ctx, "notify", "test").Run() // the command has printed why it failed
 	}

@@ -26,11 +26,7 @@ func (k LostKeeper) String() string {
 // LostKeepers lists the servers that make second copies and lose their last keeper by an edit, and those that have none and
 // come under the mode require. A server that lacks a keeper in the same way already must not stop other changes.
 func (l Layout) LostKeepers(e Edit) (lost []LostKeeper, err error) {
-	before, err := l.configuration()
-	if err != nil {
-		return nil, err
-	}
-	after, err := l.After(e).configuration()
+	before, after, err := l.around(e)
 	if err != nil {
 		return nil, err
 	}

@@ -13,12 +13,13 @@ import (
 )
 
 // Kinds are the kinds of objects that a Layout needs: those that can name a server or a routing
-// group, except for recipients, which may be millions.
+// group, except for recipients, which may be millions, and those that name a server's files.
 func Kinds() []string {
 	return []string{
 		directory.KindOrganization, directory.KindRoutingGroup, directory.KindServer, directory.KindVirtualServer,
 		directory.KindRoutingGroupConnector, directory.KindSMTPConnector, directory.KindForeignConnector,
 		directory.KindMailRule, directory.KindDirectorySource, directory.KindChannel, directory.KindDevice,
+		directory.KindWebhook, directory.KindSignIn,
 	}
 }
 

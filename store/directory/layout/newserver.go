@@ -70,10 +70,6 @@ func (l Layout) AddServer(n NewServer) (Edit, *directory.Object, error) {
 	l.notePerimeterAccess(&e, server)
 	for _, o := range l.After(e).sentByAll(group) {
 		e.notef("%s will send mail over %s%s.", n.Name, directory.KeyOf(o), addressAdvice(o.GetSmtpConnector()))
-		if files := signInFiles(o.GetSmtpConnector()); len(files) > 0 {
-			e.notef("Copy %s to the same path on %s, so that its node can read it. Until then, %[2]s hands its mail to a host that can sign in.",
-				strings.Join(files, " and "), n.Name)
-		}
 	}
 	return e, server, nil
 }
@@ -87,15 +83,6 @@ func addressAdvice(s *directoryv1.SMTPConnector) string {
 		return ". If the smart host or your SPF record lists the IP addresses of your hosts, add the new one there"
 	}
 	return ", so its IP address must be in your SPF record"
-}
-
-// signInFiles returns the files that a server needs to send over a connector.
-func signInFiles(s *directoryv1.SMTPConnector) []string {
-	files := []string{s.GetCredentials().GetPasswordFile(), s.GetClientCertificate().GetCertificateFile(), s.GetClientCertificate().GetKeyFile()}
-	if o := directory.OAuth(s.GetCredentials()); o != nil {
-		files = append(files, o.Files()...)
-	}
-	return slices.Compact(slices.DeleteFunc(files, func(file string) bool { return file == "" }))
 }
 
 // agreesWith keeps a repeated wish from changing a server that may already carry mail.

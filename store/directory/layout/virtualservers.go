@@ -211,17 +211,9 @@ func portable(e *Edit, name string, from *directoryv1.VirtualServer, to *directo
 	return v
 }
 
-// noteNeeds names the files and services that a virtual server expects on its host.
+// noteNeeds names the folders and services that a virtual server expects on its host. Its files are among the server's [Needs].
 func noteNeeds(e *Edit, name string, v *directoryv1.VirtualServer) {
-	needs := []string{v.GetTls().GetCertificateFile(), v.GetTls().GetKeyFile(), v.GetAuthentication().GetDovecotSocket(),
-		v.GetOutbound().GetCredentials().GetPasswordFile(),
-		v.GetBadmailDirectory(), v.GetProtocolLog().GetDirectory(), v.GetAuthentication().GetWindows().GetKeytabFile()}
-	if o := directory.OAuth(v.GetOutbound().GetCredentials()); o != nil {
-		needs = append(needs, o.Files()...)
-	}
-	if a := v.GetAuthentication().GetLdap(); a != nil {
-		needs = append(needs, "the files of "+directory.KindDirectorySource+"/"+a.GetSource())
-	}
+	needs := []string{v.GetAuthentication().GetDovecotSocket(), v.GetBadmailDirectory(), v.GetProtocolLog().GetDirectory()}
 	for _, m := range v.GetMilters() {
 		needs = append(needs, "the milter at "+m.GetAddress())
 	}

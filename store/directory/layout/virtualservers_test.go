@@ -43,7 +43,7 @@ func TestEditsWithVirtualServersOfAGroup(t *testing.T) {
 		with, absent []string
 	}{
 		"a further server": {add(NewServer{Name: "r3", Group: "office"}),
-			[]string{"r3 runs VirtualServer/mx", "r3 runs VirtualServer/submission", "mx needs /etc/c and /etc/k"}, []string{"kind: VirtualServer", "kind: Device"}},
+			[]string{"r3 runs VirtualServer/mx", "r3 runs VirtualServer/submission"}, []string{"kind: VirtualServer", "kind: Device"}},
 		"a new site": {add(NewServer{Name: "l1", Group: "lyon", Like: "relay"}),
 			[]string{"name: lyon-mx spec: routingGroup: lyon", "name: lyon-submission spec: routingGroup: lyon", "10.1.0.0/16", "- mx - lyon-mx"},
 			[]string{"server: l1", "/etc/c"}},

@@ -17,7 +17,11 @@ func (s *site) join(t *testing.T, newcomer *machine, step section) {
 	for _, line := range step.commands {
 		switch {
 		case strings.HasPrefix(line, "postroadctl "):
-			printed += s.run(t, line).OK(t).Stdout
+			r := s.run(t, line).OK(t)
+			printed += r.Stdout
+			if copyLine.MatchString(r.Stderr) {
+				s.pasteCopyLine(t, r.Stderr, newcomer).OK(t)
+			}
 		case line == "postroad join TOKEN":
 			newcomer.start(t, regexp.MustCompile(`postroad join \S+`).FindString(printed))
 		default:
@@ -31,6 +35,7 @@ func TestRelayGrows(t *testing.T) {
 	guide := readGuide(t, "cluster.md")
 	s := newSite(t)
 	second := s.install(t, "relay2.example.com")
+	second.giveGroup(t, postroad)
 	lyon := s.install(t, "lyon.example.com")
 	google := gmail().serve(t, s)
 	s.network.Start()
@@ -40,7 +45,6 @@ func TestRelayGrows(t *testing.T) {
 	before := s.run(t, connector).OK(t).Stdout
 
 	t.Log("the second relay sends by itself")
-	second.write(t, "/gmail.secret", harness.ReadFile(t, s.root+"/etc/postroad/gmail.secret"))
 	s.join(t, second, guide["Add a second relay"])
 	second.run(t, scan(t, "second@partner.example")).OK(t)
 	_, content := google.takes(t, "second@partner.example")

@@ -19,7 +19,7 @@ func TestSecondRelayWithoutTheSecretHandsMailOn(t *testing.T) {
 	s.start(t, "postroad init --domain example.com --hostname relay.example.com --admin ada --relay-networks 127.0.0.1 "+
 		"--provider gmail --sender devices@example.com --provider-secret-file provider.secret")
 	added := s.run(t, "postroadctl node add relay2.example.com").OK(t)
-	harness.Has(t, added.Stderr, "Copy /etc/postroad/gmail.secret")
+	harness.Has(t, added.Stderr, "relay2 needs these files:\n  /etc/postroad/gmail.secret")
 	harness.Has(t, second.start(t, regexp.MustCompile(`postroad join \S+`).FindString(added.Stdout)), "password-file", "/etc/postroad/gmail.secret")
 
 	second.run(t, "swaks --server 127.0.0.1 --from scan@mfp3.local --to pat@partner.example").OK(t)

@@ -1,0 +1,149 @@
+package main
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/postroad/postroad/internal/container"
+	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/view"
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/directory/layout"
+)
+
+// fileAdvice returns the lines that tell how the host of a server gets its files.
+func fileAdvice(n layout.Needs, inContainer bool) (lines []string) {
+	host := sshHost(n.Server)
+	var copied []layout.NeededFile
+	var sources []string
+	if !inContainer && host != "" { // The image has neither a shell nor ssh.
+		copied, sources = oneCopy(n.Files)
+	}
+	var own, others []layout.NeededFile
+	for _, f := range n.Files {
+		switch {
+		case f.PerHost:
+			own = append(own, f)
+		case !slices.ContainsFunc(copied, func(c layout.NeededFile) bool { return c.Path == f.Path }):
+			others = append(others, f)
+		}
+	}
+	list := func(heading string, files []layout.NeededFile) {
+		if len(files) > 0 {
+			lines = append(lines, "", heading)
+		}
+		for _, f := range files {
+			lines = append(lines, fmt.Sprintf("  %s (%s, %s)", shownPath(f.Path), f.Object, f.Field))
+		}
+	}
+	list(n.Server.Name+" needs these files:", copied)
+	if len(copied) > 0 {
+		lines = append(lines, fmt.Sprintf("Once %s has the package, run this on a host that has the files (%s). It overwrites no file.", host, view.Few(sources)),
+			copyCommand(host, copied))
+	}
+	access := "with the owner root:postroad and the mode 640"
+	if inContainer {
+		access = "in its container, readable for the group 6910"
+	}
+	list(fmt.Sprintf("%s needs these files, which you must install yourself, %s:", n.Server.Name, access), others)
+	list(fmt.Sprintf("%s needs its own version of these files, %s. Do not copy those of another host:", n.Server.Name, access), own)
+	return lines
+}
+
+// shownPath keeps a line break in a path from forging a line of the advice.
+func shownPath(file string) string {
+	if quoted := strconv.Quote(file); quoted != `"`+file+`"` {
+		return quoted
+	}
+	return file
+}
+
+// sshHost returns "" for an address that ssh could take for something else, such as an option.
+func sshHost(s directory.Server) string {
+	host, _, _ := net.SplitHostPort(directory.AdminAddress(s.Spec))
+	if _, err := netip.ParseAddr(host); err != nil && mail.CheckDomain(host) != nil {
+		return ""
+	}
+	return host
+}
+
+// oneCopy returns the most files that one command can copy, and the servers on which it can run.
+func oneCopy(all []layout.NeededFile) (files []layout.NeededFile, sources []string) {
+	all = slices.DeleteFunc(slices.Clone(all), func(f layout.NeededFile) bool { return f.PerHost || copyName(f.Path) == "" })
+	for _, f := range all {
+		for _, server := range f.Holders {
+			held := slices.DeleteFunc(slices.Clone(all), func(other layout.NeededFile) bool { return !slices.Contains(other.Holders, server) })
+			if len(held) > len(files) {
+				files = held
+			}
+		}
+	}
+	if len(files) == 0 {
+		return nil, nil
+	}
+	return files, slices.DeleteFunc(slices.Clone(files[0].Holders), func(server string) bool {
+		return slices.ContainsFunc(files, func(f layout.NeededFile) bool { return !slices.Contains(f.Holders, server) })
+	})
+}
+
+// copyName returns the name of a file within the configuration folder, or "" if the command must not copy the file.
+// A file elsewhere belongs to another program, such as certbot, and the files of the node itself come from its join.
+// A control character does not survive the terminal, and tar gives a backslash a meaning of its own.
+func copyName(file string) string {
+	name, inFolder := strings.CutPrefix(path.Clean(file), container.Packaged().Etc+"/")
+	ofNode := slices.Contains([]string{"node.key", "node.crt", "node.yaml", "local.yaml", container.SetupFile}, name) || path.Ext(name) == ".env"
+	mangled := strings.ContainsFunc(name, func(r rune) bool { return r == '\\' || !strconv.IsPrint(r) })
+	if !inFolder || ofNode || mangled {
+		return ""
+	}
+	return name
+}
+
+// copyCommand returns one line that copies files to a host.
+//
+// It reads as the node's user, so that no object can make it copy the CA's key. tar looks the group up by name on the other host,
+// and falls back on root's. The archive waits in the user's home there, because sudo can ask for a password only in a session whose
+// input is the terminal. The first sudo asks for its password before ssh asks for another.
+func copyCommand(host string, files []layout.NeededFile) string {
+	var names []string
+	for _, f := range files {
+		name := copyName(f.Path)
+		for ; name != "."; name = path.Dir(name) { // Folders that tar makes by itself would have root's umask.
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	names = slices.Compact(names)
+	for i, name := range names {
+		names[i] = syntax.ShellWord(name)
+	}
+	const archive = ".postroad-files.tar"
+	etc := container.Packaged().Etc
+	host = syntax.ShellWord(host)
+	pack := "sudo -u postroad tar -C " + etc + " -chf - --no-recursion --owner=root:0 --group=postroad:0 --mode=a=,u+rwX,g+rX -- " + strings.Join(names, " ")
+	send := "ssh " + host + " 'umask 077 && cat >" + archive + "'"
+	unpack := "ssh -t " + host + ` 'trap "rm ` + archive + `" EXIT; sudo tar -C ` + etc + " -xvf " + archive + " --skip-old-files'"
+	return "sudo true && " + pack + " | " + send + " && " + unpack
+}
+
+// adviseOfNewFiles names the files that servers need because of an edit.
+func (c *cli) adviseOfNewFiles(l layout.Layout, e layout.Edit) {
+	all, err := l.NewNeeds(e)
+	for _, n := range all {
+		c.note(fileAdvice(n, container.Inside()))
+	}
+	c.warnOfUnknownFiles(err)
+}
+
+// warnOfUnknownFiles lets a command go on whose change is already made.
+func (c *cli) warnOfUnknownFiles(err error) {
+	if err != nil {
+		c.warn([]string{fmt.Sprintf("the files that servers need are not known: %v; run 'postroadctl doctor' afterwards", err)})
+	}
+}
