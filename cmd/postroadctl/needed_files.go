@@ -12,6 +12,7 @@ import (
 	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/view"
+	"github.com/postroad/postroad/node/authority/recovery"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/layout"
@@ -28,7 +29,7 @@ func fileAdvice(n layout.Needs, inContainer bool) (lines []string) {
 	var own, others []layout.NeededFile
 	for _, f := range n.Files {
 		switch {
-		case f.PerHost:
+		case isPerHost(f):
 			own = append(own, f)
 		case !slices.ContainsFunc(copied, func(c layout.NeededFile) bool { return c.Path == f.Path }):
 			others = append(others, f)
@@ -56,6 +57,8 @@ func fileAdvice(n layout.Needs, inContainer bool) (lines []string) {
 	return lines
 }
 
+func isPerHost(f layout.NeededFile) bool { return f.PerHost || recovery.IsOwnFile(f.Path) }
+
 // shownPath keeps a line break in a path from forging a line of the advice.
 func shownPath(file string) string {
 	if quoted := strconv.Quote(file); quoted != `"`+file+`"` {
@@ -75,7 +78,7 @@ func sshHost(s directory.Server) string {
 
 // oneCopy returns the most files that one command can copy, and the servers on which it can run.
 func oneCopy(all []layout.NeededFile) (files []layout.NeededFile, sources []string) {
-	all = slices.DeleteFunc(slices.Clone(all), func(f layout.NeededFile) bool { return f.PerHost || copyName(f.Path) == "" })
+	all = slices.DeleteFunc(slices.Clone(all), func(f layout.NeededFile) bool { return isPerHost(f) || copyName(f.Path) == "" })
 	for _, f := range all {
 		for _, server := range f.Holders {
 			held := slices.DeleteFunc(slices.Clone(all), func(other layout.NeededFile) bool { return !slices.Contains(other.Holders, server) })
@@ -93,13 +96,12 @@ func oneCopy(all []layout.NeededFile) (files []layout.NeededFile, sources []stri
 }
 
 // copyName returns the name of a file within the configuration folder, or "" if the command must not copy the file.
-// A file elsewhere belongs to another program, such as certbot, and the files of the node itself come from its join.
+// A file elsewhere belongs to another program, such as certbot.
 // A control character does not survive the terminal, and tar gives a backslash a meaning of its own.
 func copyName(file string) string {
 	name, inFolder := strings.CutPrefix(path.Clean(file), container.Packaged().Etc+"/")
-	ofNode := slices.Contains([]string{"node.key", "node.crt", "node.yaml", "local.yaml", container.SetupFile}, name) || path.Ext(name) == ".env"
 	mangled := strings.ContainsFunc(name, func(r rune) bool { return r == '\\' || !strconv.IsPrint(r) })
-	if !inFolder || ofNode || mangled {
+	if !inFolder || mangled {
 		return ""
 	}
 	return name
@@ -107,9 +109,10 @@ func copyName(file string) string {
 
 // copyCommand returns one line that copies files to a host.
 //
-// It reads as the node's user, so that no object can make it copy the CA's key. tar looks the group up by name on the other host,
-// and falls back on root's. The archive waits in the user's home there, because sudo can ask for a password only in a session whose
-// input is the terminal. The first sudo asks for its password before ssh asks for another.
+// It reads as the node's user, so that no object can make it copy a file that only root may read.
+// tar looks the group up by name on the other host, and falls back on root's.
+// The archive waits in the user's home there, because sudo can ask for a password only in a session whose input is the terminal.
+// The first sudo asks for its password before ssh asks for another.
 func copyCommand(host string, files []layout.NeededFile) string {
 	var names []string
 	for _, f := range files {

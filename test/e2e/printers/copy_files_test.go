@@ -130,13 +130,14 @@ func TestCopyLineWithAwkwardFiles(t *testing.T) {
 	const etc = "/etc/postroad/"
 	copied := []string{"passwords/chat/a b.url", "it's $(touch x); `touch y` *.url", "--help", "über.url", "link.url"}
 	var channels string
-	for i, name := range append([]string{"kept.url", "ca/ca.key", "node.key", "two\nsudo lines", `back\tslash`, "../hosts"}, copied...) {
+	for i, name := range append([]string{"kept.url", "root-only", "ca/ca.key", "node.key", "two\nsudo lines", `back\tslash`, "../hosts"}, copied...) {
 		channels += fmt.Sprintf("---\n{kind: Channel, name: c%d, spec: {type: slack, urlFile: %q}}\n", i, etc+name)
 	}
 	for _, name := range append([]string{"kept.url", "../linked"}, copied[:4]...) {
 		s.write(t, etc+name, name)
 	}
 	harness.Must(t, os.Symlink("../linked", s.root+etc+"link.url"))
+	harness.Must(t, os.WriteFile(s.root+etc+"root-only", []byte("hush"), 0o600))
 	second.write(t, etc+"kept.url", "the host's own")
 	s.write(t, "/channels.yaml", channels)
 	s.run(t, "postroadctl apply -f /channels.yaml").OK(t)
@@ -153,7 +154,7 @@ func TestCopyLineWithAwkwardFiles(t *testing.T) {
 		return err
 	}))
 	const folder, secret, untouched = "drwxr-x--- 0:117", "-rw-r----- 0:117", "-rw-r--r-- 0:0"
-	want := map[string]string{"": folder, "ca": folder, "passwords": folder, "passwords/chat": folder,
+	want := map[string]string{"": folder, "passwords": folder, "passwords/chat": folder,
 		"gmail.secret": secret, "kept.url": untouched, "node.yaml": untouched}
 	for _, name := range copied {
 		want[name] = secret
