@@ -111,11 +111,11 @@ func TestSecondRelayAlertsAndSendsWithTheCopiedFiles(t *testing.T) {
 	second.run(t, scan(t, pat)).OK(t)
 	_, content := google.takes(t, pat)
 	harness.Has(t, content, "by relay2.example.com", "!by relay.example.com")
-	harness.Shows(t, 3*time.Minute, func() string {
+	harness.Shows(t, 2*time.Minute, func() string {
 		mu.Lock()
 		defer mu.Unlock()
 		return fromSecond.String()
-	}, "node-down", "Server/relay")
+	}, "FAIL relay: ", "node-silent")
 }
 
 func TestCopyLineWithAwkwardFiles(t *testing.T) {
