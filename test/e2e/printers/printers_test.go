@@ -134,6 +134,32 @@ func TestOneCommandForEachProvider(t *testing.T) {
 	}
 }
 
+// A reader may take the command from the README, and then go on with the quick start's test on the relay itself.
+func TestCommandOfTheReadme(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	google := gmail().serve(t, s)
+	s.network.Start()
+	s.write(t, "/provider.secret", google.secret+"\n")
+	s.start(t, strings.TrimPrefix(readGuide(t, "../README.md")["Postroad"].commands[0], "sudo "))
+	s.run(t, scan(t, pat)).OK(t)
+	google.takes(t, pat)
+	harness.Shows(t, time.Minute, s.prints(t, readGuide(t, "quick-start.md")["4. Send a scan"].commands[1]), "SEND", pat)
+}
+
+// The quick start sends its reader to these pages for the flags, and then tests from 127.0.0.1.
+func TestEachRelayOfTheQuickStartAllowsTheLocalTest(t *testing.T) {
+	for _, page := range []string{"quick-start.md", "providers.md", "microsoft-365.md"} {
+		for heading, section := range readGuide(t, page) {
+			for _, line := range section.commands {
+				if strings.HasPrefix(line, "postroad init ") && !strings.Contains(line, ",127.0.0.1") {
+					t.Errorf("%s, %s: 127.0.0.1 may not relay after: %s", page, heading, line)
+				}
+			}
+		}
+	}
+}
+
 // The relay of the quick start begins with a wrong password, and then goes through the other sections of providers.md.
 func TestGuide(t *testing.T) {
 	t.Parallel()
