@@ -36,7 +36,8 @@ func execute(ctx context.Context, args []string, stdin io.Reader, stdout, stderr
 	stderr = visible{Writer: stderr}
 	root := newRoot()
 	root.SetArgs(args)
-	root.SetIn(stdin)
+	input := new(watchedInput)
+	root.SetIn(input.watch(stdin))
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	cmd, err := root.ExecuteContextC(ctx)
@@ -50,6 +51,9 @@ func execute(ctx context.Context, args []string, stdin io.Reader, stdout, stderr
 		}
 	}
 	fmt.Fprintf(stderr, "postroadctl: %v\n", syntax.Blame(err, args...))
+	if input.wasEmpty() {
+		fmt.Fprintln(stderr, noInputInContainer)
+	}
 	var f *failure
 	if errors.As(err, &f) {
 		return f.code

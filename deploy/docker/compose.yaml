@@ -16,6 +16,8 @@ x-host: &host
   restart: unless-stopped
   # A node finishes its transfers within 90 seconds.
   stop_grace_period: 100s
+  # Docker does not rotate the log by default.
+  logging: {driver: json-file, options: {max-size: 50m, max-file: "5"}}
   sysctls: {net.ipv4.ip_unprivileged_port_start: 25}
 
 # The administrator's commands use the context that `init` has left on the first host.

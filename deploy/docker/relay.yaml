@@ -15,6 +15,8 @@ services:
     cap_drop: [ALL]
     # A node finishes its transfers within 90 seconds.
     stop_grace_period: 100s
+    # Docker does not rotate the log by default.
+    logging: {driver: json-file, options: {max-size: 50m, max-file: "5"}}
     ports: ["25:25"]
     environment:
       POSTROAD_DOMAIN: example.com

@@ -187,6 +187,7 @@ func (f *founder) writeSecrets(a *Answers, p progress) error {
 const FirstStart = `To set up a relay, give the container the command init and your settings:
 
   docker run -d --name relay -p 25:25 -v postroad:/var/lib/postroad \
+      --log-driver json-file --log-opt max-size=50m --log-opt max-file=5 \
       -e POSTROAD_DOMAIN=example.com -e POSTROAD_HOSTNAME=relay.example.com -e POSTROAD_ADMIN=ada \
       -e POSTROAD_PROVIDER=google-relay -e POSTROAD_SENDER=devices@example.com \
       -e POSTROAD_RELAY_NETWORKS=10.1.0.0/16 IMAGE init

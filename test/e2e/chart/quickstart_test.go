@@ -26,7 +26,7 @@ func TestQuickStartFitsTheChart(t *testing.T) {
 	release, namespace := install[0], install[1]
 	all := resourcesOf(t, helm(t, []string{"template", release, source, "--namespace", namespace}, guide(t)))
 
-	exec := find(`kubectl -n ` + namespace + ` exec (\S+)-0 -c (\S+) -- postroadctl`)
+	exec := find(`kubectl -n ` + namespace + ` exec -i (\S+)-0 -c (\S+) -- postroadctl`)
 	pod := all["StatefulSet "+exec[0]].at("spec.template.spec")
 	harness.Has(t, pod.at("containers").String(), "name: "+exec[1])
 
