@@ -105,6 +105,8 @@ type question struct {
 	value *string
 	// text is empty for a field that is never asked for.
 	text string
+	// source names the thing in which the user finds the answer, if the earlier answers tell. It may be nil.
+	source func() string
 	// usual gives the answer that Enter stands for.
 	usual    func() string
 	optional bool

@@ -29,6 +29,9 @@ func (p prompter) say(format string, args ...any) { fmt.Fprintf(p.out, format+"\
 func (p prompter) ask(ctx context.Context, terminal *bufio.Scanner, q question) error {
 	// Enter must not choose a password in place of OAuth, because Microsoft is ending that sign-in.
 	insists := q.flag == "provider-tenant"
+	if q.source != nil && q.source() != "" {
+		q.text += ", from your " + q.source()
+	}
 	hint := ""
 	if q.usual != nil && q.usual() != "" {
 		hint = " [" + q.usual() + "]"

@@ -47,6 +47,7 @@ func (a *Answers) providerQuestions() []question {
 	relay := func() bool { return a.Type == TypeRelay }
 	regional := func() bool { return hasRegions(a.provider()) }
 	namesUser := func() bool { return a.provider().NeedsCredentials() && !a.provider().OneSender }
+	credentials := func() string { return a.provider().Credentials.String() }
 	all := []question{
 		{flag: "provider", value: &a.Provider, check: a.checkProvider, asked: func() bool { return relay() && a.SmartHost == "" },
 			text: "Your mail provider: Microsoft 365, Google, Amazon SES, or the name of a preset.\nFor another mail server, answer none"},
@@ -58,9 +59,9 @@ func (a *Answers) providerQuestions() []question {
 			lacking: "the mailbox as which the relay authenticates and sends"},
 		{flag: "provider-region", value: &a.ProviderRegion, text: "The AWS region of your SES account, such as eu-west-1", check: a.checkRegion,
 			asked: regional, needed: func() bool { return regional() && a.SmartHost == "" }, lacking: "the region of your SES account, such as eu-west-1"},
-		{flag: "provider-user", value: &a.ProviderUser, text: "The user name for SMTP AUTH", check: checkUser,
+		{flag: "provider-user", value: &a.ProviderUser, text: "The user name for SMTP AUTH", source: credentials, check: checkUser,
 			asked: func() bool { return namesUser() || relay() && a.Provider == "" && a.SmartHost != "" }, needed: namesUser,
-			lacking: "the user name of your SMTP credentials"},
+			lacking: "the user name of your " + cmp.Or(credentials(), "SMTP credentials")},
 		{flag: "provider-tenant", value: &a.ProviderTenant, check: a.checkTenant,
 			text:  "Your tenant for OAuth, such as example.onmicrosoft.com",
 			asked: func() bool { return usesEntra(a.provider()) }, needed: a.needsTenant,

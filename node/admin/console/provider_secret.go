@@ -43,6 +43,9 @@ func secretOf(r *request, o *directoryv1.Object) providerSecret {
 	case credentials != nil:
 		s.SignIn, files = as+", with a password", []string{credentials.GetPasswordFile()}
 		first = "Get a new password for " + credentials.GetUser() + " from the provider."
+		if kind := directory.ProviderOf(spec).Credentials; kind.Name != "" {
+			first = "Create new " + kind.String() + ". They have a new user name, so change credentials.user together with the password."
+		}
 	case certificate.GetCertificateFile() != "":
 		s.SignIn, files, first = "With a client certificate", []string{certificate.GetCertificateFile(), certificate.GetKeyFile()}, pair
 	case certificate.GetAcmeName() != "":

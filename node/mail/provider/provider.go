@@ -36,6 +36,8 @@ type Provider struct {
 	Scope string
 	// Password is what `init` asks for, if that is not simply the user's password.
 	Password string
+	// Credentials is zero unless the provider issues several kinds that are easy to confuse.
+	Credentials Credentials
 	// PasswordsEnd says that the provider is ending the sign-in by password.
 	PasswordsEnd bool
 	// PasswordCure and TokenCure replace the usual advice for a refused sign-in. USER stands for the connector's user.

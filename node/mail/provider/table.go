@@ -41,6 +41,8 @@ var table = []Provider{
 		// Each account has its own rate and daily quota.
 		Limits: Limits{RecipientsPerMessage: 50},
 		SignIn: ByPassword, Password: "the SMTP password",
+		// Amazon's console recommends Mail Manager, and calls both kinds "SMTP credentials".
+		Credentials:        Credentials{Name: "IAM SMTP credentials", UserPrefix: "AKIA", Other: "Mail Manager", OtherPrefix: "inp-"},
 		RefusesEmptySender: true, VerifiesFrom: true, AcceptsTags: true,
 		// SES replaces Date and Message-ID, which would break a signature of ours.
 		Unsigned: "Amazon SES signs the mail", RefusesRepeats: true,

@@ -45,3 +45,23 @@ func TestARefusedPasswordHasOneCommand(t *testing.T) {
 		}
 	}
 }
+
+func TestCredentialsOfMailManagerAreNamed(t *testing.T) {
+	const ses = "email-smtp.eu-west-1.amazonaws.com"
+	for _, c := range []struct{ host, user, reply, steps string }{
+		{ses, "inp-example", "535 Authentication Credentials Invalid", "create IAM SMTP credentials, whose user name begins with AKIA"},
+		{ses, "inp-example", "454 Temporary authentication failure", "wait"},
+		{ses, "AKIAEXAMPLE", "535 Authentication Credentials Invalid", "enter the correct password"},
+		{"example.mail-manager-smtp.amazonaws.com", "inp-example", "535 Authentication Credentials Invalid", "enter the correct password"},
+	} {
+		reply, _ := mail.ParseReply(c.reply)
+		p := new(peer)
+		p.at.host = c.host
+		p.hop.Options = mail.HopOptions{Preset: "amazon-ses", Account: c.user, PasswordFile: "/etc/postroad/ses"}
+		e := refuse(mail.FromReply(reply, ""))
+		_ = New(Options{}).withLoginCure(p, e)
+		if !strings.HasPrefix(e.fix.Steps, c.steps) {
+			t.Errorf("%+v: the fix is %q", c, e.fix.Steps)
+		}
+	}
+}

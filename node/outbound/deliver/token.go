@@ -12,6 +12,7 @@ import (
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codes"
 	"github.com/postroad/postroad/node/mail/cure"
+	"github.com/postroad/postroad/node/mail/provider"
 	"github.com/postroad/postroad/node/outbound/signin"
 )
 
@@ -71,6 +72,8 @@ func (a *Agent) withLoginCure(p *peer, err error) error {
 	}
 	o := &p.hop.Options
 	_ = e.withCure(signin.LoginCure(p.provider(), o, *e.Outcome.Reply))
+	// The preset does not count here, because its connector may name the host of the other service.
+	otherKind := provider.OfHost(p.at.host).Credentials.Mismatch(o.Account)
 	// These replies speak for themselves, so the outcome gets no more words.
 	switch reply := e.Outcome.Reply; {
 	case e.hint != "":
@@ -78,6 +81,8 @@ func (a *Agent) withLoginCure(p *peer, err error) error {
 		e.fix.Steps = "wait, because the error is temporary and the node tries again by itself; if it lasts, " +
 			"check the smart host's log or status page, and whether other programs log in to this account too often"
 	case o.OAuth != nil:
+	case otherKind != "":
+		e.fix.Steps = otherKind
 	case codes.Read(*reply, 0).Is(codes.AppPasswordNeeded):
 		e.fix = cure.ReplaceSecret(a.opts.Place, p.hop.ConnectorName, o.PasswordFile).After("create an app password for " + o.Account)
 	default:
