@@ -34,6 +34,9 @@ func TestTheEverydayNameOfAProviderLeadsToItsPreset(t *testing.T) {
 		if a.Provider != want || usesEntra(a.provider()) && (a.ProviderTenant == "" || strings.Contains(out, "with a password needs")) {
 			t.Errorf("%s: got %+v\n%s", typed, a, out)
 		}
+		if strings.Contains(out, "IAM SMTP credentials (AKIA..., not Mail Manager's inp-...)") != (want == "amazon-ses") {
+			t.Errorf("%s: only Amazon has two kinds of credentials:\n%s", typed, out)
+		}
 	}
 	if _, err := new(Answers).checkProvider("Office 365"); err == nil || !strings.Contains(err.Error(), "microsoft365-connector or microsoft365-submission or") {
 		t.Errorf("as a flag: %v", err)
