@@ -31,7 +31,7 @@ func First(ctx context.Context, objs []*directory.Object) []directory.Problem {
 	req.Stored = InMemory(stored)
 	req.Validated = true
 	req.Validation = slices.DeleteFunc(directory.Warnings(objs), func(w directory.Problem) bool { return w.Has(directory.CodeInternalCert) })
-	return review(ctx, req, []check{{run: (*comparison).access}, {run: (*comparison).validation}}).Warnings
+	return review(ctx, req, []check{{run: (*comparison).access}, {run: (*comparison).scannedMail}, {run: (*comparison).validation}}).Warnings
 }
 
 // senderKinds are the kinds that decide, beside servers and virtual servers, to where and as whom a client may send.

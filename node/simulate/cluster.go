@@ -26,12 +26,16 @@ type Options struct {
 	Undrained bool
 	// PlainHeader shows rewrite rules an unsigned message whose From is its sender. Otherwise the header is unknown.
 	PlainHeader bool
+	// Scans follows the mail of trusted clients through scanners, and fills [Cluster.ScanLosses].
+	Scans bool
 }
 
 // Cluster is an organisation with the stages of those servers that mail has met so far.
 type Cluster struct {
 	// Undecided has the names of the rules that tested something which a message did not tell. They counted as not matching.
 	Undecided map[string]bool
+	// ScanLosses has what the messages so far have lost at scanners.
+	ScanLosses map[ScanLoss]bool
 
 	dir     categorize.Directory
 	conf    *directory.Configuration
@@ -43,7 +47,7 @@ type Cluster struct {
 
 // New prepares a simulation of the directory's present configuration.
 func New(dir categorize.Directory, o Options) *Cluster {
-	return &Cluster{Undecided: map[string]bool{}, dir: dir, conf: dir.Config(), options: o, servers: map[directory.GUID]*Server{}}
+	return &Cluster{Undecided: map[string]bool{}, ScanLosses: map[ScanLoss]bool{}, dir: dir, conf: dir.Config(), options: o, servers: map[directory.GUID]*Server{}}
 }
 
 // Server has the stages of one node that decide.

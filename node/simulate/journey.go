@@ -24,12 +24,12 @@ func (s *Server) Accept(env *mail.Envelope) [][]Outcome {
 			return outcomes
 		}
 	}
-	s.rewriteAtArrival(env)
+	reportsBy := s.rewriteAtArrival(env)
 	env.Visited = []mail.GUID{s.group}
 	all := env.Recipients
 	for i := range outcomes {
 		env.Recipients = all[i : i+1]
-		j := journey{env: env}
+		j := journey{env: env, reportsBy: reportsBy}
 		if env.Local {
 			j.written = &mail.Envelope{Local: true, Size: env.Size, From: written.From, Recipients: written.Recipients[i : i+1]}
 		}
@@ -62,6 +62,8 @@ type journey struct {
 	// stored says that the envelope is that of a real message in a queue, so all of its fields are known.
 	stored       bool
 	withoutRules bool
+	// reportsBy names the arrival rule whose reportsTo the message has.
+	reportsBy string
 }
 
 // resolve appends the outcomes of a message.
@@ -116,6 +118,9 @@ func (s *Server) classOf(j journey) mail.Class {
 
 // follow appends the outcome of a target whose hop and rule are chosen. rule may be nil.
 func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, rule *mailrule.Rule) []Outcome {
+	if s.cluster.options.Scans && rule != nil && rule.Effect == mailrule.Reroute {
+		s.noteScan(j, t.Address, &hop, rule.Name)
+	}
 	var o Outcome
 	switch {
 	case rule != nil && rule.Effect == mailrule.Redirect:
@@ -143,6 +148,7 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 		return next.route(list, j.onTo(next), handedOver(t, next, hop))
 	default:
 		if o = outcomeOf(&hop); o.Fate == Sent {
+			o.leavesBy = s.GUID
 			o.LeavesFrom, o.LeavesTo = s.rewriteAtDeparture(j.env, t.Address, &hop)
 		}
 		if hop.Kind == mail.HopLocal {

@@ -62,6 +62,9 @@ type Outcome struct {
 	Ticket string
 	// Filter is the socket of a program that the mail has passed through.
 	Filter string
+
+	// leavesBy is the server that sends the mail to the next host.
+	leavesBy mail.GUID
 }
 
 func stopped(fate Fate, reason, text string) Outcome {

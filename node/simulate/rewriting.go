@@ -32,9 +32,10 @@ func (s *Server) rewritten(stage rewrite.Stage, env *mail.Envelope, to []mail.Ad
 }
 
 // rewriteAtArrival gives env a new list of recipients, so that a copy of env keeps the old one.
-func (s *Server) rewriteAtArrival(env *mail.Envelope) {
+// It returns the name of the rule that has set reportsTo, if one has.
+func (s *Server) rewriteAtArrival(env *mail.Envelope) (reportsBy string) {
 	if env.Scanned || !s.cluster.conf.Rewrites().Has(rewrite.Arrival) {
-		return
+		return ""
 	}
 	to := make([]mail.Address, len(env.Recipients))
 	for i, r := range env.Recipients {
@@ -46,6 +47,13 @@ func (s *Server) rewriteAtArrival(env *mail.Envelope) {
 	for i, a := range res.Recipients {
 		env.Recipients[i].Address = a
 	}
+	env.ReportsTo = res.ReportsTo
+	for _, rule := range res.Applied {
+		if !res.ReportsTo.IsZero() && rule.ReportsTo == res.ReportsTo {
+			reportsBy = rule.Name
+		}
+	}
+	return reportsBy
 }
 
 func (s *Server) rewriteAtDeparture(env *mail.Envelope, to mail.Address, hop *mail.Hop) (sender, recipient mail.Address) {

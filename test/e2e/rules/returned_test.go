@@ -90,3 +90,53 @@ func TestMailThatReturnsFromAScanner(t *testing.T) {
 	}
 	harness.Has(t, provider.Wait("desk@example.test", "gone@outside.test").Text, "Original-Envelope-Id: job-shop")
 }
+
+// Postfix without DSN stands for a scanner that drops ENVID. Each warning is shown to be true, and its fix to work.
+func TestReviewWarnsOfRulesThatAScannerDefeats(t *testing.T) {
+	returnPort := fmt.Sprint("127.0.0.1:", harness.Ports(t, 1))
+	scanner := harness.StartPostfix(t, "scanner.test", map[string]string{"outside.test": returnPort}, "smtpd_discard_ehlo_keywords = dsn")
+	provider := harness.StartRefusingOutside(t, func(to string) error {
+		if strings.HasPrefix(to, "gone") {
+			return &smtp.SMTPError{Code: 550, EnhancedCode: smtp.EnhancedCode{5, 1, 1}, Message: "No such user"}
+		}
+		return nil
+	})
+	cluster := harness.Up(t, fmt.Sprintf(scannedRelay, provider.Host, scanner.Address()), "--no-restart")
+	change := func(r harness.Result, says ...string) {
+		t.Helper()
+		harness.Has(t, r.OK(t).Stdout+r.Stderr, says...)
+	}
+	leavesAs := func(to, want string) string {
+		t.Helper()
+		sendAs(t, "127.0.0.7", cluster.Node("front").SMTP, "scan", to)
+		got := provider.Wait(to, "Subject")
+		if got.From != want {
+			t.Errorf("the mail for %s comes from %s, want %s", to, got.From, want)
+		}
+		return got.Text
+	}
+	const quiet = "!sends to a scanner"
+
+	t.Log("the rules lose the client and reportsTo")
+	change(cluster.Apply(fmt.Sprintf("{kind: VirtualServer, name: scanned, spec: {server: back, bindings: [%q], preset: relay, "+
+		"relay: {networks: [127.0.0.1], scanner: outbound}}}", returnPort)),
+		"MailRule/scan", "loses MailRule/printer, the reportsTo of MailRule/shop, unless the scanner offers DSN", "by its sender")
+	harness.AwaitPort(t, returnPort)
+	leavesAs("a@outside.test", "scan@mfp3.local")
+	sendAs(t, "127.0.0.8", cluster.Node("front").SMTP, "shop", "gone1@outside.test")
+	provider.Wait("shop@example.test", "gone1@outside.test")
+
+	t.Log("a rule by sender survives, and a rule by submitter does not")
+	change(cluster.Change("patch", "MailRule", "printer", "match=sender = scan@mfp3.local and connector = internet", "reportsTo=desk@example.test"), quiet)
+	change(cluster.Apply("{kind: MailRule, name: tag, spec: {match: submitter = relay and connector = internet, action: rewrite, headers: [{add: X-Tag, value: device}]}}"),
+		"loses MailRule/tag, because the scanner takes the place of its client", "!MailRule/shop")
+	harness.Has(t, leavesAs("b@outside.test", "devices@example.test"), "(Postfix)", "!X-Tag")
+	sendAs(t, "127.0.0.7", cluster.Node("front").SMTP, "scan", "gone2@outside.test")
+	provider.Wait("desk@example.test", "gone2@outside.test")
+
+	t.Log("mail that returns as inbound mail loses even the rule by sender")
+	change(cluster.Change("patch", "VirtualServer", "scanned", "relay.scanner=inbound"), "MailRule/printer with its reportsTo", "returns as inbound mail")
+	leavesAs("c@outside.test", "scan@mfp3.local")
+	change(cluster.Change("patch", "MailRule", "scan", "match=client = 127.0.0.7 and submitter = stranger"), quiet)
+	harness.Has(t, leavesAs("d@outside.test", "devices@example.test"), "!(Postfix)", "X-Tag")
+}
