@@ -22,7 +22,8 @@ func (r *run) hashed(o *directory.Object, a mail.Address) error {
 		r.toForeign(a.Key(), mail.Target{Address: a}, onward(spec.GetContact(), a))
 	default:
 		r.tell("%s is known here by its hash alone: the nearest server inside resolves it", a)
-		if written := r.env.Recipients[r.index].Address; written.Domain != "" {
+		// A server of 0.8.0 would send mail for the postmaster of a virtual server outside.
+		if written := r.env.Recipients[r.index].Address; written.Domain != "" && !r.conf.IsListenerPostmaster(written) {
 			a = written // postmaster is exempt from the restrictions of whoever that is
 		}
 		r.add(mail.Target{Address: a}, mail.Destination{Place: mail.PlaceServer})

@@ -111,3 +111,14 @@ func TestHashedSenderPassesTheChosenConnectorAlone(t *testing.T) {
 		}
 	}
 }
+
+// A server of 0.8.0 would send mail for the postmaster of a virtual server outside, from where DNS leads it back.
+func TestPostmasterOfAVirtualServerGoesInsideUnderTheAdministratorsAddress(t *testing.T) {
+	edge, _ := hashedBook(newBook(t, perimeter, "---\n{kind: VirtualServer, name: in, spec: {server: mx, fqdn: in.example.test}}\n"))
+	for to, want := range map[string]string{"postmaster@in.example.test": "chief@example.test", "postmaster@mx.example.test": "postmaster@mx.example.test"} {
+		r, err := edge.Resolve(envelope(t, to))
+		if err != nil || len(r.Targets) != 1 || !r.Targets[0].Destination.Inside() || r.Targets[0].Address.String() != want {
+			t.Errorf("%s: %q (%v), want %s inside", to, show(r), err, want)
+		}
+	}
+}

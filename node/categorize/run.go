@@ -177,8 +177,7 @@ func (r *run) isPostmaster(a mail.Address) bool {
 		return false
 	}
 	ours, shared := r.conf.Domain(a.Domain)
-	_, server := r.conf.ServerByDomain(a.Domain)
-	return a.Domain == "" || ours && !shared || server
+	return a.Domain == "" || ours && !shared || r.conf.IsHostPostmaster(a)
 }
 
 // nobodyIsPostmaster lets a message wait until somebody has the postmaster's address:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/postroad/postroad/node/mail"
 )
@@ -43,10 +44,17 @@ func (c *Configuration) HostDomain(server, domain string) string {
 // sendmailDomain, mail for the host's root goes to the postmaster, unless a recipient has root's address.
 func (c *Configuration) HostRecipient(server string, a mail.Address, lookup func(key string) (*Object, bool, error)) mail.Address {
 	self, _ := c.Server(server)
-	fqdn := self.Spec.GetFqdn()
-	if !c.isOnlyHostName(fqdn, a.Domain) {
+	if !c.isOnlyHostName(self.Spec.GetFqdn(), a.Domain) {
 		return a
 	}
+	complete := c.completeRecipient(self, a, lookup)
+	if strings.EqualFold(a.Local, "postmaster") {
+		return c.hostPostmaster(self, a, complete, lookup)
+	}
+	return complete
+}
+
+func (c *Configuration) completeRecipient(self Server, a mail.Address, lookup func(key string) (*Object, bool, error)) mail.Address {
 	if origin := self.Spec.GetSendmailDomain(); origin != "" {
 		_, found, err := c.Find(a, lookup)
 		noRecipient := !found && err == nil && !c.PassesOn(a.Domain)
@@ -55,14 +63,14 @@ func (c *Configuration) HostRecipient(server string, a mail.Address, lookup func
 		}
 		return a
 	}
-	a.Domain = c.HostDomain(server, a.Domain)
+	a.Domain = c.HostDomain(self.Name, a.Domain)
 	if a.Local != "root" {
 		return a
 	}
 	if _, found, err := lookup(a.Key()); found || err != nil {
 		return a
 	}
-	if to, err := mail.ParseAddress(Postmaster(c.Organization().Spec, c.FirstDomain())); err == nil {
+	if to, exists := c.postmasterAddress(); exists {
 		return to
 	}
 	return a

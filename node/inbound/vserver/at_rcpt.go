@@ -52,7 +52,8 @@ func (s *session) Rcpt(to string, opts *smtp.RcptOptions) error {
 }
 
 // readRecipient parses the command into s.rcpt. A recipient at this server's own address literal, such as
-// user@[192.0.2.1], moves to our first domain. The setting completeAddresses does the same for user@localhost.
+// user@[192.0.2.1], moves to our first domain. The setting completeAddresses does the same for user@localhost. A relay
+// has no such domain, so there only postmaster is ours, and is left without a domain.
 func (s *session) readRecipient(to string, opts *smtp.RcptOptions) error {
 	a, err := parseRecipient(to)
 	if err != nil {
@@ -60,7 +61,7 @@ func (s *session) readRecipient(to string, opts *smtp.RcptOptions) error {
 	}
 	conf := s.v.deps.Directory.Config()
 	recipient := mail.Recipient{Address: a, Notify: notifyFlags(opts.Notify), OriginalTo: s.conn.OriginalTo()}
-	if s.isOwnLiteral(a.Domain) {
+	if s.isOwnLiteral(a.Domain) && (conf.FirstDomain() != "" || isPostmaster(a)) {
 		recipient.Address.Domain = conf.FirstDomain()
 		recipient.Original = mail.OriginalRecipient("rfc822", to)
 	}

@@ -70,7 +70,7 @@ func (r *rules) controlRelay(dir Directory, conf *directory.Configuration, c cli
 	if ours, _ := conf.Domain(a.Domain); ours || a.Domain == "" {
 		return nil
 	}
-	if isPostmaster(a) && isServerName(conf, a.Domain) {
+	if conf.IsHostPostmaster(a) {
 		return nil // Bounces come from a server's own name, so that name needs a postmaster (RFC 5321 section 4.5.1).
 	}
 	allowed, dnsErr := r.relay.allows(c, a.Domain)
@@ -133,10 +133,9 @@ func holderOf(dir Directory, a mail.Address) (o *directory.Object, key string, e
 func isPostmaster(a mail.Address) bool { return strings.EqualFold(a.Local, "postmaster") }
 
 // isOwnLiteral reports whether a domain is the address literal of the IP address to which the client has connected. A
-// host must accept that as its own name (RFC 1123 section 5.2.17). Such mail is for our first domain, so the result is
-// false if there is none.
+// host must accept that as its own name (RFC 1123 section 5.2.17).
 func (s *session) isOwnLiteral(domain string) bool {
-	if !strings.HasPrefix(domain, "[") || s.v.deps.Directory.Config().FirstDomain() == "" {
+	if !strings.HasPrefix(domain, "[") {
 		return false
 	}
 	own, err := netip.ParseAddrPort(s.conn.LocalAddr().String())
@@ -146,10 +145,4 @@ func (s *session) isOwnLiteral(domain string) bool {
 	text := strings.ToLower(strings.Trim(domain, "[]"))
 	ip, err := netip.ParseAddr(strings.TrimPrefix(text, "ipv6:"))
 	return err == nil && ip.Unmap() == own.Addr().Unmap().WithZone("")
-}
-
-// isServerName reports whether a domain is the host name of one of the cluster's servers.
-func isServerName(conf *directory.Configuration, domain string) bool {
-	_, ok := conf.ServerByDomain(domain)
-	return ok
 }
