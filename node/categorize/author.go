@@ -58,7 +58,11 @@ func (c *Categorizer) identify(who claim) (_ *author, err error) {
 		if err != nil {
 			return nil, err
 		}
-		a.proven = sendsAs(account.Spec, a.key, o)
+		if a.proven = sendsAs(account.Spec, a.key, o); !a.proven {
+			if a.proven, err = c.sendsAsCompleted(conf, account.Spec, who.from); err != nil {
+				return nil, err
+			}
+		}
 		if own != nil && !a.proven && own.GetMetadata().GetName() != o.GetMetadata().GetName() {
 			a.key = primary(own).Key()
 			a.untagged = ""
@@ -84,6 +88,17 @@ func sendsAs(account *directoryv1.Account, key string, holder *directory.Object)
 			return covers(e, directory.AddressKey(a))
 		}))
 	})
+}
+
+// sendsAsCompleted says whether a server completes an entry of sendAs to the sender. Any server counts, because the
+// message may have entered at another one.
+func (c *Categorizer) sendsAsCompleted(conf *directory.Configuration, account *directoryv1.Account, from mail.Address) (bool, error) {
+	for _, s := range conf.Servers() {
+		if covered, err := conf.CoversCompleted(s.Name, account.GetSendAs(), from, c.dir.Lookup); covered || err != nil {
+			return covered, err
+		}
+	}
+	return false, nil
 }
 
 // covers says whether an entry of a list names an address or its domain.

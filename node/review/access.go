@@ -45,6 +45,7 @@ func (c *comparison) access(ctx context.Context) {
 	c.tryClients(ctx)
 	c.warnAll(directory.EmptiedLists(c.changes))
 	c.warnAll(directory.SendAsWarnings(c.before.objects, c.changes))
+	c.warnAll(c.after.conf.UnmatchedSenders(c.changes))
 }
 
 // survey is the work of [comparison.tryClients].

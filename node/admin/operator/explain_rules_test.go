@@ -8,6 +8,7 @@ import (
 
 	"github.com/postroad/postroad/deploy/scenarios"
 	"github.com/postroad/postroad/internal/testnode"
+	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/pipeline"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -124,6 +125,30 @@ func TestExplainCompletesAddresses(t *testing.T) {
 		}
 		if r := m.GetRoutes()[0]; (r.GetRecipient() == "alice@example.test") != completes || m.GetRelayDenied() == completes {
 			t.Errorf("for %s the route is %v", client, r)
+		}
+	}
+}
+
+func TestExplainComparesSendAsWithTheCompletedSender(t *testing.T) {
+	for entry, refused := range map[string]bool{"webmaster@localhost": false, "webmaster@example.test": false, "@localhost": true} {
+		objects := testnode.Objects(t, threeSitesWith(`
+{kind: VirtualServer, name: hosts, spec: {server: paris-1, bindings: ["127.0.0.1:2599"], completeAddresses: true}}
+{kind: Account, name: django, spec: {password: Correct-Horse-7}}`))
+		for _, o := range objects {
+			if account := o.GetAccount(); account != nil { // A question without an account is about all of them.
+				account.SendAs = []string{entry}
+			}
+		}
+		op := stoppedNode(t, testnode.Of(t, objects))
+		for _, account := range []string{"django", ""} {
+			m, err := op.Explain(&topologyv1.ExplainRequest{Address: "alice@example.test", Sender: "webmaster@localhost", VirtualServer: "hosts",
+				Account: account, Authenticated: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if text := view.Route(m); strings.Contains(text, "sendAs") != refused {
+				t.Errorf("sendAs %s, account %q:\n%s", entry, account, text)
+			}
 		}
 	}
 }

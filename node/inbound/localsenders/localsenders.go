@@ -105,7 +105,7 @@ func (p *Policy) hostUserMay(login, uid string, a mail.Address) (bool, error) {
 	self, _ := conf.Server(p.Server)
 	for _, s := range self.Spec.GetLocalSenders() {
 		if s.GetUser() == login || s.GetUser() == uid {
-			if may, err := vserver.SendAsCovers(p.Catalog, s.GetSendAs(), a); may || err != nil {
+			if may, err := vserver.SendAsCovers(p.Catalog, p.Server, s.GetSendAs(), a); may || err != nil {
 				return may, err
 			}
 		}

@@ -43,6 +43,22 @@ func (s *session) completeSender(r *rules) error {
 	return nil
 }
 
+// completingServer names the Server whose domain completes the senders of users, or is empty without the setting.
+func (r *rules) completingServer() string {
+	if !r.completeAddresses {
+		return ""
+	}
+	return r.server
+}
+
+// coversCompleted is [directory.Configuration.CoversCompleted]. Without a server, an entry means only what it says.
+func coversCompleted(dir Directory, server string, entries []string, a mail.Address) (bool, error) {
+	if server == "" {
+		return false, nil
+	}
+	return dir.Config().CoversCompleted(server, entries, a, dir.Lookup)
+}
+
 // withCompleteAddresses returns a reader of the content with complete addresses in its header. A field that has only
 // ordinary addresses stays octet for octet, so signatures stay valid.
 func (s *session) withCompleteAddresses(content io.Reader) io.Reader {

@@ -70,3 +70,79 @@ func TestNobodyElseHasAddressesCompleted(t *testing.T) {
 		})
 	}
 }
+
+// hostSenders has accounts whose senders are at names of the host.
+const hostSenders = `
+---
+{kind: Account, name: django, spec: {password: secret, sendAs: [Webmaster@localhost, app@localhost.localdomain, cron@paris-1.example.test, bob@localhost]}}
+---
+{kind: Account, name: complete, spec: {password: secret, sendAs: [webmaster@example.test]}}
+---
+{kind: Account, name: wide, spec: {password: secret, sendAs: ["*@localhost", "@paris-1.example.test", "@*.localdomain", '"*"@localhost']}}
+---
+{kind: Account, name: app@localhost, spec: {password: secret}}
+---
+{kind: Account, name: bob@localhost, spec: {password: secret}}
+---
+{kind: Account, name: unix, spec: {password: secret, sendAs: [ceo@localhost, sam@localhost]}}
+---
+{kind: Recipient, name: ceo, spec: {addresses: [ceo@example.test], mailbox: {homeServer: paris-1}}}
+---
+{kind: Recipient, name: sam, spec: {addresses: [sam@example.test, sam@localhost, ceo@localhost], mailbox: {homeServer: paris-1}}}
+`
+
+func TestSendAsIsCompletedLikeTheSender(t *testing.T) {
+	strict := func(setting string) *site {
+		s := newSite(t, setting, hostSenders)
+		s.book.set(t, strings.Replace(base, "{maxMessageSize: 5000}", "{security: strict}", 1)+fmt.Sprintf(anyVirtualServer, setting)+hostSenders)
+		s.set.Update()
+		return s
+	}
+	completes, leavesAlone := strict(", completeAddresses: true"), strict("")
+	for _, c := range []struct {
+		site            *site
+		account, sender string
+		stored          string // empty if the sender is refused
+	}{
+		{completes, "django", "webmaster@localhost", "webmaster@example.test"},
+		{completes, "django", "webmaster", "webmaster@example.test"},
+		{completes, "django", "webmaster+x@LOCALHOST.localdomain", "webmaster+x@example.test"},
+		{completes, "django", "webmaster@example.test", "webmaster@example.test"},
+		{completes, "django", "app@localhost.localdomain", "app@example.test"},
+		{completes, "django", "cron@paris-1.example.test", "cron@example.test"},
+		{completes, "django", "bob@localhost", "bob@example.test"},
+		{completes, "django", "bob@elsewhere.test", ""},
+		{completes, "django", "ceo@localhost", ""},
+		{completes, "django", "webmaster@shared.test", ""},
+		{completes, "complete", "webmaster@localhost", "webmaster@example.test"},
+		{completes, "wide", "ceo@localhost", ""},
+		{completes, "wide", "billing@localhost", ""},
+		{completes, "wide", "billing@localhost.localdomain", ""},
+		{completes, "wide", "billing@paris-1.example.test", ""},
+		{completes, "wide", "billing@example.test", ""},
+		{completes, "app@localhost", "app@localhost", "app@example.test"},
+		{completes, "bob@localhost", "bob@localhost", ""},
+		{completes, "unix", "sam@localhost", "sam@example.test"},
+		{completes, "unix", "ceo@localhost", ""}, // That entry is an address of sam.
+		{leavesAlone, "django", "webmaster@localhost", "webmaster@localhost"},
+		{leavesAlone, "django", "webmaster@example.test", ""},
+		{leavesAlone, "app@localhost", "app@example.test", ""},
+		{leavesAlone, "wide", "ceo@localhost", "ceo@localhost"},
+	} {
+		p := c.site.signedIn(c.account)
+		reply := p.send("", "bob@example.test", "From: <"+c.sender+">\r\n")
+		switch {
+		case c.stored == "" && strings.Contains(reply, "permission to send as"):
+			p.say("MAIL FROM:<"+c.sender+">", "550 5.7.1")
+		case c.stored != "" && strings.HasPrefix(reply, "250"):
+			reply = p.send(c.sender, "bob@example.test", "From: <"+c.sender+">\r\n")
+			last := len(c.site.tray.got) - 1
+			if from := c.site.tray.got[last].Envelope.From.String(); from != c.stored || !strings.Contains(c.site.tray.text[last], c.stored) {
+				t.Errorf("%s as %s: %q, from %s with\n%s", c.account, c.sender, reply, from, c.site.tray.text[last])
+			}
+		default:
+			t.Errorf("%s with From %s: got %q, want the sender %q", c.account, c.sender, reply, c.stored)
+		}
+		p.say("QUIT", "221")
+	}
+}

@@ -242,6 +242,13 @@ func (c *mockClient) strictestUser() user {
 	r, dir := c.v.rules.Load(), c.v.deps.Directory
 	ownOnly := directory.LimitsSenders(r.sender.ownAddressesOnly, r.sender.anyAddress, r.strict)
 	limited, notOwner := ownOnly, ownOnly && c.hasOtherUsers()
+	var sender mail.Address
+	if c.q.Sender != nil {
+		sender = *c.q.Sender
+	}
+	if r.completeAddresses {
+		sender.Domain = dir.Config().HostDomain(r.server, sender.Domain)
+	}
 	for _, a := range dir.Config().Accounts() {
 		u := userOf(a)
 		if a.Spec.GetDisabled() || slices.Contains(u.sendAs, directory.AnySender) {
@@ -249,7 +256,7 @@ func (c *mockClient) strictestUser() user {
 		}
 		allowed := false
 		if c.q.Sender != nil {
-			allowed, _ = r.allowsSender(dir, u, *c.q.Sender) // An error leaves the doubt.
+			allowed, _ = r.allowsSender(dir, u, sender) // An error leaves the doubt.
 		}
 		if len(u.sendAs) > 0 && !allowed {
 			return user{name: "unknown", sendAs: []string{"nobody@account.invalid"}}
@@ -258,7 +265,7 @@ func (c *mockClient) strictestUser() user {
 		notOwner = notOwner || ownOnly && !allowed
 	}
 	if limited && !notOwner && c.q.Sender != nil {
-		return user{name: "unknown", sendAs: []string{cmp.Or(c.q.Sender.String(), "nobody@account.invalid")}}
+		return user{name: "unknown", sendAs: []string{cmp.Or(sender.String(), "nobody@account.invalid")}}
 	}
 	return user{name: "unknown"}
 }

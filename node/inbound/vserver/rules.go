@@ -45,6 +45,8 @@ type rules struct {
 	clients           []netip.Prefix
 	oldDevices        *directoryv1.OldDevices
 	completeAddresses bool
+	// server names the Server that runs the virtual server.
+	server string
 
 	admission  admission
 	senderAuth senderAuthentication
@@ -111,6 +113,7 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 		clients:           parseNetworks(directory.ClientNetworks(v.Spec)),
 		oldDevices:        v.Spec.GetOldDevices(),
 		completeAddresses: v.Spec.GetCompleteAddresses(),
+		server:            server.Name,
 		admission:         newAdmission(v, conf),
 		senderAuth:        newSenderAuthentication(v.Spec.GetSenderAuthentication(), conf),
 		implicitTLS:       v.Spec.GetTls().GetImplicit(),

@@ -95,7 +95,7 @@ func (r *rules) allowsSender(dir Directory, u user, a mail.Address) (bool, error
 		return true, nil
 	}
 	if len(u.sendAs) > 0 {
-		return SendAsCovers(dir, u.sendAs, a)
+		return SendAsCovers(dir, r.completingServer(), u.sendAs, a)
 	}
 	if !directory.LimitsSenders(r.sender.ownAddressesOnly, r.sender.anyAddress, r.strict) {
 		return true, nil
@@ -112,7 +112,10 @@ func (r *rules) allowsSender(dir Directory, u user, a mail.Address) (bool, error
 		return false, nil
 	}
 	// No recipient has the address, but it may be the name with which the user signs in, as Dovecot's users often do.
-	return strings.Contains(u.name, "@") && directory.AddressKey(u.name) == a.Key(), nil
+	if strings.Contains(u.name, "@") && directory.AddressKey(u.name) == a.Key() {
+		return true, nil
+	}
+	return coversCompleted(dir, r.completingServer(), []string{u.name}, a)
 }
 
 // sendAsSetting names the setting by which maySendAs refuses an address to a user.
@@ -126,12 +129,16 @@ func (r *rules) sendAsSetting(u user) string {
 	return "security"
 }
 
-// SendAsCovers reports whether a sendAs list allows an address. An error means that the directory cannot tell now.
-func SendAsCovers(dir Directory, sendAs []string, a mail.Address) (bool, error) {
+// SendAsCovers reports whether a sendAs list allows an address. server names the Server that has completed the address,
+// and is empty if addresses stay as written. An error means that the directory cannot tell now.
+func SendAsCovers(dir Directory, server string, sendAs []string, a mail.Address) (bool, error) {
 	if slices.Contains(sendAs, directory.AnySender) {
 		return true, nil
 	}
-	return newAddressSet(sendAs).covers(dir, a)
+	if covered, err := newAddressSet(sendAs).covers(dir, a); covered || err != nil {
+		return covered, err
+	}
+	return coversCompleted(dir, server, sendAs, a)
 }
 
 // user is a person or program that has signed in, by an Account of the configuration or by Dovecot, LDAP or XCLIENT.

@@ -2456,8 +2456,8 @@ func (*Object_ConsoleUser) isObject_Spec() {}
 // Example: {postmaster: postmaster@example.test, maxMessageSize: 50MiB}.
 type Organization struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The address that receives mail to postmaster, and the notices about mail that can be neither
-	// delivered nor returned.
+	// The address that receives mail to postmaster, also at the name of a server or virtual server, and
+	// the notices about mail that can be neither delivered nor returned.
 	// Default: postmaster at the first domain of the recipient policies. Example:
 	// postmaster@example.test.
 	Postmaster string `protobuf:"bytes,1,opt,name=postmaster,proto3" json:"postmaster,omitempty"`
@@ -3952,6 +3952,7 @@ type VirtualServer struct {
 	Api        *SubmissionAPI `protobuf:"bytes,210,opt,name=api,proto3" json:"api,omitempty"`
 	// Completes addresses such as "root" and "root@localhost" as the command sendmail does, in the
 	// envelope and in the header. They get your mail domain, and mail for root goes to the postmaster.
+	// Single addresses in sendAs are completed too, but "@localhost" allows no completed sender.
 	// This applies only to clients that may relay or have signed in. `postroad init` sets it on a relay.
 	CompleteAddresses bool `protobuf:"varint,713,opt,name=complete_addresses,json=completeAddresses,proto3" json:"complete_addresses,omitempty"`
 	unknownFields     protoimpl.UnknownFields
