@@ -83,7 +83,8 @@ func newOffice(t *testing.T) *office {
 	questions, err := m.ListenPacket(t.Context(), "udp", "127.0.0.1:53")
 	harness.Must(t, err)
 	t.Cleanup(func() { _ = questions.Close() })
-	go func() { _ = dns.ActivateAndServe(nil, questions, o.names) }()
+	resolver := dns.HandlerFunc(func(w dns.ResponseWriter, question *dns.Msg) { o.names.ServeDNS(validated{w}, question) })
+	go func() { _ = dns.ActivateAndServe(nil, questions, resolver) }()
 	web := o.listen(o.services[webHost], ":80")
 	go func() { _ = http.Serve(web, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})) }()
 
@@ -97,6 +98,14 @@ func newOffice(t *testing.T) *office {
 	o.installTools()
 	o.writeFiles()
 	return o
+}
+
+// validated marks answers as a resolver does that validates DNSSEC, which the recipe for DANE needs.
+type validated struct{ dns.ResponseWriter }
+
+func (v validated) WriteMsg(answer *dns.Msg) error {
+	answer.AuthenticatedData = true
+	return v.ResponseWriter.WriteMsg(answer)
 }
 
 // newRelay runs the command of the quick start with another host name, and with a second network of printers.
