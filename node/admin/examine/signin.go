@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"slices"
-	"strings"
 
 	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/admin/doctor"
@@ -28,12 +27,8 @@ func (h Host) eachAccount(conf *directory.Configuration, visit func(object strin
 	if conf == nil {
 		return
 	}
-	needed := conf.FilesNeededBy(h.Name)
 	for _, v := range conf.VirtualServersOf(h.Name) {
-		signsIn := slices.ContainsFunc(needed, func(f directory.NamedFile) bool {
-			return f.Object == directory.Key{Kind: directory.KindVirtualServer, Name: v.Name} && strings.HasPrefix(f.Field, "outbound.credentials.")
-		})
-		if signsIn {
+		if v.Spec.GetSmartHost() != "" {
 			visit("VirtualServer/"+v.Name, v.Spec.GetOutbound().GetCredentials())
 		}
 	}
