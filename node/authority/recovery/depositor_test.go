@@ -330,7 +330,8 @@ type flaky struct {
 }
 
 func (f *flaky) Escrow(ctx context.Context) ([]byte, error) {
-	if f.reads++; f.down {
+	f.reads++
+	if f.down {
 		return nil, context.DeadlineExceeded
 	}
 	return f.memory.Escrow(ctx)

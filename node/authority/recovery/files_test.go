@@ -23,7 +23,8 @@ import (
 func filesBelow(t *testing.T, root string) map[string]string {
 	files := map[string]string{}
 	check(t, filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-		switch name := strings.TrimPrefix(path, root); {
+		name := strings.TrimPrefix(path, root)
+		switch {
 		case err != nil || entry.IsDir():
 		case entry.Type().IsRegular():
 			files[name] = string(must(os.ReadFile(path))(t))
