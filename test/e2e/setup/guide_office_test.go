@@ -182,7 +182,10 @@ func ownLDAP() []string {
 
 func (o *office) publishDKIM() {
 	printed := o.run("sudo postroadctl dkim list -o wide").Stdout
-	o.names.Add(strings.Join(regexp.MustCompile(`(?m)^\S+ IN TXT .*`).FindAllString(printed, -1), "\n"))
+	for _, m := range regexp.MustCompile(`(?m)^(\S+) IN TXT .*`).FindAllStringSubmatch(printed, -1) {
+		o.names.Remove(m[1]) // an earlier guide may have published it
+		o.names.Add(m[0])
+	}
 }
 
 func (o *office) settle() {
