@@ -57,10 +57,17 @@ func (a *Agent) authenticate(ctx context.Context, p *peer, limit time.Duration) 
 		return e
 	}
 	err = p.logIn(password, limit)
-	if e := (*ConnectError)(nil); doubt != "" && errors.As(err, &e) {
-		e.Outcome.Text += "; the password file has " + doubt + ": write it again"
+	e, failed := errors.AsType[*ConnectError](err)
+	if !failed || doubt == "" {
+		return a.withLoginCure(p, err)
 	}
-	return a.withLoginCure(p, err)
+	note := "the password file has " + doubt
+	e.Outcome.Text += "; " + note
+	err = a.withLoginCure(p, err)
+	if reply := e.Outcome.Reply; reply != nil && reply.Code >= 500 { // A hold and its alert show only the reply and the fix.
+		e.fix.Steps = note + "; " + e.fix.Steps
+	}
+	return err
 }
 
 // loginLife is how long one login is used, as in Postfix's smtp_connection_reuse_time_limit. A provider
