@@ -282,3 +282,25 @@ func TestRecoveredContainerSendsMailAndAlerts(t *testing.T) {
 	s.relays(c.host, "usual@mfp3.local")
 	alerts("/newer")
 }
+
+// A new host in the perimeter gets the files of its own server, and no secret from inside.
+func TestRecoveredPerimeterHostGetsOnlyItsFiles(t *testing.T) {
+	t.Parallel()
+	a := newAccident(t, "postroadctl node add spare --group dmz --connect paris --perimeter")
+	inside, edge := a.hosts["paris-1"], a.hosts["spare"]
+	const url = "/etc/postroad/alive.url"
+	inside.install(url, "https://inside.invalid/hush\n")
+	edge.install(url, "https://edge.invalid/hush\n")
+	inside.write("/alive.yaml", "{kind: Channel, name: alive, spec: {type: heartbeat, urlFile: "+url+", servers: [paris-1, spare]}}")
+	inside.run("postroadctl apply -f /alive.yaml").OK(t)
+	a.copyBackup(inside, edge, "/root/backup.zip.age", url+" on paris-1, spare")
+	a.burn("spare")
+
+	const line = recoverLine + " --yes --foreground --backup /root/backup.zip.age"
+	harness.Must(t, edge.run(line).Says(0, "Restored "+url, "only has to join"))
+	if files := edge.files(); len(files) != 1 || files[url] != "https://edge.invalid/hush\n" {
+		t.Errorf("the host has the files %q", files)
+	}
+	a.join(inside, "postroadctl node add spare")
+	edge.refuses(recoverLine+" --yes --backup /root/backup.zip.age", "is in the perimeter")
+}
