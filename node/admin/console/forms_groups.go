@@ -73,7 +73,7 @@ func virtualServerGroups() []settingGroup {
 		common: []commonSetting{
 			{path: "limits.maxMessageSize", label: "Message size limit"},
 			{path: "limits.maxRecipients", label: "Recipients per message"},
-			{path: "ndrCopyTo", label: "Send a copy of bounces (NDRs) to"},
+			{path: "ndrCopyTo", label: "Send a copy of bounces (NDRs) to", help: "This address gets a copy of each bounce of mail that arrived here. Default: nobody."},
 		},
 		folds: []settingFold{
 			{"Other message limits", "limits.maxSessionSize limits.maxMessagesPerConnection limits.maxHeaderSize limits.maxHeaderLines limits.maxRecipientDomains"},
@@ -154,7 +154,7 @@ type setting struct {
 // arrange returns the settings of an object in the order of its form.
 func arrange(o *directoryv1.Object) (all []setting) {
 	groups := settingGroups(directory.KindOf(o))
-	for _, e := range document.Editable(o) {
+	for _, e := range editableFields(o) {
 		s := setting{EditableField: e, input: settingField(e)}
 		if groups == nil {
 			s.input.Folded = e.Value == ""

@@ -92,7 +92,7 @@ func (f *form) askSetting(o *directoryv1.Object, s setting) {
 // nobody has typed, such as a block that one of its fields has turned on.
 func (f *form) sayChanges(o *directoryv1.Object, before []setting) {
 	now := map[string]string{}
-	for _, s := range document.Editable(o) {
+	for _, s := range editableFields(o) {
 		now[s.Path] = s.Value
 	}
 	words := func(value string) string { return someOf(strings.Split(cmp.Or(value, "the default"), "\n")) }

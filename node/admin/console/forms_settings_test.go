@@ -181,7 +181,8 @@ func TestABlockThatActsWhileEmptyHasASwitch(t *testing.T) {
 	change("oldDevices.tls is turned off", ", oldDevices: {}", "set.oldDevices.tls", "")
 	change("oldDevices is turned off", "", "set.oldDevices", "")
 	change("Message size limit (limits.maxMessageSize) changes from the default to 25MB", ", limits: {maxMessageSize: 25MB}", "set.limits.maxMessageSize", "25 mb")
-	change("from 25MB to the default", "", "set.limits.maxMessageSize", "")
+	change("from 25MB to 80MB", ", limits: {maxMessageSize: 80MB}", "set.limits.maxMessageSize", "80MB")
+	change("from 80MB to the default", "", "set.limits.maxMessageSize", "")
 }
 
 func TestARaisedSizeLimitNamesTheLowerOnes(t *testing.T) {

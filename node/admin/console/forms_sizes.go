@@ -5,14 +5,36 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/postroad/postroad/internal/syntax"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/directory/document"
 )
 
 // mostSizeLimits bounds the other limits that a page names.
 const mostSizeLimits = 5
+
+// sizeAsTyped keeps 80MB as it is, which [syntax.FormatSize] writes as 78125KiB.
+func sizeAsTyped(size int64) string {
+	text := syntax.FormatSize(size)
+	if strings.HasSuffix(text, "KiB") && size%1e6 == 0 {
+		return fmt.Sprint(size/1e6, "MB")
+	}
+	return text
+}
+
+// editableFields returns the fields of an object with their values as a form shows them.
+func editableFields(o *directoryv1.Object) []document.EditableField {
+	fields := document.Editable(o)
+	for i, e := range fields {
+		if size, err := syntax.ParseSize(e.Value); err == nil && e.Type == "size" {
+			fields[i].Value = sizeAsTyped(size)
+		}
+	}
+	return fields
+}
 
 // sizeLimit is a setting that limits the size of messages.
 type sizeLimit struct {
@@ -82,7 +104,7 @@ func (f *form) explainSizeLimits(before, after *directoryv1.Object) error {
 	}
 	if i := slices.IndexFunc(f.Fields, func(fd *field) bool { return fd.Path == own.path }); i >= 0 {
 		for _, l := range others[:min(len(others), mostSizeLimits)] {
-			f.Fields[i].Links = append(f.Fields[i].Links, formLink{fmt.Sprintf("%s also limits %s to %s", l.object, l.mail, syntax.FormatSize(l.size)), settingsLink(l.object)})
+			f.Fields[i].Links = append(f.Fields[i].Links, formLink{fmt.Sprintf("%s also limits %s to %s", l.object, l.mail, sizeAsTyped(l.size)), settingsLink(l.object)})
 		}
 	}
 
@@ -104,13 +126,13 @@ func (f *form) explainSizeLimits(before, after *directoryv1.Object) error {
 	lower := slices.DeleteFunc(others, func(l sizeLimit) bool { return l.size >= own.size })
 	for _, l := range lower[:min(len(lower), mostSizeLimits)] {
 		f.edit.Notes = append(f.edit.Notes, fmt.Sprintf("%s still limits %s to %s. To allow larger messages, raise its %s too.",
-			l.object, l.mail, syntax.FormatSize(l.size), l.path))
+			l.object, l.mail, sizeAsTyped(l.size), l.path))
 	}
 	if more := len(lower) - mostSizeLimits; more > 0 {
 		f.edit.Notes = append(f.edit.Notes, fmt.Sprintf("The size limit is also lower in %s.", syntax.Count(more, "other object")))
 	}
 	if len(lower) > 0 && lower[0].object.Kind == directory.KindOrganization {
-		f.say("The Organization still limits all mail to %s. The next page has its settings, where you can raise that limit.", syntax.FormatSize(lower[0].size))
+		f.say("The Organization still limits all mail to %s. The next page has its settings, where you can raise that limit.", sizeAsTyped(lower[0].size))
 		f.done = settingsLink(lower[0].object)
 	}
 	return nil

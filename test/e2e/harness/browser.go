@@ -45,6 +45,12 @@ func Chromium(t testing.TB) *Browser {
 	return startChromium(t, "chromium-headless-shell", func(string) []string { return nil })
 }
 
+// ChromiumPastWarning is [Chromium] for a person who has accepted the warning about a node's internal certificate.
+func ChromiumPastWarning(t testing.TB) *Browser {
+	t.Helper()
+	return startChromium(t, "chromium-headless-shell", func(string) []string { return []string{"--ignore-certificate-errors"} })
+}
+
 // ChromiumWith starts a browser that has imported a client certificate, as the manual describes it. The browser
 // chooses the certificate without asking if it finds it suitable, and accepts the certificate of any server.
 func ChromiumWith(t testing.TB, cert, key string) *Browser {
