@@ -43,7 +43,7 @@ func changeSettings(f *form) error {
 		}
 		key = directory.KeyOf(all[0])
 	}
-	f.title = "Settings of " + key.Name
+	f.title = "Settings of " + key.String()
 	f.Back = objectLink(key)
 	f.reason = "Change " + key.String()
 	o, err := f.open("object", key)
