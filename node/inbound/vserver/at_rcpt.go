@@ -61,7 +61,8 @@ func (s *session) readRecipient(to string, opts *smtp.RcptOptions) error {
 	}
 	conf := s.v.deps.Directory.Config()
 	recipient := mail.Recipient{Address: a, Notify: notifyFlags(opts.Notify), OriginalTo: s.conn.OriginalTo()}
-	if s.isOwnLiteral(a.Domain) && (conf.FirstDomain() != "" || isPostmaster(a)) {
+	hasHome := conf.FirstDomain() != "" || isPostmaster(a) && conf.Organization().Spec.GetPostmaster() != ""
+	if hasHome && s.isOwnLiteral(a.Domain) {
 		recipient.Address.Domain = conf.FirstDomain()
 		recipient.Original = mail.OriginalRecipient("rfc822", to)
 	}

@@ -15,6 +15,7 @@ func TestStrangersReachThePostmasterAtEveryNameOfTheHost(t *testing.T) {
 		{"it@shared.test", "bob@[127.0.0.1]", "550 5.7.1", ""},
 		{"it@shared.test", "postmaster@[192.0.2.1]", "550 5.7.1", ""},
 		{"it@shared.test", "postmaster@sub.mx.example.test", "550 5.7.1", ""},
+		{"", "postmaster@[127.0.0.1]", "550 5.7.1", ""}, // nobody would get it
 		// This mail would be relayed.
 		{"", "postmaster@mx.example.test", "550 5.7.1", ""},
 		{"postmaster@mx.example.test", "postmaster@mx.example.test", "550 5.7.1", ""},
