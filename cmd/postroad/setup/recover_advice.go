@@ -23,6 +23,9 @@ func (r *rescue) adviseNext(steps []step) {
 		advice = append(advice, fmt.Sprintf("Restore the mailboxes of %s from your own backup. "+
 			"'postroadctl node replace %[1]s' reports the waiting mail that was lost with the old disk.", r.server))
 	}
+	if r.perimeter {
+		advice = append(advice, "Delete the backup and the recovery key from this host before the Internet can reach it. Together they control the organisation.")
+	}
 	advice = append(advice, r.missingFiles()...)
 	advice = append(advice, r.lostKeys(steps)...)
 	if slices.Contains(steps, restoreAuthority) {

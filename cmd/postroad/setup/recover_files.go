@@ -64,7 +64,9 @@ func (r *rescue) missingFiles() (advice []string) {
 	inBackup := r.filesInBackup(r.server, recovery.FileKept)
 	var done []string
 	if !exists(r.etc("node.crt")) { // join has yet to make the host's own files
-		done = r.filesInBackup(r.server, recovery.FileOwn)
+		for _, name := range []string{"ca.crt", "node.crt", "node.key", "etcd.crt", "etcd.key"} {
+			done = append(done, path.Join(r.paths().Etc, name))
+		}
 	}
 	for _, f := range r.config.FilesNeededBy(r.server) {
 		file := path.Clean(f.Path)
@@ -76,12 +78,12 @@ func (r *rescue) missingFiles() (advice []string) {
 		switch {
 		case !slices.Contains(inBackup, file):
 		case r.isInEtc(file):
-			cause = "Remove the link or the file that is in its way, and run this command again."
+			cause = "It could not be restored. Remove the cause, and run this command again."
 		default:
 			cause = fmt.Sprintf("The backup has it, but this host restores files only into %s. "+
 				"Install it yourself, or recover on the same kind of host as the lost one.", r.paths().Etc)
 		}
-		advice = append(advice, fmt.Sprintf("%s is missing (%s of %s). %s", file, f.Field, f.Object, cause))
+		advice = append(advice, fmt.Sprintf("%s is missing (%s of %s). %s", recovery.Printable(file), f.Field, f.Object, cause))
 	}
 	return advice
 }
@@ -92,6 +94,15 @@ func (r *rescue) filesOfLostHosts() []string {
 	if len(withFiles) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("The backup has secret files of %s. Before a new host joins, restore them there with 'postroad recover --backup FILE'.",
-		strings.Join(withFiles, ", "))}
+	advice := fmt.Sprintf("The backup has secret files of %s. Before a new host joins, restore them there with 'postroad recover --backup FILE'.\n"+
+		"  If an intruder has had the lost host, install new secrets instead.", strings.Join(withFiles, ", "))
+	inPerimeter := slices.DeleteFunc(withFiles, func(name string) bool {
+		s, _ := r.config.Server(name)
+		return !exposed(s)
+	})
+	if len(inPerimeter) > 0 {
+		advice += fmt.Sprintf("\n  For %s in the perimeter, do that before the Internet can reach the host, because the recovery key opens everything.",
+			strings.Join(inPerimeter, ", "))
+	}
+	return []string{advice}
 }

@@ -149,8 +149,10 @@ func (r *rescue) writeAuthority() error {
 // writeDeposit restores what the server's own node has put into the backup.
 func (r *rescue) writeDeposit(steps []step) error {
 	if slices.Contains(steps, restoreFiles) {
-		if err := r.writeNamedFiles(); err != nil {
+		if err := r.writeNamedFiles(); err != nil && len(steps) == 1 {
 			return err
+		} else if err != nil { // one file must not hold up the recovery of the organisation
+			r.say("Warning: %v", err)
 		}
 	}
 	if slices.Contains(steps, restoreACME) {

@@ -8,8 +8,10 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
+	"unicode/utf8"
 
 	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/authority/trust"
@@ -45,11 +47,19 @@ func nameIn(folder, file string) (name string, inside bool) {
 	return name, inside && isPlainName(name)
 }
 
-// isPlainName reports whether a name stays below its folder, and whether any file system takes it.
+// isPlainName reports whether a name stays below its folder, and whether any file system and any terminal takes it.
 func isPlainName(name string) bool {
 	const longest = 1024
 	oddPart := slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return len(part) > 255 || part == "." || part == unfinished })
-	return fs.ValidPath(name) && !oddPart && len(name) <= longest && !strings.ContainsRune(name, 0)
+	return fs.ValidPath(name) && !oddPart && len(name) <= longest && Printable(name) == name
+}
+
+// Printable quotes a path that could move the cursor or add a line. A node may have written it into the configuration.
+func Printable(file string) string {
+	if strings.ContainsFunc(file, func(r rune) bool { return !strconv.IsPrint(r) || r == utf8.RuneError }) {
+		return strconv.Quote(file)
+	}
+	return file
 }
 
 // isReserved reports whether Postroad, its package or systemd gives a name in the configuration folder a meaning of its own.

@@ -69,7 +69,7 @@ func TestDepositWritesNoFileOfTheHostOrOfPostroad(t *testing.T) {
 	for _, name := range []string{"../passwd", "a/../../shadow", "local.yaml", "LOCAL.YAML", "./local.yaml", "a/../local.yaml", "local.yaml/", "local.yaml/x",
 		"node.yaml", "node.yaml.saved", "node.yaml.new", "node.running.yaml", "organization.yaml", "contexts.yaml", "services.saved", ".env", "etcd.env", "proxy.env",
 		"a/b.env", "ca.crt", "Ca.Crt", "ca.crt.new", "ca/ca.key", "ca/issued/1.crt", "node.key", "node.crt", "etcd.key", "etcd.crt", "recovery.key",
-		"node.yaml.rpmsave", "ca2/ca.key", "neighbours.json", "departures", "setup.json", "unapplied.json", "steward.json", "first-password", unfinished, unfinished + "/x", "nul\x00", strings.Repeat("x", 256)} {
+		"node.yaml.rpmsave", "ca2/ca.key", "neighbours.json", "departures", "setup.json", "unapplied.json", "steward.json", "first-password", unfinished, unfinished + "/x", "nul\x00", "up\x1b[1A", "two\nlines", strings.Repeat("x", 256)} {
 		paths = append(paths, etc+"/"+name)
 	}
 	s := newSite(t, paths...)
@@ -240,4 +240,12 @@ func FuzzDeposit(f *testing.F) {
 			t.Errorf("%q was opened without its label", plain)
 		}
 	})
+}
+
+func TestPathsStayText(t *testing.T) {
+	for path, want := range map[string]string{"/etc/my Büro.key": "/etc/my Büro.key", "/a\x1b[2K": `"/a\x1b[2K"`, "/a\nb": `"/a\nb"`, "/a\x9b": `"/a\x9b"`} {
+		if got := (File{"Channel/c", "urlFile", path}).String(); got != want+" (urlFile of Channel/c)" {
+			t.Errorf("got %q", got)
+		}
+	}
 }
