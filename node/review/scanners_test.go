@@ -93,6 +93,39 @@ func TestWhatMailLosesAtAScanner(t *testing.T) {
 	}
 }
 
+func TestAdviceToStopScanningClientsEndsTheWarning(t *testing.T) {
+	rest := scannedSite() + returnAs("inbound", "10025") + departureRule("r", "connector = internet")
+	const stop = "or stop scanning your clients' mail with `postroadctl "
+	if got := scanWarnings(t, rest, rest+scanOf("submitter = user or submitter = relay")); !strings.HasSuffix(got, stop+"delete MailRule scan`") {
+		t.Errorf("a rule for clients alone gives %q", got)
+	}
+	for _, match := range []string{"submitter = relay or submitter = stranger", "client = 10.1.0.7 or submitter = user", "submitter != scanner"} {
+		got := scanWarnings(t, rest, rest+scanOf(match))
+		_, advised, found := strings.Cut(got, stop+"patch MailRule scan 'match=")
+		advised = strings.TrimSuffix(advised, "'`")
+		if !found || advised != "("+match+") and submitter = stranger" {
+			t.Errorf("%s gives %q", match, got)
+		} else if left := scanWarnings(t, rest, rest+scanOf(advised)); left != "" {
+			t.Errorf("%s leaves %q", advised, left)
+		}
+	}
+}
+
+func TestOnlyALostReportsToBringsAdviceOnTheStage(t *testing.T) {
+	const advice = "give it `stage: departure` too"
+	scanned := scannedSite() + scanOf("submitter = relay") + returnAs("outbound", "10026")
+	const desk = "match: sender = scan@mfp.local, action: rewrite, addresses: [{to: scans@example.test}], reportsTo: desk@example.test"
+	if got := scanWarnings(t, scanned, scanned+mailRule("desk", desk)); !strings.HasSuffix(got, advice) {
+		t.Errorf("an arrival rule by sender gives %q", got)
+	}
+	if got := scanWarnings(t, scanned, scanned+mailRule("desk", desk+", stage: departure")); got != "" {
+		t.Errorf("the advice leaves %q", got)
+	}
+	if got := scanWarnings(t, scanned, scanned+departureRule("r", "client = 10.1.0.7")); got == "" || strings.Contains(got, advice) {
+		t.Errorf("a departure rule gives %q", got)
+	}
+}
+
 func TestTheChangeThatCompletesTheCombinationWarns(t *testing.T) {
 	parts := []string{scanOf("submitter = relay"), returnAs("outbound", "10026"), departureRule("printer", "client = 10.7.0.7"),
 		objectLine("Device", "printer", "addresses: [10.7.0.7], virtualServers: [mx]")}

@@ -126,6 +126,15 @@ func TestReviewWarnsOfRulesThatAScannerDefeats(t *testing.T) {
 	sendAs(t, "127.0.0.8", cluster.Node("front").SMTP, "shop", "gone1@outside.test")
 	provider.Wait("shop@example.test", "gone1@outside.test")
 
+	t.Log("a match by sender saves reportsTo only at departure")
+	change(cluster.Change("patch", "MailRule", "shop", "match=sender = scan@mfp3.local"))
+	sendAs(t, "127.0.0.8", cluster.Node("front").SMTP, "shop", "gone3@outside.test")
+	provider.Wait("shop@example.test", "gone3@outside.test")
+	change(cluster.Change("patch", "MailRule", "shop", "stage=departure"), quiet)
+	sendAs(t, "127.0.0.8", cluster.Node("front").SMTP, "shop", "gone4@outside.test")
+	provider.Wait("desk@example.test", "gone4@outside.test")
+	change(cluster.Change("patch", "MailRule", "shop", "stage=arrival", "match=client = 127.0.0.8"), "the reportsTo of MailRule/shop", "`stage: departure`")
+
 	t.Log("a rule by sender survives, and a rule by submitter does not")
 	change(cluster.Change("patch", "MailRule", "printer", "match=sender = scan@mfp3.local and connector = internet", "reportsTo=desk@example.test"), quiet)
 	change(cluster.Apply("{kind: MailRule, name: tag, spec: {match: submitter = relay and connector = internet, action: rewrite, headers: [{add: X-Tag, value: device}]}}"),
@@ -135,8 +144,14 @@ func TestReviewWarnsOfRulesThatAScannerDefeats(t *testing.T) {
 	provider.Wait("desk@example.test", "gone2@outside.test")
 
 	t.Log("mail that returns as inbound mail loses even the rule by sender")
-	change(cluster.Change("patch", "VirtualServer", "scanned", "relay.scanner=inbound"), "MailRule/printer with its reportsTo", "returns as inbound mail")
+	inbound := cluster.Change("patch", "VirtualServer", "scanned", "relay.scanner=inbound")
+	change(inbound, "MailRule/printer with its reportsTo", "returns as inbound mail")
 	leavesAs("c@outside.test", "scan@mfp3.local")
-	change(cluster.Change("patch", "MailRule", "scan", "match=client = 127.0.0.7 and submitter = stranger"), quiet)
+	_, advice, _ := strings.Cut(harness.OneLine(inbound.Stdout+inbound.Stderr), "stop scanning your clients' mail with `postroadctl patch MailRule scan '")
+	match, _, found := strings.Cut(advice, "'`")
+	if !found {
+		t.Fatalf("the warning has no command:\n%s%s", inbound.Stdout, inbound.Stderr)
+	}
+	change(cluster.Change("patch", "MailRule", "scan", match), quiet)
 	harness.Has(t, leavesAs("d@outside.test", "devices@example.test"), "!(Postfix)", "X-Tag")
 }
