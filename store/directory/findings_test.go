@@ -109,6 +109,8 @@ func TestCheckHasTheThresholdsOfDoctor(t *testing.T) {
 		{fmt.Sprintf(back, true), oneWay, true},
 		{bySMTP, oneWay, false},
 		{x("oldDevices: {tls: true}"), forAll, true},
+		{x("oldDevices: {tls: true}"), "a copy of this virtual server, without its RSA certificate, that", true},
+		{x("oldDevices: {senderDomain: example.com}"), "RSA", false},
 		{x("oldDevices: {tls: true}, clients: [0.0.0.0/0]"), forAll, true},
 		{x("oldDevices: {tls: true}, clients: [10.0.0.0/8]"), forAll, false},
 		{x("oldDevices: {tls: true}, authentication: {required: true}"), forAll, true},

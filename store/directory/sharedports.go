@@ -153,6 +153,14 @@ func WeakensForStrangers(v *directoryv1.VirtualServer) bool {
 	return (old.GetTls() || weakensMail && anybodySends) && MuchOfTheInternet(admitted(v))
 }
 
+// NotToCopy follows "a copy of this virtual server" in advice about old devices. Old TLS must not share an RSA key with the original.
+func NotToCopy(oldTLS bool) string {
+	if oldTLS {
+		return ", without its RSA certificate,"
+	}
+	return ""
+}
+
 func (c *checker) oldDevices(v *directoryv1.VirtualServer) {
 	old := v.GetOldDevices()
 	if d := old.GetSenderDomain(); d != "" {
@@ -170,6 +178,6 @@ func (c *checker) oldDevices(v *directoryv1.VirtualServer) {
 		c.warnf("oldDevices.bareLineFeeds", smuggling) // see [checker.exposure]
 	case WeakensForStrangers(v):
 		c.warnf("oldDevices", "applies to every client; once `postroadctl top devices` shows which devices need it, "+
-			"move it to a copy of this virtual server that lists them in clients, or remove it if none does")
+			"move it to a copy of this virtual server%s that lists them in clients, or remove it if none does", NotToCopy(old.GetTls()))
 	}
 }

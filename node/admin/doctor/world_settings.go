@@ -80,5 +80,6 @@ func (l Listener) judgeOldDevices() []Finding {
 	}
 	return []Finding{{Code: OldDevices, Result: Warn, Object: l.Object(),
 		Text: "The allowances of oldDevices apply to every client on the Internet.",
-		Cure: "Move oldDevices to a copy of this virtual server that lists the devices in clients. `postroadctl top devices` shows their addresses."}}
+		Cure: "Move oldDevices to a copy of this virtual server" + directory.NotToCopy(l.Spec.GetOldDevices().GetTls()) +
+			" that lists the devices in clients. `postroadctl top devices` shows their addresses."}}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/postroad/postroad/node/mail/header"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
+	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/safefile"
 )
 
@@ -176,7 +177,8 @@ func (v *virtual) cureFor(lacks smtpd.Allowances) string {
 		}
 		if a.Allowances == lacks {
 			// A new virtual server inherits nothing, so only a copy still accepts all that this one accepts.
-			return fmt.Sprintf("if this is an old device of yours, list it in clients of a copy of VirtualServer/%s with oldDevices: {%s}", v.name, a.setting)
+			return fmt.Sprintf("if this is an old device of yours, list it in clients of a copy of VirtualServer/%s%s with oldDevices: {%s}",
+				v.name, directory.NotToCopy(lacks == smtpd.OldTLS), a.setting)
 		}
 	}
 	return ""

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/postroad/postroad/node/inbound/smtpd"
 )
 
 const oldAndNew = "preset: relay, clients: [127.0.1.0/24], oldDevices: {tls: true, senderDomain: example.test, bareLineFeeds: true}"
@@ -91,6 +93,16 @@ func TestVirtualServerForDevicesAllowsOnlyWhatItSays(t *testing.T) {
 			device.say("DATA", "354")
 			device.say("Subject: scan\n\npage\r\n.", want.bareLF)
 		})
+	}
+}
+
+func TestAdviceForOldTLSDoesNotShareAnRSAKey(t *testing.T) {
+	v := &virtual{name: "mx"}
+	v.rules.Store(&rules{})
+	for lacks, want := range map[smtpd.Allowances]bool{smtpd.OldTLS: true, smtpd.BareLineFeeds: false} {
+		if got := v.cureFor(lacks); strings.Contains(got, "a copy of VirtualServer/mx, without its RSA certificate,") != want {
+			t.Errorf("the advice is %q", got)
+		}
 	}
 }
 
