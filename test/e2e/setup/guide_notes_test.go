@@ -8,6 +8,8 @@ type note struct {
 	at string
 	// skip is the reason why the recipe is not followed, and says has the words in which its section tells the reader.
 	skip, says string
+	// onlyOn limits skip: the recipe is still followed on that kind of host.
+	onlyOn hostKind
 	// alone gives the recipe a relay of its own, because the page's later recipes do not build on it.
 	alone bool
 	// serve starts a service, and before has the commands that the text asks for.
@@ -20,6 +22,15 @@ type note struct {
 	// smartHost gets the printers' mail from now on.
 	smartHost string
 }
+
+type hostKind string
+
+const (
+	relayHost    hostKind = "relay"
+	internetHost hostKind = "Internet host"
+)
+
+func (n note) isFollowedOn(kind hostKind) bool { return n.skip == "" || n.onlyOn == kind }
 
 func notes() map[string][]note {
 	// The node must not call a public authority. Mail has to flow while no certificate has come.
@@ -54,13 +65,19 @@ func notes() map[string][]note {
 		"programs": {{at: "transports:", skip: "it configures postroad-local", says: "`local.yaml`"}},
 		"providers": {
 			{at: "smtp.provider.example", alone: true, smartHost: otherHost},
-			{at: "name: one-sender", skip: "it shows what init has made", says: "For Gmail, the two objects are"},
+			{at: "name: one-sender", skip: "it shows what init has made", says: "Do not apply this listing"},
 			{at: "--provider amazon-ses", smartHost: amazonHost},
 		},
 		"recipients": {{at: "delete Recipient carla", before: "postroadctl patch Recipient sales group.members-=carla"}},
+		"rules": {
+			{at: "patch MailRule one-sender", onlyOn: relayHost, skip: "an Internet host has no such rule", says: "A relay that was set up with `--sender`"},
+			{at: "name: fixed-sender", onlyOn: internetHost, skip: "it would defeat a relay's sender policy", says: "Only if you have no `one-sender`"},
+		},
 		"scanners": {
 			{at: ":11332", serve: func(o *office) { o.serveMilter("127.0.0.1:11332") }},
 			{at: ":8891", serve: func(o *office) { o.serveMilter("127.0.0.1:8891") }},
+			{at: "10.0.0.9:10024", onlyOn: internetHost, skip: "a relay has no untrusted clients", says: "On a relay it scans nothing"},
+			{at: "10.0.0.9:10026", serve: func(o *office) { o.serveContentFilter(":10026", ":10027") }},
 		},
 		"second-copy": {{at: "keptIn=berlin", skip: "a single relay has no other site", says: "keep its copies at another site"}},
 		"smtp-auth":   {{at: "name: logins", serve: (*office).serveLDAP, own: ownLDAP()}},

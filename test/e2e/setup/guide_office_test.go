@@ -44,6 +44,8 @@ const (
 	webHost    = "web.example.test"
 	ldapHost   = "dc1.corp.example"
 
+	filterAddress = "10.0.0.9"
+
 	officePassword = "q7Zr+Lw0/xUe5tKp2Nbd"
 )
 
@@ -58,8 +60,11 @@ type office struct {
 	services  map[string]*wan.Host
 	providers map[string]*standin.Provider
 	printers  []*wan.Host
-	smartHost string
-	scans     int
+	// filter is the host of the SMTP content filter. Once isFiltered is set, the printers' mail must pass it.
+	filter     *wan.Host
+	isFiltered bool
+	smartHost  string
+	scans      int
 }
 
 func newOffice(t *testing.T) *office {
@@ -72,9 +77,10 @@ func newOffice(t *testing.T) *office {
 	for _, address := range printerAddresses() {
 		o.printers = append(o.printers, network.HostAt(address, officeServer, netip.MustParseAddr(address)))
 	}
+	o.filter = network.HostAt(filterAddress, officeServer, netip.MustParseAddr(filterAddress))
 	m := harness.Machines(t, network, officeServer)[officeServer]
 	o.host = &host{Machine: m, t: t, root: m.Path("/"), network: network, env: []string{harness.Editor, "PATH=/usr/bin:/bin"}}
-	for _, h := range append(o.printers, m.Host) {
+	for _, h := range append(o.printers, o.filter, m.Host) {
 		h.Visit(t, func() {
 			harness.Command(t, "", harness.Program(t, "ip"), "route", "add", "default", "dev", "wan").OK(t)
 		})
@@ -256,9 +262,13 @@ func (o *office) printersSend(after string) {
 		}
 		harness.Eventually(o.t, time.Minute, func() error {
 			for _, m := range o.providers[o.smartHost].Accepted() {
-				if slices.Contains(m.To, to) {
-					return harness.Contains(m.Content, "\r\n\r\npage 1\r\npage 2\r\n")
+				if !slices.Contains(m.To, to) {
+					continue
 				}
+				if passes := strings.Count(m.Content, filterMark); o.isFiltered && passes != 1 {
+					return fmt.Errorf("the scan of %s has passed the content filter %d times after %s", printer.Addr, passes, after)
+				}
+				return harness.Contains(m.Content, "\r\n\r\npage 1\r\npage 2\r\n")
 			}
 			return fmt.Errorf("the scan of %s has not reached %s after %s", printer.Addr, o.smartHost, after)
 		})

@@ -23,7 +23,7 @@ func TestChangesOfTheGuides(t *testing.T) {
 		"virtual-servers", "refusing", "scanners", "programs", "providers#Sending limits", "dkim", "rules", "queues", "tracking",
 		"monitoring#Test mail flow with probes", "second-copy#Turn it on"} {
 		page, heading, oneSection := strings.Cut(part, "#")
-		recipes := slices.DeleteFunc(recipesOf(t, page), func(r recipe) bool { return r.skip != "" || oneSection && r.heading != heading })
+		recipes := slices.DeleteFunc(recipesOf(t, page), func(r recipe) bool { return !r.isFollowedOn(internetHost) || oneSection && r.heading != heading })
 		if len(recipes) == 0 {
 			t.Errorf("%s has no example that this test understands", part)
 		}
@@ -70,7 +70,7 @@ func TestChangesOfTheGuidesOnARelay(t *testing.T) {
 			if r.alone {
 				name += "#" + r.heading
 			}
-			if r.skip == "" {
+			if r.isFollowedOn(relayHost) {
 				relays[name] = append(relays[name], r)
 			}
 		}
@@ -120,7 +120,7 @@ func TestNoExampleHasTheNameOfAnObjectOfInit(t *testing.T) {
 	for _, page := range append(guidesOfARelay(t), "internet-mail", "cluster") {
 		for _, r := range recipesOf(t, page) {
 			for _, m := range object.FindAllStringSubmatch(r.text, -1) {
-				if r.skip == "" && slices.Contains(ofInit, m[1]+"/"+m[2]) {
+				if (r.skip == "" || r.onlyOn != "") && slices.Contains(ofInit, m[1]+"/"+m[2]) {
 					t.Errorf("%s would replace %s/%s of init", r, m[1], m[2])
 				}
 			}
