@@ -241,9 +241,10 @@ func TestDepositHelpsNobodyGuessAPassword(t *testing.T) {
 	if len(deposited("a much longer password of forty letters").Sealed) != len(first.Sealed) {
 		t.Error("the size of the copy tells the length of the password")
 	}
+	known := deposited("winter")
 	s.replaceHost()
-	if bytes.Equal(deposited("winter").Digest, first.Digest) {
-		t.Error("the digest can be computed without the node's secret")
+	if bytes.Equal(deposited("winter").Digest, known.Digest) {
+		t.Error("a host with another key could confirm the password from the digest")
 	}
 }
 
