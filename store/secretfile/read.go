@@ -15,10 +15,12 @@ const (
 	MaxSize = 4 << 20
 	// pipeTimeout is how long the program behind a named pipe may take to write a secret.
 	pipeTimeout = 2 * time.Second
+	// pipePause is the time between attempts at a pipe whose writer has not come back yet.
+	pipePause = 20 * time.Millisecond
 )
 
 // Read returns the bytes of a file, which may be none. It follows links, as Kubernetes and certbot need.
-// A named pipe serves only if a program is waiting to write into it, as some secret managers do.
+// A named pipe serves only if a program writes into it within pipeTimeout, as some secret managers do.
 func Read(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -27,14 +29,13 @@ func Read(path string) ([]byte, error) {
 	if err := checkType(path, info); err != nil { // before the open, which can have an effect on a device
 		return nil, err
 	}
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOCTTY, 0)
-	if err != nil {
-		return nil, unopened(path, err)
-	}
-	defer f.Close()
-	_ = f.SetReadDeadline(time.Now().Add(pipeTimeout)) // fails for a regular file, which needs none
-	content, err := readBounded(path, f)
 	isPipe := info.Mode()&fs.ModeNamedPipe != 0
+	deadline := time.Now().Add(pipeTimeout)
+	content, err := readOnce(path, deadline)
+	for isPipe && len(content) == 0 && err == nil && time.Now().Before(deadline) {
+		time.Sleep(pipePause) // with the pipe closed, or a writer in a loop would put several copies into it
+		content, err = readOnce(path, deadline)
+	}
 	_, isOfSystem := errors.AsType[*fs.PathError](err)
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded), isPipe && len(content) == 0 && err == nil:
@@ -43,6 +44,17 @@ func Read(path string) ([]byte, error) {
 		return nil, unopened(path, err)
 	}
 	return content, err
+}
+
+// readOnce does not wait for a pipe that has no writer, and returns no content then.
+func readOnce(path string, deadline time.Time) ([]byte, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOCTTY, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	_ = f.SetReadDeadline(deadline) // fails for a regular file, which needs none
+	return readBounded(path, f)
 }
 
 const nameRegularFile = "write the content into a regular file, and name that file"

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/postroad/postroad/internal/container"
 )
@@ -61,8 +62,14 @@ func TestEachFaultOfAFileHasOneFix(t *testing.T) {
 		{write(t, "\uFEFF\r\n"), "is empty", "write the content", true},
 		{os.DevNull, "is empty", "write the content", true},
 	} {
-		for name, read := range readers() {
-			err := read(c.path)
+		results := map[string]chan error{}
+		for name, read := range readers() { // at once, because each waits for the pipe's writer
+			result := make(chan error, 1)
+			results[name] = result
+			go func() { result <- read(c.path) }()
+		}
+		for name, result := range results {
+			err := <-result
 			if name == "Read" && c.problem == "is empty" && err == nil {
 				continue
 			}
@@ -127,6 +134,22 @@ func TestPipeServesOnlyWithACompleteSecret(t *testing.T) {
 	}
 	if got, _, err := Password(pipeWith(t, "hu", false)); got != "" || !strings.Contains(fmt.Sprint(err), "is a pipe") {
 		t.Errorf("a writer that hangs: got %q, %v", got, err)
+	}
+}
+
+func TestPipeWhoseWriterPausesBetweenReads(t *testing.T) {
+	pipe := makePipe(t)
+	const reads = 3
+	go func() {
+		for range reads {
+			time.Sleep(100 * time.Millisecond)
+			_ = os.WriteFile(pipe, []byte("hush\n"), 0)
+		}
+	}()
+	for i := range reads {
+		if got, err := Read(pipe); string(got) != "hush\n" || err != nil {
+			t.Fatalf("read %d: got %q, %v", i, got, err)
+		}
 	}
 }
 
