@@ -89,17 +89,22 @@ func Certificates(certs []Certificate, user string, now time.Time) (found []Find
 		case c.Err != "":
 			f.Code = CertUnreadable
 			f.Text = "The files cannot be used: " + sentence(c.Err)
-			f.Cure = "Put the certificate, its key and any CA file in place in PEM format, and let the node's user read them " +
+			const general = "Put the certificate, its key and any CA file in place in PEM format, and let the node's user read them " +
 				"and enter their folders. The node reads changed files without a restart."
+			f.Cure = general
 			f.Paste = ""
 			if c.Fix != "" {
 				f.Cure = instruction(c.Fix) + " The node reads changed files without a restart."
 			}
 			if before, denied := strings.CutSuffix(c.Err, ": "+string(phrase.PermissionDenied)); denied {
-				f.Paste = letRead(user, strings.TrimPrefix(lastClause(before), "open "))
+				file := strings.TrimPrefix(lastClause(before), "open ")
+				f.Paste = letRead(user, file)
 				f.InImage, f.InPod = advise(f.Cure, mountReadable), advise(f.Cure, podReadable)
 				if c.Fix != "" { // it suits the place already
 					f.InImage, f.InPod = advise(f.Cure), advise(f.Cure)
+				}
+				if needsSSLCertGroup(file) { // c.Fix names another group than the command does
+					f.Cure = general
 				}
 			}
 		case c.Ends.IsZero():

@@ -287,9 +287,12 @@ func BadConfig(path, user, reason string) Finding {
 	return f
 }
 
+// needsSSLCertGroup reports whether a file is in the folder that Debian opens only to the group ssl-cert.
+func needsSSLCertGroup(path string) bool { return strings.HasPrefix(path, "/etc/ssl/private/") }
+
 // letRead returns the command that lets a user read a file, without showing it to everybody.
 func letRead(user, path string) string {
-	if strings.HasPrefix(path, "/etc/ssl/private/") { // Debian opens that folder only to this group, and a process gets its groups when it starts
+	if needsSSLCertGroup(path) { // a process gets its groups when it starts
 		return fmt.Sprintf("groupadd -rf ssl-cert && chgrp ssl-cert /etc/ssl/private %s && chmod g+x /etc/ssl/private && chmod g+r %[1]s && "+
 			"usermod -aG ssl-cert %s && systemctl restart postroad", shellWord(path), shellWord(user))
 	}

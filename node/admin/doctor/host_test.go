@@ -65,6 +65,16 @@ func TestKeyInDebiansClosedFolder(t *testing.T) {
 	}
 }
 
+func TestAdviceForAKeyAgreesWithItsCommand(t *testing.T) {
+	for key, wantsOwner := range map[string]bool{"/etc/ssl/private/a.key": false, "/etc/postroad/a.key": true} {
+		c := Certificate{Err: "open " + key + ": permission denied", Fix: "give the file the owner root:postroad and the mode 640"}
+		f := Certificates([]Certificate{c}, "postroad", time.Time{})[0]
+		if strings.Contains(f.Cure, "root:postroad") != wantsOwner || strings.Contains(f.Paste, "ssl-cert") == wantsOwner {
+			t.Errorf("%s: %q with the command %q", key, f.Cure, f.Paste)
+		}
+	}
+}
+
 func TestResources(t *testing.T) {
 	for _, c := range []struct {
 		resource, level string
