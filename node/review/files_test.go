@@ -65,7 +65,9 @@ func TestOnlyNewlyNeededFilesAreAskedFor(t *testing.T) {
 		"path of another object": {hook("/a"), shop("routingGroup: paris"), "map[mail:[/a]]"},
 		"path named twice":       {"", hook("/a") + shop("routingGroup: paris"), "map[branch:[/a] mail:[/a]]"},
 		"new server":             {hook("/a"), "{kind: Server, name: new, spec: {routingGroup: oslo, fqdn: new.example.test}}", "map[]"},
-		"server gets an object":  {signIn, "{kind: Server, name: mail, spec: {routingGroup: paris, fqdn: mail.example.test, signIn: true}}", "map[mail:[/s]]"},
+		"smart host that nothing uses": {"{kind: VirtualServer, name: w, spec: {server: mail, defaultSender: true}}",
+			"{kind: VirtualServer, name: v, spec: {server: mail, smartHost: p.test, outbound: {credentials: {user: u, passwordFile: /a}}}}", "map[]"},
+		"server gets an object": {signIn, "{kind: Server, name: mail, spec: {routingGroup: paris, fqdn: mail.example.test, signIn: true}}", "map[mail:[/s]]"},
 	} {
 		nodes := &nodesWithFiles{}
 		if warnings := reviewFiles(t, nodes, c.before, c.change); warnings != "" || fmt.Sprint(nodes.asked) != c.want {

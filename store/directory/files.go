@@ -63,7 +63,25 @@ func (c *Configuration) FilesNeededBy(server string) []NamedFile {
 	return c.filesOfServer(server, false)
 }
 
-// FilesNamedFor adds the files that the server reads only after a failover, or once an object is enabled again.
+// FilesToInstallOn adds the credentials for smart hosts through which the server sends nothing at present, because doctor checks them.
+func (c *Configuration) FilesToInstallOn(server string) []NamedFile {
+	files := c.FilesNeededBy(server)
+	for _, v := range c.VirtualServersWithSmartHost(server) {
+		for _, f := range filesIn(Key{KindVirtualServer, v.Name}, "outbound.credentials", v.Spec.GetOutbound().GetCredentials().ProtoReflect()) {
+			if !slices.Contains(files, f) {
+				files = append(files, f)
+			}
+		}
+	}
+	return files
+}
+
+// VirtualServersWithSmartHost returns the virtual servers of a server whose outbound credentials its host should have.
+func (c *Configuration) VirtualServersWithSmartHost(server string) []VirtualServer {
+	return slices.DeleteFunc(slices.Clone(c.VirtualServersOf(server)), func(v VirtualServer) bool { return v.Spec.GetSmartHost() == "" })
+}
+
+// FilesNamedFor adds to [Configuration.FilesNeededBy] the files that the server reads only after a failover, or once an object is enabled again.
 // Backups hold those too, because their owner has no reason to think that they are gone.
 func (c *Configuration) FilesNamedFor(server string) []NamedFile {
 	return c.filesOfServer(server, true)

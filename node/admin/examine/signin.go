@@ -27,10 +27,8 @@ func (h Host) eachAccount(conf *directory.Configuration, visit func(object strin
 	if conf == nil {
 		return
 	}
-	for _, v := range conf.VirtualServersOf(h.Name) {
-		if v.Spec.GetSmartHost() != "" {
-			visit("VirtualServer/"+v.Name, v.Spec.GetOutbound().GetCredentials())
-		}
+	for _, v := range conf.VirtualServersWithSmartHost(h.Name) {
+		visit("VirtualServer/"+v.Name, v.Spec.GetOutbound().GetCredentials())
 	}
 	for _, c := range h.connectors(conf) {
 		visit("SMTPConnector/"+c.Name, c.Spec.GetCredentials())

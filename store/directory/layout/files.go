@@ -29,7 +29,7 @@ func (l Layout) AllNeeds(e Edit, server string) (Needs, error) {
 		return Needs{}, err
 	}
 	s, _ := after.Server(server)
-	return needsOf(s, after.FilesNeededBy(server), usesIn(before)), nil
+	return needsOf(after, s, after.FilesToInstallOn(server), usesIn(before)), nil
 }
 
 // NewNeeds returns the files that servers need only after an edit.
@@ -40,9 +40,9 @@ func (l Layout) NewNeeds(e Edit) (all []Needs, err error) {
 	}
 	uses := usesIn(before)
 	for _, s := range after.Servers() {
-		files := slices.DeleteFunc(after.FilesNeededBy(s.Name), func(f directory.NamedFile) bool { return slices.Contains(uses[f.Path].servers, s.Name) })
+		files := slices.DeleteFunc(after.FilesToInstallOn(s.Name), func(f directory.NamedFile) bool { return slices.Contains(uses[f.Path].servers, s.Name) })
 		if len(files) > 0 {
-			all = append(all, needsOf(s, files, uses))
+			all = append(all, needsOf(after, s, files, uses))
 		}
 	}
 	return all, nil
@@ -68,7 +68,7 @@ func usesIn(c *directory.Configuration) map[string]use {
 			if directory.Exposed(s.Spec) != exposed {
 				continue
 			}
-			for _, f := range c.FilesNeededBy(s.Name) {
+			for _, f := range c.FilesToInstallOn(s.Name) {
 				u := uses[f.Path]
 				uses[f.Path] = use{slices.Compact(append(u.servers, s.Name)), u.perHost || identifiesHost(f)}
 			}
@@ -77,7 +77,7 @@ func usesIn(c *directory.Configuration) map[string]use {
 	return uses
 }
 
-func needsOf(s directory.Server, files []directory.NamedFile, uses map[string]use) Needs {
+func needsOf(c *directory.Configuration, s directory.Server, files []directory.NamedFile, uses map[string]use) Needs {
 	n := Needs{Server: s}
 	for _, f := range files {
 		i := slices.IndexFunc(n.Files, func(other NeededFile) bool { return other.Path == f.Path })
@@ -88,7 +88,28 @@ func needsOf(s directory.Server, files []directory.NamedFile, uses map[string]us
 		}
 		n.Files[i].PerHost = n.Files[i].PerHost || identifiesHost(f)
 	}
+	for i, f := range n.Files {
+		if sharers := sharersOfACMEKey(c, s.Name, f.Path); len(sharers) > 1 {
+			n.Files[i].PerHost = false
+			n.Files[i].Holders = slices.DeleteFunc(f.Holders, func(holder string) bool { return !slices.Contains(sharers, holder) })
+		}
+	}
 	return n
+}
+
+// sharersOfACMEKey returns the servers of the ACME names that a server orders with the key in a file.
+// They all need the same key, because the TLSA records of the name refer to it.
+func sharersOfACMEKey(c *directory.Configuration, server, path string) (servers []string) {
+	for _, v := range c.VirtualServersOf(server) {
+		if v.Spec.GetTls().GetAcme().GetKeyFile() != path {
+			continue
+		}
+		for _, name := range c.ACMENames(v.Spec) {
+			servers = append(servers, c.ACMEServers(name)...)
+		}
+	}
+	slices.Sort(servers)
+	return slices.Compact(servers)
 }
 
 // identifiesHost reports whether clients know a listener's host by a file. A connector's certificate stands for the organisation.

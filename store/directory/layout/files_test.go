@@ -90,3 +90,26 @@ func TestNewNeedsLeaveOutWhatAServerHas(t *testing.T) {
 		t.Errorf("without a change: %v, %v", all, err)
 	}
 }
+
+func TestNeedsOfASecondServerWithAVirtualServer(t *testing.T) {
+	const acme = `{kind: VirtualServer, name: v, spec: {routingGroup: office, bindings: [":2525"], tls: {acme: {agreeToTerms: true, keyFile: /f`
+	const shared = acme + `, names: [mx.example.com]}`
+	for name, c := range map[string]struct{ objects, want string }{
+		"each host has its own ACME name": {acme + `}}}}`, "two /f true [relay]"},
+		"the hosts share an ACME name":    {shared + `}}}`, "two /f false [relay]"},
+		"the key served before ACME":      {shared + `, certificateFile: /c, keyFile: /f}}}`, "two /f false [relay]"},
+		"another name has the same path": {shared + "}}}\n---\n" +
+			`{kind: VirtualServer, name: e, spec: {server: edge, bindings: [":2525"], tls: {acme: {agreeToTerms: true, keyFile: /f, names: [e.example.com]}}}}`, "two /f false [relay]"},
+		"a smart host that only doctor uses": {`{kind: VirtualServer, name: v, spec: {routingGroup: office, bindings: [":2525"], connectorsOnly: true, ` +
+			`smartHost: p.test, outbound: {credentials: {user: u, passwordFile: /f}}}}`, "two /f false [relay]"},
+	} {
+		l := read(t, withFiles+"---\n"+c.objects)
+		e, _, err := l.AddServer(NewServer{Name: "two", Group: "office"})
+		if err != nil {
+			t.Fatal(name, err)
+		}
+		if n, err := l.AllNeeds(e, "two"); err != nil || !slices.Contains(describe(n), c.want) {
+			t.Errorf("%s: want %q in %q, %v", name, c.want, describe(n), err)
+		}
+	}
+}
