@@ -46,6 +46,7 @@ func fileAdvice(n layout.Needs, inContainer bool) (lines []string) {
 	list(n.Server.Name+" needs these files:", copied)
 	if len(copied) > 0 {
 		lines = append(lines, fmt.Sprintf("Once %s has the package, run this on a host that has the files (%s). It overwrites no file.", host, view.Few(sources)),
+			"It skips files behind symbolic links, because a copy would enter backups. Install those and their links yourself.",
 			copyCommand(host, copied))
 	}
 	access := "with the owner root:postroad and the mode 640"
@@ -98,10 +99,11 @@ func oneCopy(all []layout.NeededFile) (files []layout.NeededFile, sources []stri
 // copyName returns the name of a file within the configuration folder, or "" if the command must not copy the file.
 // A file elsewhere belongs to another program, such as certbot.
 // A control character does not survive the terminal, and tar gives a backslash a meaning of its own.
+// tar also drops the spaces at the end of a name that it is told to exclude.
 func copyName(file string) string {
 	name, inFolder := strings.CutPrefix(path.Clean(file), container.Packaged().Etc+"/")
 	mangled := strings.ContainsFunc(name, func(r rune) bool { return r == '\\' || !strconv.IsPrint(r) })
-	if !inFolder || mangled {
+	if !inFolder || mangled || strings.Contains(name+"/", " /") {
 		return ""
 	}
 	return name
@@ -113,6 +115,9 @@ func copyName(file string) string {
 // tar looks the group up by name on the other host, and falls back on root's.
 // The archive waits in the user's home there, because sudo can ask for a password only in a session whose input is the terminal.
 // The first sudo asks for its password before ssh asks for another.
+//
+// A link keeps a secret out of backups, so find tells tar to exclude links, with all below them, and pipes.
+// The shell ignores a failure inside a pipeline. So the second tar gets the names too, and fails for each that the archive lacks.
 func copyCommand(host string, files []layout.NeededFile) string {
 	var names []string
 	for _, f := range files {
@@ -128,11 +133,14 @@ func copyCommand(host string, files []layout.NeededFile) string {
 	}
 	const archive = ".postroad-files.tar"
 	etc := container.Packaged().Etc
+	members := " --no-recursion -- " + strings.Join(names, " ")
+	failure := "The copy is incomplete. Install the missing files yourself. If ssh failed, delete ~/" + archive + " on " + host + "."
 	host = syntax.ShellWord(host)
-	pack := "sudo -u postroad tar -C " + etc + " -chf - --no-recursion --owner=root:0 --group=postroad:0 --mode=a=,u+rwX,g+rX -- " + strings.Join(names, " ")
+	links := "sudo find " + etc + `/ -type l,p -printf '%P\n'`
+	pack := "sudo -u postroad tar -C " + etc + " -cf - --owner=root:0 --group=postroad:0 --mode=a=,u+rwX,g+rX --anchored --no-wildcards -X -" + members
 	send := "ssh " + host + " 'umask 077 && cat >" + archive + "'"
-	unpack := "ssh -t " + host + ` 'trap "rm ` + archive + `" EXIT; sudo tar -C ` + etc + " -xvf " + archive + " --skip-old-files'"
-	return "sudo true && " + pack + " | " + send + " && " + unpack
+	unpack := "ssh -t " + host + " " + syntax.ShellWord(`trap "rm `+archive+`" EXIT; sudo tar -C `+etc+" -xvf "+archive+" --skip-old-files"+members)
+	return "sudo true && " + links + " | " + pack + " | " + send + " && " + unpack + " || { echo " + syntax.ShellWord(failure) + " >&2; false; }"
 }
 
 // adviseOfNewFiles names the files that servers need because of an edit.

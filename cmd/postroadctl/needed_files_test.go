@@ -33,6 +33,7 @@ func TestFileAdvice(t *testing.T) {
 		"no other host":  {files: []layout.NeededFile{file("/etc/postroad/a")}, want: []string{"!" + command, byHand}},
 		"another folder": {files: []layout.NeededFile{file("/etc/postroad/../shadow", "one"), file("/etc/postroad-x/a", "one")}, want: []string{"!" + command}},
 		"a line break":   {files: []layout.NeededFile{file("/etc/postroad/a\nsudo reboot", "one")}, want: []string{"!" + command, `a\nsudo reboot"`}},
+		"a final space":  {files: []layout.NeededFile{file("/etc/postroad/a /b", "one")}, want: []string{"!" + command, byHand}},
 		"an option":      {files: []layout.NeededFile{shared}, address: "-oProxyCommand=x:6910", want: []string{"!" + command, byHand}},
 		"a container":    {files: []layout.NeededFile{shared}, inContainer: true, want: []string{"!" + command, "group 6910:\n  /etc/postroad/a (Channel/chat, urlFile)"}},
 	} {

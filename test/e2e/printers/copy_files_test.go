@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -30,6 +31,7 @@ exec unshare -m sh -c 'mount --bind "$0/etc" /etc && cd "$0/home" && umask 077 &
 export TERMINAL=
 [ "$1" = -t ] && TERMINAL=yes && shift
 [ "$1" = "$NEW_HOST" ] || { echo "ssh: Could not resolve hostname $1" >&2; exit 255; }
+[ "$TERMINAL" ] && [ -e "$NEW_ROOT/refuses-terminals" ] && { echo "ssh: Connection refused" >&2; exit 255; }
 exec login-at "$NEW_ROOT" "$2"
 `
 	sudoScript = `#!/bin/sh
@@ -63,6 +65,9 @@ func (s *site) pasteCopyLine(t *testing.T, printed string, to *machine) harness.
 	harness.Must(t, errors.Join(os.MkdirAll(s.root+"/home", 0o700), os.MkdirAll(to.root+"/home", 0o700)))
 	r := harness.Command(t, "", "env", "PATH="+bin+":"+os.Getenv("PATH"), "TERMINAL=yes", "NEW_HOST="+to.Name, "NEW_ROOT="+to.root,
 		"login-at", s.root, lines[0])
+	if strings.Contains(r.Stderr, "ssh: Connection refused") { // The user does as the line says.
+		harness.Must(t, os.Remove(to.root+"/home/.postroad-files.tar"))
+	}
 	for _, m := range []*machine{s.machine, to} {
 		if left, err := os.ReadDir(m.root + "/home"); err != nil || len(left) > 0 {
 			t.Errorf("the line has left %v on %s: %v", left, m.Name, err)
@@ -128,15 +133,19 @@ func TestCopyLineWithAwkwardFiles(t *testing.T) {
 	s.write(t, "/provider.secret", google.secret+"\n")
 	s.start(t, quickStart(t))
 	const etc = "/etc/postroad/"
-	copied := []string{"passwords/chat/a b.url", "it's $(touch x); `touch y` *.url", "--help", "über.url", "link.url"}
+	copied := []string{"passwords/chat/a b.url", "it's $(touch x); `touch y` *.url", "--help", "über.url", "sub/link.url", "link.url.2"}
+	omitted := []string{"root-only", "missing", "link.url", "linked folder/a.url", "sub/[x].url", "pipe"}
 	var channels string
-	for i, name := range append([]string{"kept.url", "root-only", "ca/ca.key", "node.key", "two\nsudo lines", `back\tslash`, "../hosts"}, copied...) {
+	for i, name := range slices.Concat([]string{"kept.url", "ca/ca.key", "node.key", "two\nsudo lines", `back\tslash`, "../hosts"}, copied, omitted) {
 		channels += fmt.Sprintf("---\n{kind: Channel, name: c%d, spec: {type: slack, urlFile: %q}}\n", i, etc+name)
 	}
-	for _, name := range append([]string{"kept.url", "../linked"}, copied[:4]...) {
+	for _, name := range append([]string{"kept.url", "../linked", "../private/a.url"}, copied...) {
 		s.write(t, etc+name, name)
 	}
 	harness.Must(t, os.Symlink("../linked", s.root+etc+"link.url"))
+	harness.Must(t, os.Symlink("../../linked", s.root+etc+"sub/[x].url"))
+	harness.Must(t, os.Symlink("../private", s.root+etc+"linked folder"))
+	harness.Must(t, syscall.Mkfifo(s.root+etc+"pipe", 0o644))
 	harness.Must(t, os.WriteFile(s.root+etc+"root-only", []byte("hush"), 0o600))
 	second.write(t, etc+"kept.url", "the host's own")
 	s.write(t, "/channels.yaml", channels)
@@ -144,7 +153,14 @@ func TestCopyLineWithAwkwardFiles(t *testing.T) {
 
 	added := s.run(t, "postroadctl node add relay2.example.com").OK(t)
 	t.Log(added.Stderr)
-	harness.Has(t, s.pasteCopyLine(t, added.Stderr, second).OK(t).Stderr, "Permission denied")
+	pasted := s.pasteCopyLine(t, added.Stderr, second)
+	harness.Must(t, pasted.Says(1, "The copy is incomplete"))
+	for _, name := range omitted {
+		harness.Has(t, pasted.Stderr, "tar: "+name+": Not found in archive")
+	}
+	for _, name := range append(copied, "kept.url", "sub", "passwords") {
+		harness.Has(t, pasted.Stderr, "!tar: "+name+": Not found")
+	}
 	got := map[string]string{}
 	harness.Must(t, filepath.Walk(second.root+etc, func(file string, info fs.FileInfo, err error) error {
 		if err == nil {
@@ -154,7 +170,7 @@ func TestCopyLineWithAwkwardFiles(t *testing.T) {
 		return err
 	}))
 	const folder, secret, untouched = "drwxr-x--- 0:117", "-rw-r----- 0:117", "-rw-r--r-- 0:0"
-	want := map[string]string{"": folder, "passwords": folder, "passwords/chat": folder,
+	want := map[string]string{"": folder, "passwords": folder, "passwords/chat": folder, "sub": folder,
 		"gmail.secret": secret, "kept.url": untouched, "node.yaml": untouched}
 	for _, name := range copied {
 		want[name] = secret
@@ -179,5 +195,9 @@ func TestCopyLineWithAwkwardFiles(t *testing.T) {
 
 	t.Log("without the package, the line fails and leaves nothing")
 	harness.Must(t, os.Rename(second.root+etc, second.root+"/etc/gone"))
-	harness.Must(t, s.pasteCopyLine(t, added.Stderr, second).Says(2, "/etc/postroad: Cannot open"))
+	harness.Must(t, s.pasteCopyLine(t, added.Stderr, second).Says(1, "/etc/postroad: Cannot open"))
+
+	t.Log("if the second ssh fails, the line names the archive that stays")
+	second.write(t, "/refuses-terminals", "")
+	harness.Must(t, s.pasteCopyLine(t, added.Stderr, second).Says(1, "delete ~/.postroad-files.tar on relay2.example.com"))
 }
