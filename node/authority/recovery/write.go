@@ -52,7 +52,9 @@ type File struct {
 	Path   string `json:"path"`
 }
 
-func (f File) String() string { return fmt.Sprintf("%s (%s of %s)", Printable(f.Path), f.Field, f.Object) }
+func (f File) String() string {
+	return fmt.Sprintf("%s (%s of %s)", Printable(f.Path), f.Field, f.Object)
+}
 
 // Contents is what goes into a backup.
 type Contents struct {
