@@ -77,8 +77,12 @@ func (c *Configuration) FilesToInstallOn(server string) []NamedFile {
 }
 
 // VirtualServersWithSmartHost returns the virtual servers of a server whose outbound credentials its host should have.
+// A host in the DMZ should have only those that it uses.
 func (c *Configuration) VirtualServersWithSmartHost(server string) []VirtualServer {
-	return slices.DeleteFunc(slices.Clone(c.VirtualServersOf(server)), func(v VirtualServer) bool { return v.Spec.GetSmartHost() == "" })
+	self, _ := c.Server(server)
+	return slices.DeleteFunc(slices.Clone(c.VirtualServersOf(server)), func(v VirtualServer) bool {
+		return v.Spec.GetSmartHost() == "" || Exposed(self.Spec) && !c.usesField(v, "outbound.credentials.")
+	})
 }
 
 // FilesNamedFor adds to [Configuration.FilesNeededBy] the files that the server reads only after a failover, or once an object is enabled again.

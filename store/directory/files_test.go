@@ -125,6 +125,16 @@ func TestIdleFilesAreNamedForTheServersThatWouldReadThem(t *testing.T) {
 	}
 }
 
+func TestOnlyAHostInsideShouldHaveCredentialsThatItDoesNotUse(t *testing.T) {
+	for server, want := range map[string]int{"one": 1, "edge": 0} {
+		conf := configurationWith(t, withFiles(t, `kind: VirtualServer, name: w, spec: {server: `+server+`, defaultSender: true}`,
+			`kind: VirtualServer, name: v, spec: {server: `+server+`, smartHost: p.test, outbound: {credentials: {user: u, passwordFile: /f}}}`))
+		if got := conf.FilesToInstallOn(server); len(got) != want {
+			t.Errorf("%s: got %v", server, got)
+		}
+	}
+}
+
 func TestAFileIsNamedWithItsField(t *testing.T) {
 	conf := configurationWith(t, withFiles(t, `kind: Webhook, name: w, spec: {secretFiles: [/old, /new]}`,
 		`kind: VirtualServer, name: v, spec: {server: one, tls: {certificates: [{certificateFile: a.crt}]}}`))
