@@ -43,6 +43,8 @@ type field struct {
 	Generated bool
 	// Fixed replaces the input by a note, for a value that only YAML can hold.
 	Fixed bool
+	// Preset says which value is in effect, if the object's preset makes that differ from Value.
+	Preset string
 	// Links lead to other settings that affect this one.
 	Links []formLink
 

@@ -93,8 +93,11 @@ func virtualServerGroups() []settingGroup {
 			{"Second copy of queued mail", "secondCopy"},
 		},
 		// The field smartHost is folded, because it has no effect beside the connector that init makes.
-		links: []formLink{{"Change the smart host in its SMTP connector", link("/configuration", "kind", directory.KindSMTPConnector)},
-			{"Route a domain to a host", newConnectorAddress}},
+		links: []formLink{
+			{"Find the smart host in its SMTP connector (if that has credentials, change the host with postroadctl patch)",
+				link("/configuration", "kind", directory.KindSMTPConnector)},
+			{"Route a domain to a host", newConnectorAddress},
+		},
 	}}
 }
 
@@ -154,8 +157,13 @@ type setting struct {
 // arrange returns the settings of an object in the order of its form.
 func arrange(o *directoryv1.Object) (all []setting) {
 	groups := settingGroups(directory.KindOf(o))
+	presets := presetNotes(o)
 	for _, e := range editableFields(o) {
+		if presets[e.Path] != "" {
+			e.Default = ""
+		}
 		s := setting{EditableField: e, input: settingField(e)}
+		s.input.Preset = presets[e.Path]
 		if groups == nil {
 			s.input.Folded = e.Value == ""
 		} else {

@@ -61,6 +61,9 @@ func changeSettings(f *form) error {
 		f.sayChanges(o, settings)
 	}
 	f.change(o)
+	if err := f.warnOfTies(before, o); err != nil {
+		return err
+	}
 	return f.explainSizeLimits(before, o)
 }
 

@@ -43,11 +43,22 @@ type sizeLimit struct {
 	size   int64  // math.MaxInt64 if it is not set
 	// mail is the mail to which the limit applies.
 	mail string
+	// ofProvider is true if the size comes from a connector's preset. The provider would refuse larger messages.
+	ofProvider bool
+}
+
+// effect completes the sentence "The object limits".
+func (l sizeLimit) effect() string {
+	text := l.mail + " to " + sizeAsTyped(l.size)
+	if l.ofProvider {
+		text += ", which is the limit of its provider"
+	}
+	return text
 }
 
 func sizeLimitOf(o *directoryv1.Object) sizeLimit {
 	limit := func(path string, size int64, mail string) sizeLimit {
-		return sizeLimit{directory.KeyOf(o), path, cmp.Or(size, math.MaxInt64), mail}
+		return sizeLimit{object: directory.KeyOf(o), path: path, size: cmp.Or(size, math.MaxInt64), mail: mail}
 	}
 	const restriction, routed = "restrictions.maxMessageSize", "the mail that takes this connector"
 	switch s := o.GetSpec().(type) {
@@ -56,7 +67,10 @@ func sizeLimitOf(o *directoryv1.Object) sizeLimit {
 	case *directoryv1.Object_VirtualServer:
 		return limit("limits.maxMessageSize", s.VirtualServer.GetLimits().GetMaxMessageSize(), "the mail that arrives there")
 	case *directoryv1.Object_SmtpConnector:
-		return limit(restriction, directory.WithConnectorPreset(s.SmtpConnector).GetRestrictions().GetMaxMessageSize(), routed)
+		size := directory.WithConnectorPreset(s.SmtpConnector).GetRestrictions().GetMaxMessageSize()
+		l := limit(restriction, size, routed)
+		l.ofProvider = size != s.SmtpConnector.GetRestrictions().GetMaxMessageSize()
+		return l
 	case *directoryv1.Object_RoutingGroupConnector:
 		return limit(restriction, s.RoutingGroupConnector.GetRestrictions().GetMaxMessageSize(), routed)
 	case *directoryv1.Object_ForeignConnector:
@@ -104,7 +118,7 @@ func (f *form) explainSizeLimits(before, after *directoryv1.Object) error {
 	}
 	if i := slices.IndexFunc(f.Fields, func(fd *field) bool { return fd.Path == own.path }); i >= 0 {
 		for _, l := range others[:min(len(others), mostSizeLimits)] {
-			f.Fields[i].Links = append(f.Fields[i].Links, formLink{fmt.Sprintf("%s also limits %s to %s", l.object, l.mail, sizeAsTyped(l.size)), settingsLink(l.object)})
+			f.Fields[i].Links = append(f.Fields[i].Links, formLink{fmt.Sprintf("%s also limits %s", l.object, l.effect()), settingsLink(l.object)})
 		}
 	}
 
@@ -125,8 +139,11 @@ func (f *form) explainSizeLimits(before, after *directoryv1.Object) error {
 	}
 	lower := slices.DeleteFunc(others, func(l sizeLimit) bool { return l.size >= own.size })
 	for _, l := range lower[:min(len(lower), mostSizeLimits)] {
-		f.edit.Notes = append(f.edit.Notes, fmt.Sprintf("%s still limits %s to %s. To allow larger messages, raise its %s too.",
-			l.object, l.mail, sizeAsTyped(l.size), l.path))
+		note := fmt.Sprintf("%s still limits %s.", l.object, l.effect())
+		if !l.ofProvider {
+			note += fmt.Sprintf(" To allow larger messages, raise its %s too.", l.path)
+		}
+		f.edit.Notes = append(f.edit.Notes, note)
 	}
 	if more := len(lower) - mostSizeLimits; more > 0 {
 		f.edit.Notes = append(f.edit.Notes, fmt.Sprintf("The size limit is also lower in %s.", syntax.Count(more, "other object")))

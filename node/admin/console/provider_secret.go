@@ -29,6 +29,7 @@ func secretOf(r *request, o *directoryv1.Object) providerSecret {
 	var s providerSecret
 	var first string
 	var files []string
+	var newUser bool
 	as := "As " + credentials.GetUser()
 	switch {
 	case oauth.GetServiceAccountFile() != "":
@@ -45,6 +46,7 @@ func secretOf(r *request, o *directoryv1.Object) providerSecret {
 		first = "Get a new password for " + credentials.GetUser() + " from the provider."
 		if kind := directory.ProviderOf(spec).Credentials; kind.Name != "" {
 			first = "Create new " + kind.String() + ". They have a new user name, so change credentials.user together with the password."
+			newUser = true
 		}
 	case certificate.GetCertificateFile() != "":
 		s.SignIn, files, first = "With a client certificate", []string{certificate.GetCertificateFile(), certificate.GetKeyFile()}, pair
@@ -62,12 +64,26 @@ func secretOf(r *request, o *directoryv1.Object) providerSecret {
 	if len(files) > 1 && files[1] != files[0] {
 		s.Steps = []secretStep{{Text: first}, replace("For the certificate: ", files[0]), replace("For the private key: ", files[1])}
 	}
+	if newUser {
+		s.Steps = append(s.Steps, newUserStep(at, r.cfg.Node, o))
+	}
 	s.End = state{idle, "The date is in the certificate, and the health checks warn before it."}
 	if credentials != nil {
 		s.End = secretEnd(credentials.GetExpires(), r.now)
 		s.Steps = append(s.Steps, noteEndStep(at, r.cfg.Node, o))
 	}
 	return s
+}
+
+// newUserStep needs the shell, because a session may not change how a connector sends its password.
+func newUserStep(at container.Place, node string, o *directoryv1.Object) secretStep {
+	switch mounted := o.GetMetadata().GetLabel() == directory.MountedLabel; {
+	case mounted && at.Kind == container.Pod:
+		return secretStep{Text: "Set credentials.user of this connector to the new user name in the chart's values, and upgrade the release."}
+	case mounted:
+		return secretStep{Text: "Set credentials.user to the new user name in the mounted file that has this connector."}
+	}
+	return secretStep{"Set the new user name.", ctlIn(at, node) + " patch SMTPConnector " + o.GetMetadata().GetName() + " credentials.user=NEW_USER"}
 }
 
 // noteEndStep offers no patch for a connector from a mounted file or the chart, because that would be refused.
