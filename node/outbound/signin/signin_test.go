@@ -39,15 +39,6 @@ func rewrite(t *testing.T, name, text string) string {
 	return name
 }
 
-func read(t *testing.T, name string) string {
-	t.Helper()
-	b, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(b)
-}
-
 func bySecret(t *testing.T, secret string) mail.OAuth {
 	return mail.OAuth{Tenant: standin.Tenant, ClientID: standin.ClientID, SecretFile: file(t, secret)}
 }
