@@ -18,6 +18,7 @@ import (
 
 	"github.com/postroad/postroad/node/authority/trust"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"
 )
@@ -59,7 +60,8 @@ func newFormsRig(t *testing.T) *formsRig {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := newFake()
+	// A review waits until the node has the objects' revisions.
+	f := newFake().set(nodev1.NodeService_Status_FullMethodName, &nodev1.StatusResponse{DirectoryRevision: 20})
 	c := &formsRig{rig: newRig(t, f), api: f, stored: map[directory.Key]*directoryv1.Object{}, beforeSave: func() {},
 		role: trust.RoleAdmin, judge: func(directory.Change) error { return nil }}
 	for _, o := range objs {
