@@ -8,6 +8,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -15,7 +17,7 @@ const (
 	MaxSize = 4 << 20
 	// pipeTimeout is how long the program behind a named pipe may take to write a secret.
 	pipeTimeout = 2 * time.Second
-	// pipePause is the time between attempts at a pipe whose writer has not come back yet.
+	// pipePause is the time between attempts at a pipe that gave nothing, as when another reader was faster.
 	pipePause = 20 * time.Millisecond
 )
 
@@ -31,10 +33,10 @@ func Read(path string) ([]byte, error) {
 	}
 	isPipe := info.Mode()&fs.ModeNamedPipe != 0
 	deadline := time.Now().Add(pipeTimeout)
-	content, err := readOnce(path, deadline)
+	content, err := readOnce(path, isPipe, deadline)
 	for isPipe && len(content) == 0 && err == nil && time.Now().Before(deadline) {
 		time.Sleep(pipePause) // with the pipe closed, or a writer in a loop would put several copies into it
-		content, err = readOnce(path, deadline)
+		content, err = readOnce(path, isPipe, deadline)
 	}
 	_, isOfSystem := errors.AsType[*fs.PathError](err)
 	switch {
@@ -46,15 +48,43 @@ func Read(path string) ([]byte, error) {
 	return content, err
 }
 
-// readOnce does not wait for a pipe that has no writer, and returns no content then.
-func readOnce(path string, deadline time.Time) ([]byte, error) {
+// readOnce returns no content for a pipe whose writer writes nothing.
+func readOnce(path string, isPipe bool, deadline time.Time) ([]byte, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOCTTY, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
 	_ = f.SetReadDeadline(deadline) // fails for a regular file, which needs none
+	if isPipe {
+		if err := awaitWriter(f, deadline); err != nil {
+			return nil, err
+		}
+	}
 	return readBounded(path, f)
+}
+
+// awaitWriter keeps a pipe open until a writer has written or left. A read would end at once without a writer,
+// and closing the pipe to retry would lose the secret of a writer that has just opened it.
+func awaitWriter(f *os.File, deadline time.Time) error {
+	raw, err := f.SyscallConn()
+	if err != nil {
+		return err
+	}
+	ready, pollErr := 0, error(unix.EINTR)
+	err = raw.Control(func(fd uintptr) {
+		for pollErr == unix.EINTR {
+			timeout := max(time.Until(deadline), 0)
+			ready, pollErr = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(timeout.Milliseconds()))
+		}
+	})
+	if err := errors.Join(err, pollErr); err != nil {
+		return &fs.PathError{Op: "poll", Path: f.Name(), Err: err}
+	}
+	if ready == 0 {
+		return os.ErrDeadlineExceeded
+	}
+	return nil
 }
 
 const nameRegularFile = "write the content into a regular file, and name that file"

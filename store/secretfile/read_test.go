@@ -153,6 +153,24 @@ func TestPipeWhoseWriterPausesBetweenReads(t *testing.T) {
 	}
 }
 
+// This writer never blocks, so it delivers only to a reader that keeps the pipe open while it waits.
+func TestPipeWhoseWriterPollsForAReader(t *testing.T) {
+	pipe := makePipe(t)
+	go func() {
+		for t.Context().Err() == nil {
+			time.Sleep(100 * time.Millisecond)
+			if w, err := os.OpenFile(pipe, os.O_WRONLY|syscall.O_NONBLOCK, 0); err == nil {
+				_, _ = w.WriteString("hush\n")
+				w.Close()
+				return
+			}
+		}
+	}()
+	if got, err := Read(pipe); string(got) != "hush\n" || err != nil {
+		t.Fatalf("got %q, %v", got, err)
+	}
+}
+
 func TestInputWaitsForItsWriter(t *testing.T) {
 	pipe := makePipe(t)
 	go func() { _ = os.WriteFile(pipe, []byte("hush\n"), 0) }()
