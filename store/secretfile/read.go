@@ -35,7 +35,7 @@ func Read(path string) ([]byte, error) {
 	deadline := time.Now().Add(pipeTimeout)
 	content, err := readOnce(path, isPipe, deadline)
 	for isPipe && len(content) == 0 && err == nil && time.Now().Before(deadline) {
-		time.Sleep(pipePause) // with the pipe closed, or a writer in a loop would put several copies into it
+		time.Sleep(pipePause) // The pipe is closed meanwhile, so a writer in a loop cannot fill it with copies.
 		content, err = readOnce(path, isPipe, deadline)
 	}
 	_, isOfSystem := errors.AsType[*fs.PathError](err)
@@ -64,8 +64,8 @@ func readOnce(path string, isPipe bool, deadline time.Time) ([]byte, error) {
 	return readBounded(path, f)
 }
 
-// awaitWriter keeps a pipe open until a writer has written or left. A read would end at once without a writer,
-// and closing the pipe to retry would lose the secret of a writer that has just opened it.
+// awaitWriter blocks until a writer has written to the pipe or closed it. Without a writer, a read returns EOF at once.
+// Reopening the pipe until a writer comes would lose a secret that arrives just before a close.
 func awaitWriter(f *os.File, deadline time.Time) error {
 	raw, err := f.SyscallConn()
 	if err != nil {

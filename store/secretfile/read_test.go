@@ -135,6 +135,9 @@ func TestPipeServesOnlyWithACompleteSecret(t *testing.T) {
 	if got, _, err := Password(pipeWith(t, "hu", false)); got != "" || !strings.Contains(fmt.Sprint(err), "is a pipe") {
 		t.Errorf("a writer that hangs: got %q, %v", got, err)
 	}
+	if got, err := Read(pipeWith(t, "", true)); !strings.Contains(fmt.Sprint(err), "is a pipe") {
+		t.Errorf("a writer that wrote nothing: got %q, %v", got, err)
+	}
 }
 
 func TestPipeWhoseWriterPausesBetweenReads(t *testing.T) {
@@ -150,6 +153,18 @@ func TestPipeWhoseWriterPausesBetweenReads(t *testing.T) {
 		if got, err := Read(pipe); string(got) != "hush\n" || err != nil {
 			t.Fatalf("read %d: got %q, %v", i, got, err)
 		}
+	}
+}
+
+func TestPipeIsReadAgainAfterAnEmptyWrite(t *testing.T) {
+	pipe := makePipe(t)
+	go func() {
+		_ = os.WriteFile(pipe, nil, 0)
+		time.Sleep(100 * time.Millisecond)
+		_ = os.WriteFile(pipe, []byte("hush\n"), 0)
+	}()
+	if got, err := Read(pipe); string(got) != "hush\n" || err != nil {
+		t.Fatalf("got %q, %v", got, err)
 	}
 }
 
