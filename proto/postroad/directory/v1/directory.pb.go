@@ -2748,7 +2748,7 @@ type Tracking struct {
 	// The records of refused clients may take another eighth of this size.
 	// Default: 8GiB. Range: 128MiB or more. Example: 2GiB.
 	MaxSize int64 `protobuf:"varint,2,opt,name=max_size,json=maxSize,proto3" json:"max_size,omitempty"`
-	// The subject of each message is recorded, and everybody who may search the tracking log can read it.
+	// Records the first 200 characters of each subject. Only administrators can read or search subjects.
 	Subjects      bool `protobuf:"varint,3,opt,name=subjects,proto3" json:"subjects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
