@@ -8324,7 +8324,7 @@ type SMTPConnector struct {
 	ConnectedGroups []*ConnectedGroup `protobuf:"bytes,6,rep,name=connected_groups,json=connectedGroups,proto3" json:"connected_groups,omitempty"`
 	Restrictions    *Restrictions     `protobuf:"bytes,7,opt,name=restrictions,proto3" json:"restrictions,omitempty"`
 	Detection       *Detection        `protobuf:"bytes,8,opt,name=detection,proto3" json:"detection,omitempty"`
-	// What happens to queued mail when the connector is down or degraded.
+	// What happens to queued mail when the connector is down or degraded, or fails for a single message.
 	// Default: reroute. Example: hold.
 	OnLinkDown OnLinkDown `protobuf:"varint,9,opt,name=on_link_down,json=onLinkDown,proto3,enum=postroad.directory.v1.OnLinkDown" json:"on_link_down,omitempty"`
 	// What happens to mail for the connector's address spaces when the connector is down. By default,
@@ -9471,7 +9471,7 @@ type ForeignConnector struct {
 	// The mail filters that check outgoing mail, in the order of this list. They run at each attempt
 	// to hand a message to the gateway.
 	Milters []*Milter `protobuf:"bytes,70,rep,name=milters,proto3" json:"milters,omitempty"`
-	// What happens to queued mail when the connector is down or degraded.
+	// What happens to queued mail when the connector is down or degraded, or fails for a single message.
 	// Default: reroute. Example: hold.
 	OnLinkDown OnLinkDown `protobuf:"varint,24,opt,name=on_link_down,json=onLinkDown,proto3,enum=postroad.directory.v1.OnLinkDown" json:"on_link_down,omitempty"`
 	// What happens to mail for the connector's address spaces when the connector is down. By default,
