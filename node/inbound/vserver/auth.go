@@ -106,7 +106,7 @@ func (s *session) authUser(name, password string) error {
 	if socket := s.rules().dovecotSocket; asksDovecot && socket != "" {
 		return s.authDovecot(socket, name, password)
 	}
-	if !directory.VerifyPassword(account.Spec.GetKeys(), password) || account.Spec.GetDisabled() {
+	if !s.v.deps.passwordCache.accepts(account.Spec, password) {
 		return s.v.refuse(s.log, "smtp_auth_failed", denyBadCredentials(), zap.String("account", s.attemptedName), zap.Bool("disabled", account.Spec.GetDisabled()))
 	}
 	s.loginAs(account)

@@ -162,6 +162,8 @@ type Deps struct {
 	searches *searchLane
 	// ownClients has the clients that have come from the container's own address.
 	ownClients *ownClientLog
+	// passwordCache spares all virtual servers the hash of a password that one of them has just accepted.
+	passwordCache *passwordCache
 }
 
 // withDefaults returns a copy in which many optional dependencies have a default, so that their callers need not test
@@ -172,6 +174,9 @@ func (d Deps) withDefaults() Deps {
 	}
 	if d.ownClients == nil {
 		d.ownClients = &ownClientLog{last: map[string]OwnClients{}}
+	}
+	if d.passwordCache == nil {
+		d.passwordCache = newPasswordCache()
 	}
 	if d.IsOwnAddress == nil {
 		d.IsOwnAddress = func(netip.Addr) bool { return false }

@@ -49,7 +49,7 @@
 //   - The dialogue: list.go, at_connect.go, at_mail.go, at_rcpt.go, at_data.go, envelope.go, extended.go,
 //     contentsteps.go, batch.go, memory.go and oversize.go.
 //   - Other commands: verify.go, trigger.go and linkstate.go.
-//   - Signing in: auth.go, dovecot.go, ldap.go, windows.go and revoked.go.
+//   - Signing in: auth.go, password_cache.go, dovecot.go, ldap.go, windows.go and revoked.go.
 //   - Clients: clients.go, host.go, relay.go, blocklist.go, blocklist_health.go, ratelimits.go, offenders.go and
 //     olddevices.go.
 //   - Senders and recipients: sender.go, authors.go, authenticate.go (SPF, DKIM and DMARC), messagefilter.go,

@@ -244,13 +244,17 @@ const (
 )
 
 // Run looks after the virtual servers until ctx ends. It reloads changed certificates, watches the protocol logs, and
-// retries after faults, since a port may become free or a certificate file may appear.
+// retries after faults, since a port may become free or a certificate file may appear. It also sweeps the password
+// cache.
 func (s *Set) Run(ctx context.Context) error {
 	var elapsed time.Duration
 	pace.Every(ctx, filePollInterval, func() {
 		s.renewCertificates()
 		logUnopened := s.pollLogFaults()
 		elapsed += filePollInterval
+		if elapsed%passwordSweepInterval == 0 {
+			s.deps.passwordCache.forgetExpired()
+		}
 		// A fault without a binding, such as a missing file, is retried each time, and a busy port less often.
 		isDue := func(f *Fault) bool { return f.Binding == "" || elapsed%portRetryInterval == 0 }
 		if slices.ContainsFunc(s.Faults(), isDue) || logUnopened && elapsed%portRetryInterval == 0 {
