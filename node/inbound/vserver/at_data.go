@@ -182,3 +182,10 @@ func (c countingReader) Read(p []byte) (int, error) {
 	*c.n += int64(n)
 	return n, err
 }
+
+// WriteTo implements io.WriterTo, so that counting costs no copy.
+func (c countingReader) WriteTo(w io.Writer) (int64, error) {
+	n, err := io.Copy(w, c.r)
+	*c.n += n
+	return n, err
+}

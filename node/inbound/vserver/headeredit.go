@@ -37,9 +37,33 @@ func rewriteHeader(content io.Reader, edit fieldEdit) io.Reader {
 		case errors.Is(err, bufio.ErrBufferFull):
 			continue
 		case err == io.EOF, isBlank(line):
-			return io.MultiReader(bytes.NewReader(rewriteFields(head.Bytes(), edit)), in)
+			return rewritten{bytes.NewReader(rewriteFields(head.Bytes(), edit)), in}
 		}
 	}
+}
+
+// rewritten is a new header and the rest of its message. An io.MultiReader would allocate 32 KiB for each message.
+type rewritten struct {
+	header *bytes.Reader
+	rest   *bufio.Reader
+}
+
+// Read implements io.Reader.
+func (r rewritten) Read(p []byte) (int, error) {
+	if r.header.Len() > 0 {
+		return r.header.Read(p)
+	}
+	return r.rest.Read(p)
+}
+
+// WriteTo implements io.WriterTo, so that the body goes from the receive buffer to the spool without a copy.
+func (r rewritten) WriteTo(w io.Writer) (int64, error) {
+	n, err := r.header.WriteTo(w)
+	if err != nil {
+		return n, err
+	}
+	rest, err := r.rest.WriteTo(w)
+	return n + rest, err
 }
 
 // failingReader is a reader that only returns an error.
