@@ -49,7 +49,7 @@ password and its other keys stay valid.`,
 		}),
 	}
 	cmd.Flags().StringVar(&k.add, "add", "", "make a key with this name, and print it once")
-	cmd.Flags().StringVar(&k.withdraw, "withdraw", "", "withdraw the key with this name")
+	cmd.Flags().StringVar(&k.withdraw, "withdraw", "", "revoke the key with this name (alias: --revoke)")
 	reasonFlag(cmd, &k.reason)
 	return cmd
 }

@@ -47,7 +47,32 @@ func addCompletion(root *cobra.Command, c *cli) {
 				return complete(c, cmd, placeholderAt(cmd, len(args)), args, begun)
 			}
 		}
+		hasAliasesBelow := slices.ContainsFunc(cmd.Commands(), func(sub *cobra.Command) bool { return len(sub.Aliases) > 0 })
+		if cmd.ValidArgsFunction == nil && hasAliasesBelow {
+			cmd.ValidArgsFunction = completeAlias
+		}
 	}
+}
+
+// completeAlias completes the aliases of the commands below parent, which cobra does not. It offers them only if
+// no command's own name fits, so that no command is listed twice and a unique beginning stays unique.
+func completeAlias(parent *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
+	if len(args) > 0 {
+		return nil, cobra.ShellCompDirectiveDefault
+	}
+	fits := func(name string) bool { return strings.HasPrefix(name, begun) }
+	var matches []string
+	for _, cmd := range parent.Commands() {
+		i := slices.IndexFunc(cmd.Aliases, fits)
+		switch {
+		case cmd.Hidden:
+		case fits(cmd.Name()):
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		case i >= 0:
+			matches = append(matches, cobra.CompletionWithDesc(cmd.Aliases[i], cmd.Short))
+		}
+	}
+	return matches, cobra.ShellCompDirectiveNoFileComp
 }
 
 // placeholderAt returns the word of the usage line that stands for argument i, or "".

@@ -77,7 +77,8 @@ $POSTROAD_CONTEXT, the file endpoints.json of a demo started with 'postroad up' 
 and the user postroad may use that socket. A context holds the addresses of nodes and your
 certificate; see 'postroadctl context --help'.
 
-In the names of commands, "directory" means Postroad's configuration in etcd, not LDAP.
+In the names of commands, "directory" means Postroad's configuration in etcd, not LDAP. You can
+also type "configuration" for "directory", "alert" for "notify", and "ca revoke" for "ca withdraw".
 
 The exit codes are 0 (success), 1 (failure), 2 (wrong usage), 3 (not found), 4 (conflict), 5
 (the node or etcd is unavailable) and 6 (some nodes did not answer; the answers of the others

@@ -13,18 +13,24 @@ import (
 	"github.com/postroad/postroad/store/directory/document"
 )
 
-// This file helps users who type the words of Postfix or kubectl. A word that means exactly one of
+// This file helps users who type the words of the manual, Postfix or kubectl. A word that means exactly one of
 // our commands works. Any other word gets an error that names the command to use.
 
 // verbSynonyms holds the other names of a verb, below whichever noun it stands.
 var verbSynonyms = map[string][]string{"list": {"ls"}, "retry": {"flush"}, "freeze": {"hold"}, "thaw": {"release"}}
+
+// manualWords holds the manual's words for the commands that were released under another name.
+var manualWords = map[string][]string{"ca withdraw": {"revoke"}, "directory": {"configuration"}, "notify": {"alert", "alerts"}}
 
 // instead maps words that are no commands to the commands that do their job.
 var instead = map[string]string{
 	"postqueue": "queue messages, queue retry",
 	"postsuper": "message freeze, message thaw, message delete",
 	"postcat, queue show, queue cat, message cat, message get, message describe": "message show ID",
-	"postconf, config":                    "get -o yaml, patch KIND NAME FIELD=VALUE, context list",
+	"postconf":                            "get -o yaml, patch KIND NAME FIELD=VALUE, context list",
+	"config":                              "get -o yaml, patch KIND NAME FIELD=VALUE, context list, directory log, directory backup FILE",
+	"directory show, directory get":       "get -o yaml",
+	"notify list, notify ls":              "doctor, notify silences",
 	"postmap, postalias":                  "import-recipients FILE, route explain ADDRESS",
 	"qshape":                              "queue shape",
 	"flush, message retry, message flush": "queue retry",
@@ -63,12 +69,24 @@ func addSynonyms(root *cobra.Command, c *cli) {
 	root.AddCommand(listMessages("mailq"))
 	find("message").AddCommand(listMessages("list"))
 	alias("logs", find("log"))
-	find("track", "find").Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		return pflag.NormalizedName(cmp.Or(map[string]string{"from": "sender", "to": "recipient", "message-id": "message"}[name], name))
-	})
+	aliasFlags(find("track", "find"), map[string]string{"from": "sender", "to": "recipient", "message-id": "message"})
+	aliasFlags(find("api-keys"), map[string]string{"revoke": "withdraw"})
+	for path, words := range manualWords {
+		cmd := find(strings.Fields(path)...)
+		cmd.Aliases = append(cmd.Aliases, words...)
+		// cobra leaves aliases out of its lists of commands and its manual pages, where a reader looks for the word.
+		cmd.Short += " (alias: " + words[0] + ")"
+	}
 	for _, cmd := range below(root) {
 		cmd.Aliases = append(cmd.Aliases, verbSynonyms[cmd.Name()]...)
 	}
+}
+
+// aliasFlags makes each key of names work as the flag that its value names.
+func aliasFlags(cmd *cobra.Command, names map[string]string) {
+	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(cmp.Or(names[name], name))
+	})
 }
 
 // below returns all commands below cmd.
@@ -90,7 +108,7 @@ func suggestCommand(parent *cobra.Command, word string) string {
 	}
 	parent.SuggestionsMinimumDistance = 2
 	similar := parent.SuggestionsFor(word)
-	var near, deeper []string
+	var near, deeper, nearAlias []string
 	for _, cmd := range below(parent) {
 		switch {
 		case cmd.Hidden:
@@ -98,7 +116,12 @@ func suggestCommand(parent *cobra.Command, word string) string {
 			near = append(near, pathOf(cmd))
 		case cmd.Name() == word || cmd.HasAlias(word): // the noun was left out
 			deeper = append(deeper, pathOf(cmd))
+		case cmd.Parent() == parent && len(document.Similar(cmd.Aliases, word)) > 0:
+			nearAlias = append(nearAlias, pathOf(cmd))
 		}
+	}
+	if len(deeper)+len(near) == 0 {
+		return didYouMean(nearAlias)
 	}
 	return didYouMean(append(deeper, near...))
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -49,6 +50,69 @@ func TestSynonyms(t *testing.T) {
 		code, _, stderr := run(t, "", strings.Fields(typed)...)
 		if _, hint, _ := strings.Cut(stderr, "did you mean"); code != exitUsage || !strings.Contains(hint, meant) {
 			t.Errorf("%s: exit code %d, %s; want %s", typed, code, stderr, meant)
+		}
+	}
+}
+
+func TestWordsOfTheManual(t *testing.T) {
+	t.Setenv("POSTROAD_ENDPOINT", "unix:"+(&fakeNode{name: "paris-1"}).serve(t))
+	for typed, meant := range map[string]string{
+		"ca revoke --help":                   "ca withdraw --help",
+		"ca revoke ada":                      "ca withdraw ada",
+		"configuration log -o json":          "directory log -o json",
+		"configuration undo":                 "directory undo",
+		"help configuration":                 "help directory",
+		"alert silences":                     "notify silences",
+		"alerts test --help":                 "notify test --help",
+		"api-keys --revoke web":              "api-keys --withdraw web",
+		"api-keys shop --add a --revoke web": "api-keys shop --add a --withdraw web",
+	} {
+		got := fmt.Sprint(run(t, "", strings.Fields(typed)...))
+		if want := fmt.Sprint(run(t, "", strings.Fields(meant)...)); got != want {
+			t.Errorf("%s: %s\nwant %s", typed, got, want)
+		}
+	}
+	for typed, want := range map[string]string{
+		"--help":           "(alias: configuration)",
+		"help":             "(alias: alert)",
+		"ca":               "(alias: revoke)",
+		"api-keys --help":  "(alias: --revoke)",
+		"revoke ada":       "did you mean 'ca withdraw' or 'dkim revoke'?",
+		"ca revok ada":     "did you mean 'ca withdraw'?",
+		"configuraton log": "did you mean 'directory'?",
+		"alrt test":        "did you mean 'notify'?",
+		"config backup":    "'directory backup FILE'",
+		"alerts list":      "did you mean 'doctor' or 'notify silences'?",
+	} {
+		if _, stdout, stderr := run(t, "", strings.Fields(typed)...); !strings.Contains(stdout+stderr, want) {
+			t.Errorf("%s: want %q in %s%s", typed, want, stdout, stderr)
+		}
+	}
+}
+
+// cobra would silently run the first of two commands with the same name.
+func TestNoAliasHidesACommand(t *testing.T) {
+	for _, cmd := range below(newRoot()) {
+		for _, name := range append(cmd.Aliases, cmd.Name()) {
+			if found, _, _ := cmd.Parent().Find([]string{name}); found != cmd {
+				t.Errorf("%q names both %q and %q", name, pathOf(cmd), pathOf(found))
+			}
+		}
+	}
+}
+
+func TestCompletionOfAliases(t *testing.T) {
+	for typed, want := range map[string]string{
+		"conf":             "configuration :4",
+		"al":               "alert :4",
+		"ca rev":           "revoke :4",
+		"configuration un": "undo :4",
+		"ca re":            "repair replace retire :4",
+		"con":              "connector console context convert :4",
+	} {
+		_, stdout, _ := run(t, "", strings.Fields("__completeNoDesc "+typed)...)
+		if got := strings.Join(strings.Fields(stdout), " "); got != want {
+			t.Errorf("%q: got %q, want %q", typed, got, want)
 		}
 	}
 }
