@@ -268,15 +268,22 @@ func (a Answers) agrees(earlier Answers) error {
 		if *q.value == "" {
 			*q.value = *before[i].value
 		} else if err := q.take(*q.value); err != nil {
-			return fmt.Errorf("--%s: %w", q.flag, err)
+			return fmt.Errorf("--%s: %w\nAn earlier run has set this host up, and nothing is overwritten; %s", q.flag, err, earlier.howToChange(q.flag))
 		}
 		if *q.value != *before[i].value {
-			return fmt.Errorf("--%s %s: an earlier run has set this host up with %s, and nothing is overwritten; leave the flag out, "+
-				"and change the setting with 'postroad reconfigure' when the host runs",
-				q.flag, *q.value, cmp.Or(*before[i].value, "none"))
+			return fmt.Errorf("--%s %s: an earlier run has set this host up with %s, and nothing is overwritten; %s",
+				q.flag, *q.value, cmp.Or(*before[i].value, "none"), earlier.howToChange(q.flag))
 		}
 	}
 	return nil
+}
+
+// howToChange is the fix for a flag that init refuses on a host with these answers.
+func (a Answers) howToChange(flag string) string {
+	if why := a.whyFixed(flag); why != "" {
+		return "leave the flag out. The setting cannot change, because " + why
+	}
+	return "leave the flag out, and change the setting with 'postroad reconfigure' when the host runs"
 }
 
 // ownName guesses the full name of this host.

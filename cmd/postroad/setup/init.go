@@ -124,6 +124,9 @@ func (f *founder) repeat(p progress, given Answers) error {
 		if p.First != nil && given.agrees(*p.First) == nil {
 			return nil
 		}
+		if p.Done { // A wrong flag is no reason to give up a working host.
+			return err
+		}
 		return fmt.Errorf("%w. %s", err, f.anew())
 	}
 	original, gone := os.Stat(given.ProviderSecretFile)

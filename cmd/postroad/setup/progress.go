@@ -9,9 +9,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/internal/container"
+	"github.com/postroad/postroad/node"
 	"github.com/postroad/postroad/store/safefile"
 )
 
@@ -64,9 +66,11 @@ func (h *Host) readProgress() (p progress, err error) {
 	text, err := os.ReadFile(h.etc(progressFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		if found := h.traces(); len(found) > 0 {
-			return p, fmt.Errorf(
-				"this host already has a node's files, and nothing is overwritten: %s; if you no longer need them, move them away and run the command again",
-				strings.Join(found, ", "))
+			refusal := "this host already has a node's files, and nothing is overwritten: " + strings.Join(found, ", ")
+			if h.mayHoldMail() {
+				return p, fmt.Errorf("%s. %s", refusal, h.anew())
+			}
+			return p, fmt.Errorf("%s; if you no longer need them, move them away and run the command again", refusal)
 		}
 		return p, nil
 	}
@@ -118,8 +122,33 @@ func (h *Host) unfinishedRecovery() error {
 	return fmt.Errorf("'postroad recover' has not finished on this host; run it again. %s", h.anew())
 }
 
-// anew is the cure for a host that was set up for something else.
+// anew is the cure for a host that was set up for something else. A mistake in the command brings the same refusals,
+// so a host that may hold mail is sent to the manual, which says how to rescue that mail.
 func (h *Host) anew() string {
-	return fmt.Sprintf("To start again, stop the services and move away everything in the folders %s, %s (which holds the mail) and %s",
-		h.etc(), h.data(), h.etcdData())
+	switch {
+	case !h.mayHoldMail():
+		return fmt.Sprintf("To start again, stop the services and move away everything in the folders %s, %s (which holds the mail) and %s",
+			h.etc(), h.data(), h.etcdData())
+	case h.inImage:
+		return "Keep this container's volumes, because they may hold mail. To give this installation up, use a new volume, " +
+			"and see \"Rescue queued mail from a disk\" in the manual's page backup.md"
+	}
+	return "Keep this host's files, because they may hold mail. To give this installation up, see \"Start over\" in the manual's page install.md"
+}
+
+// mayHoldMail reports whether a node may have accepted mail here. The node starts before a setup ends, so an unfinished
+// one can have mail. A finished one counts even with an empty data folder, whose volume may only be unmounted.
+func (h *Host) mayHoldMail() bool {
+	var p progress
+	text, _ := os.ReadFile(h.etc(progressFile)) // without that file, the folders decide
+	if json.Unmarshal(text, &p) == nil && p.Done {
+		return true
+	}
+	folders := []string{h.data()}
+	if c, err := node.LoadConfig(h.etc("node.yaml")); err == nil {
+		folders = append(folders, h.root+c.Data)
+	}
+	return slices.ContainsFunc(folders, func(data string) bool {
+		return !vacant(filepath.Join(data, "spool")) || !vacant(filepath.Join(data, "maildir"))
+	})
 }

@@ -156,6 +156,9 @@ func TestInsideRelay(t *testing.T) {
 		!strings.Contains(err.Error(), "Unable to relay") {
 		t.Errorf("a printer outside the relay networks sends to a colleague: %v", err)
 	}
+
+	relay.stop().OK(t)
+	harness.Must(t, h.run("sudo postroad init --foreground --provider gmial").Says(1, "'postroad reconfigure'", "!move away"))
 }
 
 func TestHostThatWasSetUpByHand(t *testing.T) {
