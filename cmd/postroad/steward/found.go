@@ -39,7 +39,8 @@ func (s *steward) begin(ctx context.Context, given *kube.Secret) (*kube.Secret, 
 	switch {
 	case !hasKey && existed:
 		return nil, fmt.Errorf("an organisation exists, but its Secret %s is missing; create it with the key %s, as the manual's page kubernetes.md "+
-			"describes. To start anew, delete the Secret %s and the claims of all pods", s.organizationSecret(), recovery.KeyFile, s.backupSecret())
+			"describes. To start anew, rescue any queued mail, and then delete the Secret %s and the claims of all pods",
+			s.organizationSecret(), recovery.KeyFile, s.backupSecret())
 	case s.self != 0 || s.replicas == 0:
 		return nil, fmt.Errorf("the pod %s has not set the organisation up yet; its container steward logs why", s.pod(0))
 	case hasKey:

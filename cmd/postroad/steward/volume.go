@@ -59,7 +59,7 @@ func (s *steward) enrol(ctx context.Context) error {
 	v := s.volume
 	if v.Root != "" && !s.charter.hasRoot(v.Root) {
 		return fmt.Errorf("the volume %s belongs to another organisation than the Secret %s, and may hold its mail; "+
-			"put the earlier Secret back, or delete the claim and the pod", s.claim(s.self), s.organizationSecret())
+			"put the earlier Secret back, or rescue that mail and then delete the claim and the pod", s.claim(s.self), s.organizationSecret())
 	}
 	v.Root = trust.KeyOf(s.charter.ca.Certificate())
 	// A volume that comes back has a member that was replaced meanwhile. Its data must not vote.
