@@ -3,12 +3,12 @@ package harness
 import (
 	"bytes"
 	"debug/elf"
+	"debug/gosym"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
 	"runtime"
-	"slices"
 	"testing"
 	"time"
 )
@@ -25,12 +25,18 @@ func ShiftClock(t testing.TB, pid int, by time.Duration) {
 	program, err := elf.Open(fmt.Sprintf("/proc/%d/exe", pid))
 	Must(t, err)
 	defer program.Close()
-	symbols, err := program.Symbols()
-	Must(t, err)
-	now := symbols[slices.IndexFunc(symbols, func(s elf.Symbol) bool { return s.Name == "time.Now" })]
 	text := program.Section(".text")
-	code := make([]byte, now.Size)
-	_, err = text.ReadAt(code, int64(now.Value-text.Addr))
+	// The programs are stripped, and have only the table from which the runtime prints stack traces.
+	lines, err := program.Section(".gopclntab").Data()
+	Must(t, err)
+	functions, err := gosym.NewTable(nil, gosym.NewLineTable(lines, text.Addr))
+	Must(t, err)
+	now := functions.LookupFunc("time.Now")
+	if now == nil {
+		t.Fatalf("process %d has no function time.Now", pid)
+	}
+	code := make([]byte, now.End-now.Entry)
+	_, err = text.ReadAt(code, int64(now.Entry-text.Addr))
 	Must(t, err)
 
 	const epoch = 2682288000 // the seconds from 1885, where a time.Time begins, to 1970
@@ -40,6 +46,6 @@ func ShiftClock(t testing.TB, pid int, by time.Duration) {
 	}
 	memory, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", pid), os.O_WRONLY, 0)
 	Must(t, err)
-	_, err = memory.WriteAt(binary.LittleEndian.AppendUint32(nil, uint32(epoch+by/time.Second)), int64(now.Value)+int64(at))
+	_, err = memory.WriteAt(binary.LittleEndian.AppendUint32(nil, uint32(epoch+by/time.Second)), int64(now.Entry)+int64(at))
 	Must(t, errors.Join(err, memory.Close()))
 }
