@@ -8,7 +8,11 @@ TOOLS   := $(BIN)/tools
 NUMBER  := $(shell sed -n 's/^const Number = "\(.*\)"$$/\1/p' cmd/buildinfo/buildinfo.go)
 COMMIT  := $(shell git describe --always --dirty --exclude '*' 2>/dev/null)
 VERSION ?= $(NUMBER)$(if $(filter %-dev,$(NUMBER)),$(COMMIT:%=+%))
-LDFLAGS := -X main.version=$(VERSION)
+
+# Symbols and debug data are almost a third of a program. Traces and profiles take their names from another table, which stays.
+# All builds are stripped, so that the tests run what is shipped. `make build STRIP_FLAGS=` keeps the symbols for a debugger or perf.
+STRIP_FLAGS := -s -w
+LDFLAGS := $(STRIP_FLAGS) -X main.version=$(VERSION)
 
 # The programs are static, and so are the tests.
 export CGO_ENABLED = 0
@@ -283,9 +287,9 @@ release: build man $(PACKERS) $(TOOLS)/cyclonedx-gomod ## bin/release: Debian an
 	cd $(BIN)/release && LC_ALL=C sha256sum $$(LC_ALL=C ls) >../SHA256SUMS && mv ../SHA256SUMS .
 
 qemu: peers
-	test/e2e/peers.sh qemu-user
+	test/e2e/peers.sh qemu-user binutils
 
-release-check: release qemu $(TOOLS)/helm ## that release runs on both architectures and has its notices, and another checkout builds the same bytes
+release-check: release qemu $(TOOLS)/helm ## that release runs on both architectures, is stripped and has its notices, and another checkout builds the same bytes
 	deploy/package/check.sh $(VERSION) $(BIN)/release
 
 # The tag of an image cannot have a plus sign.
