@@ -82,7 +82,7 @@ func New(cfg Config) (*Console, error) {
 	if c.assets, err = loadAssets(); err != nil {
 		return nil, err
 	}
-	if c.templates, err = loadTemplates(c.assets, cfg.Manual); err != nil {
+	if c.templates, err = loadTemplates(files, c.assets, cfg.Manual); err != nil {
 		return nil, err
 	}
 	c.handler = http.NewCrossOriginProtection().Handler(c.routes())

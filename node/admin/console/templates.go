@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path"
 	"strings"
+	"sync"
 	"unicode"
 
 	"github.com/postroad/postroad/internal/syntax"
@@ -15,42 +16,44 @@ import (
 )
 
 // templates holds one set for each page. Every set has the parts in templates/parts/ too.
+// Together the sets would take half of an idle node's heap, so each is parsed at its first use.
 type templates struct {
 	frame *template.Template
-	pages map[string]*template.Template
+	pages map[string]func() (*template.Template, error)
 }
 
-func loadTemplates(a assets, m manual.Manual) (t templates, err error) {
+func loadTemplates(files fs.FS, a assets, m manual.Manual) (t templates, err error) {
 	functions := template.FuncMap{"asset": a.address, "link": link, "state": newState, "heading": heading, "table": plainTable,
 		"manual": m.Linked, "explanation": manual.CheckAddress}
-	if t.frame, err = template.New("").Funcs(functions).ParseFS(files, "templates/parts/*.html"); err != nil {
+	const parts = "templates/parts/*.html"
+	if t.frame, err = template.New("").Funcs(functions).ParseFS(files, parts); err != nil {
 		return t, err
 	}
 	names, err := fs.Glob(files, "templates/*.html")
 	if err != nil {
 		return t, err
 	}
-	t.pages = map[string]*template.Template{}
+	t.pages = map[string]func() (*template.Template, error){}
 	for _, name := range names {
-		set, err := t.frame.Clone()
-		if err == nil {
-			set, err = set.ParseFS(files, name)
-		}
-		if err != nil {
-			return t, err
-		}
-		t.pages[strings.TrimSuffix(path.Base(name), ".html")] = set
+		t.pages[strings.TrimSuffix(path.Base(name), ".html")] = sync.OnceValues(func() (*template.Template, error) {
+			// The frame cannot be cloned once it has been executed.
+			return template.New("").Funcs(functions).ParseFS(files, parts, name)
+		})
 	}
 	return t, nil
 }
 
 func (t templates) execute(c *content, r *request) (template.HTML, error) {
-	set, ok := t.pages[c.template]
+	load, ok := t.pages[c.template]
 	if !ok {
 		return "", fmt.Errorf("the template %q does not exist", c.template)
 	}
+	set, err := load()
+	if err != nil {
+		return "", err
+	}
 	var b strings.Builder
-	err := set.ExecuteTemplate(&b, c.template+".html", scene{c.title, c.data, c.missing, r.who.Role, r.URL})
+	err = set.ExecuteTemplate(&b, c.template+".html", scene{c.title, c.data, c.missing, r.who.Role, r.URL})
 	if page := b.String(); err == nil && strings.Contains(page, syntax.Hidden) && !strings.Contains(page, `class="note why-hidden"`) {
 		err = set.ExecuteTemplate(&b, "why-hidden", !r.who.Role.Includes(trust.RoleAdmin))
 	}
