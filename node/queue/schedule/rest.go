@@ -1,6 +1,10 @@
 package schedule
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/postroad/postroad/node/mail"
+)
 
 // A connection that gets no message goes to sleep until an effect wakes it. It is idle unless it awaits a reply, or the
 // uplink for its first message. An idle connection is closed to make room for another link; see also uplink_yield.go.
@@ -104,14 +108,29 @@ func (s *Scheduler) reconsider(c *conn, now int64) {
 }
 
 // sleeper returns the sleeping connection that should take the link's next message, or nil if none has room. That is the one
-// with the least under way. Of equals it is the one that was used last, so that the others can time out.
+// with the least under way. Of equals it is the one that was used last, so that the others can time out. On a link that
+// gathers batches, the last used connection with room comes first, unless it carries a large message.
 func (l *link) sleeper(now int64) (best *conn) {
+	gathers := l.gathersBatches()
 	for _, c := range slices.Backward(l.asleep) {
+		if gathers && c.hasRoom(now) && c.carriesOnlySmall() {
+			return c
+		}
 		if (best == nil || len(c.underway) < len(best.underway)) && c.hasRoom(now) {
 			best = c
 		}
 	}
 	return best
+}
+
+// gathersBatches reports whether small messages should share a connection while others are idle. A node stores all that has
+// arrived on a connection with one sync and answers it with one write, so spreading the mail multiplies that work. Joining a
+// batch can cost a message the wait for one more reply, which only a quick node makes negligible.
+func (l *link) gathersBatches() bool { return l.hop.Kind == mail.HopNode && l.estimate.lead() < jitter }
+
+// carriesOnlySmall looks at the sizes and not at conn.bulk, because a large message that has arrived must still be stored.
+func (c *conn) carriesOnlySmall() bool {
+	return !slices.ContainsFunc(c.underway, func(t transaction) bool { return t.entry.Size > smallMessage })
 }
 
 // wake has a sleeping connection take mail, as soon as the link's site and the uplink allow it.

@@ -1,0 +1,104 @@
+package schedule
+
+import (
+	"testing"
+	"time"
+
+	"github.com/postroad/postroad/node/mail"
+)
+
+// restingLink is a link whose connections have each carried one message, and now sleep.
+type restingLink struct {
+	s       *Scheduler
+	hop     mail.Hop
+	now     int64
+	offered int
+}
+
+// newRestingLink has a next hop that took so many ms for each reply.
+func newRestingLink(t *testing.T, kind mail.HopKind, reply int64) *restingLink {
+	const connections = 4
+	r := &restingLink{s: NewScheduler(alone(Limits{PerLink: connections}, testPolicy)), hop: mail.Hop{Kind: kind, Name: "next"}, now: epoch}
+	began := time.UnixMilli(r.now)
+	carriers := map[ConnID]bool{}
+	for range connections {
+		carriers[r.offer(t, 1000)] = true
+		r.now += 100 // No reply comes, so the next message needs another connection.
+	}
+	if len(carriers) != connections {
+		t.Fatalf("%d connections are open, want %d", len(carriers), connections)
+	}
+	measures := &mail.Transfer{Began: began, Sent: began, Answered: began.Add(span(reply)), RoundTrip: span(reply), Depth: 16, Node: kind == mail.HopNode}
+	queue := keyFor(1).Name()
+	for n := range connections {
+		id := r.s.queues.inFlight(queue, letterID(n)).conn
+		r.s.worked(id, r.now)
+		r.s.ended(queue, letterID(n), measures, r.now)
+		r.s.Gone(queue, letterID(n), r.now)
+	}
+	return r
+}
+
+// offer queues a message, and returns the connection that has taken it and gone to sleep without a reply.
+func (r *restingLink) offer(t *testing.T, size int64) ConnID {
+	t.Helper()
+	k, id := keyFor(1), letterID(r.offered)
+	r.offered++
+	r.s.AddQueue(k, r.hop, false, r.now)
+	r.s.Reserve(k.Name(), id)
+	r.s.Commit(k.Name(), Ref{ID: id, Due: r.now, Created: r.now, Size: size}, r.now)
+	for _, e := range r.s.Effects() {
+		called := e.Kind == EffectDial || e.Kind == EffectWake
+		if called && r.s.Take(e.Conn, r.now) != nil {
+			r.s.Idle(e.Conn, r.now)
+			return e.Conn
+		}
+	}
+	t.Fatal("no connection takes the message")
+	return 0
+}
+
+// Each connection to a node costs that node a sync and a write, however few messages it brings.
+func TestSmallMessagesToAQuickNodeShareAConnection(t *testing.T) {
+	for name, c := range map[string]struct {
+		kind        mail.HopKind
+		reply       int64 // ms
+		connections int
+	}{
+		"a quick node":       {mail.HopNode, 2, 1},
+		"a distant node":     {mail.HopNode, 100, 4},
+		"a quick smart host": {mail.HopSmartHost, 2, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRestingLink(t, c.kind, c.reply)
+			carriers := map[ConnID]bool{}
+			for range 4 {
+				carriers[r.offer(t, 10_000)] = true
+			}
+			if len(carriers) != c.connections {
+				t.Errorf("four messages use %d connections, want %d", len(carriers), c.connections)
+			}
+		})
+	}
+}
+
+func TestNoMessageJoinsABatchWhoseReplyIsOverdue(t *testing.T) {
+	r := newRestingLink(t, mail.HopNode, 2)
+	silent := r.offer(t, 10_000)
+	r.now = r.s.conns[silent].overdueAt()
+	if r.offer(t, 10_000) == silent {
+		t.Error("a message waits behind an overdue reply, although other connections are idle")
+	}
+}
+
+// The node may need long to store a large message, even when all of it has arrived.
+func TestNoMessageJoinsALargeOne(t *testing.T) {
+	const size = 50 << 20
+	r := newRestingLink(t, mail.HopNode, 2)
+	large := letterID(r.offered)
+	busy := r.offer(t, size)
+	r.s.Progressed(busy, mail.TransferProgress{Message: large, Size: size, Acked: size, Moved: true}, r.now)
+	if r.offer(t, 10_000) == busy {
+		t.Error("a small message waits behind a large one, although other connections are idle")
+	}
+}
