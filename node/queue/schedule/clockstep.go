@@ -87,7 +87,7 @@ func (s *Scheduler) ClockStep(by, now int64) {
 	}
 	for _, c := range s.conns {
 		for _, at := range []*int64{&c.alive, &c.began, &c.pacedUntil, &c.seen.life, &c.seen.since, &c.seen.broke,
-			&c.dialledAt, &c.movedAt, &c.lookAt, &c.connectedAt, &c.ackedAt, &c.askedAt} {
+			&c.dialledAt, &c.calledAt, &c.movedAt, &c.lookAt, &c.connectedAt, &c.ackedAt, &c.askedAt} {
 			shift(at)
 		}
 		for i := range c.underway {

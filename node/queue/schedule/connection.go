@@ -39,6 +39,7 @@ type conn struct {
 	underway  []transaction // the oldest first
 	bulk      int64         // the sum of their octets that are left
 	dialledAt int64         // Unix ms
+	calledAt  int64         // when it was last told to ask for mail (Unix ms)
 	movedAt   int64         // when it last opened, was woken or got a reply (Unix ms)
 	// While it opens, connectedAt is when a slow host accepted it, ackedAt when that host last had all packets, and askedAt since when
 	// it owes a reply. All are Unix ms, or 0.

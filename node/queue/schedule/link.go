@@ -197,6 +197,12 @@ func (s *Scheduler) connect(l *link, now int64) {
 		s.leaveWaitList(l)
 		return
 	}
+	by := l.collectedBy(now)
+	if by != 0 {
+		s.leaveWaitList(l)
+		s.timers.setSooner(&l.timer, by)
+		return
+	}
 	if c := l.sleeper(now); c != nil {
 		s.wake(c, now)
 		return

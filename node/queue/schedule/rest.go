@@ -33,6 +33,7 @@ func (s *Scheduler) Idle(id ConnID, now int64) Rest {
 	idle := len(c.underway) == 0
 	if due && !c.paused() && c.hasRoom(now) {
 		if _, ok := s.askUplink(l, c, now); ok {
+			c.calledAt = now
 			return RestAgain
 		}
 		c.awaitedUplink = true
@@ -128,6 +129,27 @@ func (l *link) sleeper(now int64) (best *conn) {
 // batch can cost a message the wait for one more reply, which only a quick node makes negligible.
 func (l *link) gathersBatches() bool { return l.hop.Kind == mail.HopNode && l.estimate.lead() < jitter }
 
+// collectedBy returns by when (Unix ms) the connections that were just woken should have taken all due mail, or 0 if the mail needs
+// another one. Without it, each message of a burst would wake a connection of its own. A writer can block, so the time is short.
+func (l *link) collectedBy(now int64) int64 {
+	if !l.gathersBatches() {
+		return 0
+	}
+	room, by := 0, now+jitter.Milliseconds()
+	for _, c := range l.conns {
+		lateAt := c.calledAt + jitter.Milliseconds()
+		willAsk := !c.asleep && now < lateAt && !c.leaving && !c.unsound()
+		if willAsk && c.hasRoom(now) && c.carriesOnlySmall() {
+			room += max(l.estimate.depth-len(c.underway), 0)
+			by = min(by, lateAt)
+		}
+	}
+	if room == 0 || l.due(room+1, now) > room {
+		return 0
+	}
+	return by
+}
+
 // carriesOnlySmall looks at the sizes and not at conn.bulk, because a large message that has arrived must still be stored.
 func (c *conn) carriesOnlySmall() bool {
 	return !slices.ContainsFunc(c.underway, func(t transaction) bool { return t.entry.Size > smallMessage })
@@ -150,6 +172,7 @@ func (s *Scheduler) wake(c *conn, now int64) {
 		c.movedAt = now
 	}
 	c.rouse()
+	c.calledAt = now
 	c.paid = s.pay(l, now)
 	s.effect(Effect{Kind: EffectWake, Conn: c.id})
 }

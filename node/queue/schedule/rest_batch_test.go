@@ -39,14 +39,28 @@ func newRestingLink(t *testing.T, kind mail.HopKind, reply int64) *restingLink {
 	return r
 }
 
-// offer queues a message, and returns the connection that has taken it and gone to sleep without a reply.
-func (r *restingLink) offer(t *testing.T, size int64) ConnID {
-	t.Helper()
+func (r *restingLink) queue(size int64) {
 	k, id := keyFor(1), letterID(r.offered)
 	r.offered++
 	r.s.AddQueue(k, r.hop, false, r.now)
 	r.s.Reserve(k.Name(), id)
 	r.s.Commit(k.Name(), Ref{ID: id, Due: r.now, Created: r.now, Size: size}, r.now)
+}
+
+// woken returns the connections that were woken since the last call.
+func (r *restingLink) woken() (ids []ConnID) {
+	for _, e := range r.s.Effects() {
+		if e.Kind == EffectWake {
+			ids = append(ids, e.Conn)
+		}
+	}
+	return ids
+}
+
+// offer queues a message, and returns the connection that has taken it and gone to sleep without a reply.
+func (r *restingLink) offer(t *testing.T, size int64) ConnID {
+	t.Helper()
+	r.queue(size)
 	for _, e := range r.s.Effects() {
 		called := e.Kind == EffectDial || e.Kind == EffectWake
 		if called && r.s.Take(e.Conn, r.now) != nil {
@@ -100,5 +114,51 @@ func TestNoMessageJoinsALargeOne(t *testing.T) {
 	r.s.Progressed(busy, mail.TransferProgress{Message: large, Size: size, Acked: size, Moved: true}, r.now)
 	if r.offer(t, 10_000) == busy {
 		t.Error("a small message waits behind a large one, although other connections are idle")
+	}
+}
+
+// One sync announces many messages before the first woken connection can ask for any.
+func TestABurstWakesNoMoreConnectionsThanItFills(t *testing.T) {
+	for name, c := range map[string]struct {
+		kind            mail.HopKind
+		reply           int64 // ms
+		messages, wakes int
+	}{
+		"one window to a quick node":  {mail.HopNode, 2, 16, 1},
+		"two windows to a quick node": {mail.HopNode, 2, 17, 2},
+		"a distant node":              {mail.HopNode, 100, 4, 4},
+		"a quick smart host":          {mail.HopSmartHost, 2, 4, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRestingLink(t, c.kind, c.reply)
+			for range c.messages {
+				r.queue(10_000)
+			}
+			if got := len(r.woken()); got != c.wakes {
+				t.Errorf("%d messages wake %d connections, want %d", c.messages, got, c.wakes)
+			}
+		})
+	}
+}
+
+func TestMailLeavesAWokenConnectionThatCannotTakeIt(t *testing.T) {
+	for name, hinder := range map[string]func(*restingLink, ConnID){
+		"it has taken a large message": func(r *restingLink, id ConnID) { r.s.Take(id, r.now) },
+		"it has closed":                func(r *restingLink, id ConnID) { r.s.Closed(id, Ending{}, r.now) },
+		"it does not ask": func(r *restingLink, _ ConnID) {
+			r.now += jitter.Milliseconds()
+			r.s.Tick(r.now)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRestingLink(t, mail.HopNode, 2)
+			r.queue(50 << 20)
+			first := r.woken()[0]
+			r.queue(10_000)
+			hinder(r, first)
+			if len(r.woken()) == 0 {
+				t.Error("a message waits, although other connections are idle")
+			}
+		})
 	}
 }
