@@ -21,7 +21,7 @@ import (
 	"github.com/postroad/postroad/test/e2e/wan"
 )
 
-var slowLines = flag.Bool("slow-lines", false, "upgrade three sites under load over slow lines, which takes minutes")
+var slowLines = flag.Bool("slow-lines", false, "upgrade three sites under load over slow lines, with and without firewalls, which takes minutes")
 
 const (
 	note = 2 << 10
@@ -43,28 +43,11 @@ func TestUpgradeUnderLoadOverSlowLines(t *testing.T) {
 
 	var restarts []harness.Fault
 	for _, h := range o.hosts {
-		held := l.mustSend(h, "held-"+h.Name, note, "held")
-		l.mustSend(h, "later-"+h.Name, note, "later")
-		if h != oslo {
-			o.shows(h, "message show "+held, "second copy on "+h.Site)
-		}
-		// The administrator has upgraded postroadctl first.
-		o.ctl(current, founder, "", "doctor --may-stop "+h.Name+" --restart --wait").OK(t)
 		far := oslo
 		if h == oslo {
 			far = founder
 		}
-		out, in := o.network.Traffic(h.Site, far.Site).Octets, o.network.Traffic(far.Site, h.Site).Octets
-		l.mustSend(h, "from-"+h.Name, scan, far.Name, "pat")
-		l.mustSend(far, "to-"+h.Name, scan, h.Name, "pat")
-		harness.Eventually(t, within, func() error {
-			// A third of a scan is more than the largest message of the steady flow.
-			sent, received := o.network.Traffic(h.Site, far.Site).Octets-out, o.network.Traffic(far.Site, h.Site).Octets-in
-			if min(sent, received) < scan/3 {
-				return fmt.Errorf("the line from %s to %s has carried only %d octets, and %d back", h.Site, far.Site, sent, received)
-			}
-			return nil
-		})
+		l.prepareStop(h, far)
 
 		began := time.Now()
 		if code := h.service.Stop(); code != 0 {
@@ -77,19 +60,7 @@ func TestUpgradeUnderLoadOverSlowLines(t *testing.T) {
 	}
 	stop()
 
-	o.settle()
-	for _, h := range o.hosts {
-		l.mustSend(h, "after-"+h.Name, scan/8, oslo.Name, "berlin-2", "pat")
-	}
-	if early := len(o.provider.Mailbox("held@partner.test")); early > 0 {
-		t.Errorf("%d held messages have left", early)
-	}
-	o.change(founder, "delete MailRule look-first")
-	// A retry would hide mail that the upgrade has left stuck, so only the mail that the provider defers gets one.
-	harness.Eventually(t, 5*within, func() error {
-		return o.ask(founder, "queue messages --filter recipient!=later@partner.test").Says(0, "!@")
-	})
-	o.drain()
+	l.finish()
 	l.account(restarts)
 	for _, h := range o.hosts {
 		// The advice is about the hosts' internal certificates.
@@ -102,14 +73,7 @@ func TestUpgradeUnderLoadOverSlowLines(t *testing.T) {
 // threeSites runs the previous release on all hosts. Each site has a member of etcd and a line to each other site.
 func threeSites(t *testing.T) *organization {
 	o := found(t, previous, "paris-1", "paris-2", "berlin-1", "berlin-2", "oslo-1")
-	names := harness.StartDNS(t, "example.test. MX 10 paris-1.example.test.\n. NS paris-1.example.test.\n")
-	for _, h := range o.hosts {
-		names.Add(fmt.Sprintf("%s.example.test. A %s\n", h.Name, h.Addr))
-		questions, err := h.ListenPacket(t.Context(), "udp", "127.0.0.1:53")
-		harness.Must(t, err)
-		go func() { _ = dns.ActivateAndServe(nil, questions, names) }()
-		t.Cleanup(func() { _ = questions.Close() })
-	}
+	o.serveNames()
 	for i, flags := range []string{"--group paris", "--group berlin --connect paris --etcd", "--group berlin", "--group oslo --connect paris --etcd"} {
 		o.join(o.hosts[i+1], previous, flags)
 	}
@@ -122,6 +86,19 @@ func threeSites(t *testing.T) *organization {
 	o.network.Between("berlin", "oslo", wan.Path{Delay: 100 * time.Millisecond, Rate: 1 * wan.Mbit})
 	o.network.OneWay("paris", "desk", wan.Path{Delay: 50 * time.Millisecond, Rate: 4 * wan.Mbit}) // The provider is slow to reach, and the clients are not.
 	return o
+}
+
+// serveNames gives each host a resolver that knows all hosts, because doctor checks their names.
+func (o *organization) serveNames() {
+	t := o.t
+	names := harness.StartDNS(t, "example.test. MX 10 paris-1.example.test.\n. NS paris-1.example.test.\n")
+	for _, h := range o.hosts {
+		names.Add(fmt.Sprintf("%s.example.test. A %s\n", h.Name, h.Addr))
+		questions, err := h.ListenPacket(t.Context(), "udp", "127.0.0.1:53")
+		harness.Must(t, err)
+		go func() { _ = dns.ActivateAndServe(nil, questions, names) }()
+		t.Cleanup(func() { _ = questions.Close() })
+	}
 }
 
 // load sends messages whose content follows from their Message-ID, so that each copy can be compared with what was sent.
@@ -177,8 +154,50 @@ func (l *load) flow() (stop func()) {
 	return func() { cancel(); sending.Wait() }
 }
 
+// prepareStop queues mail on a host and waits until it may stop. It returns while scans are in transfer to and from far, a host of an adjacent site.
+func (l *load) prepareStop(h, far *host) {
+	t, o, founder := l.t, l.organization, l.hosts[0]
+	held := l.mustSend(h, "held-"+h.Name, note, "held")
+	l.mustSend(h, "later-"+h.Name, note, "later")
+	if h.Site != "oslo" { // Oslo has no other host for a second copy.
+		o.shows(founder, "message show "+held, "second copy on "+h.Site)
+	}
+	// The administrator has upgraded postroadctl first.
+	o.ctl(current, founder, "", "doctor --may-stop "+h.Name+" --restart --wait").OK(t)
+	out, in := o.network.Traffic(h.Site, far.Site).Octets, o.network.Traffic(far.Site, h.Site).Octets
+	l.mustSend(h, "from-"+h.Name, scan, far.Name, "pat")
+	l.mustSend(far, "to-"+h.Name, scan, h.Name, "pat")
+	harness.Eventually(t, within, func() error {
+		// A third of a scan is more than the largest message of the steady flow.
+		sent, received := o.network.Traffic(h.Site, far.Site).Octets-out, o.network.Traffic(far.Site, h.Site).Octets-in
+		if min(sent, received) < scan/3 {
+			return fmt.Errorf("the line from %s to %s has carried only %d octets, and %d back", h.Site, far.Site, sent, received)
+		}
+		return nil
+	})
+}
+
+// finish sends mail through each upgraded host, releases the mail that had to wait, and waits until all queues are empty.
+func (l *load) finish() {
+	t, o, founder := l.t, l.organization, l.hosts[0]
+	o.settle()
+	for _, h := range o.hosts {
+		l.mustSend(h, "after-"+h.Name, scan/8, "oslo-1", "berlin-2", "pat")
+	}
+	if early := len(o.provider.Mailbox("held@partner.test")); early > 0 {
+		t.Errorf("%d held messages have left", early)
+	}
+	o.change(founder, "delete MailRule look-first")
+	// A retry would hide mail that the upgrade has left stuck, so only the mail that the provider defers gets one.
+	harness.Eventually(t, 5*within, func() error {
+		return o.ask(founder, "queue messages --filter recipient!=later@partner.test").Says(0, "!@")
+	})
+	o.drain()
+}
+
 // account finds each acknowledged message whole in each of its mailboxes, and no bounce. Only the provider may have a message twice.
-func (l *load) account(restarts []harness.Fault) {
+// It returns the number of deliveries that a mailbox hides, because they overwrote the first copy.
+func (l *load) account(restarts []harness.Fault) (repeated int) {
 	t, founder := l.t, l.hosts[0]
 	mailboxes := map[string][]string{}
 	doubled := 0
@@ -218,7 +237,8 @@ func (l *load) account(restarts []harness.Fault) {
 		}
 	}
 	l.clients.Account(t, mailboxes, func(id string) string { return l.ask(founder, "track follow %s", id).Stdout })
-	l.clients.Repeated(t, folders, restarts)
+	repeated, _ = l.clients.Repeated(t, folders, restarts)
+	return repeated
 }
 
 func (l *load) checkWhole(mailbox, message string) {
