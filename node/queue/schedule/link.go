@@ -205,6 +205,9 @@ func (s *Scheduler) connect(l *link, now int64) {
 	}
 	if c := l.sleeper(now); c != nil {
 		s.wake(c, now)
+		if l.gathersBatches() && l.backlog > 1 { // a whole batch must not depend on a connection that may never ask
+			s.timers.setSooner(&l.timer, now+jitter.Milliseconds())
+		}
 		return
 	}
 	s.dialAsNeeded(l, now)

@@ -110,9 +110,10 @@ func (s *Scheduler) reconsider(c *conn, now int64) {
 
 // sleeper returns the sleeping connection that should take the link's next message, or nil if none has room. That is the one
 // with the least under way. Of equals it is the one that was used last, so that the others can time out. On a link that
-// gathers batches, the last used connection with room comes first, unless it carries a large message.
+// gathers batches, the last used connection with room comes first, unless it carries a large message or the next one is large.
 func (l *link) sleeper(now int64) (best *conn) {
-	gathers := l.gathersBatches()
+	next := l.head()
+	gathers := l.gathersBatches() && next != nil && next.Size <= smallMessage
 	for _, c := range slices.Backward(l.asleep) {
 		if gathers && c.hasRoom(now) && c.carriesOnlySmall() {
 			return c

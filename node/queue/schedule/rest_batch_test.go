@@ -1,8 +1,12 @@
 package schedule
 
 import (
+	"maps"
+	"slices"
 	"testing"
 	"time"
+
+	"pgregory.net/rapid"
 
 	"github.com/postroad/postroad/node/mail"
 )
@@ -16,7 +20,7 @@ type restingLink struct {
 }
 
 // newRestingLink has a next hop that took so many ms for each reply.
-func newRestingLink(t *testing.T, kind mail.HopKind, reply int64) *restingLink {
+func newRestingLink(t rapid.TB, kind mail.HopKind, reply int64) *restingLink {
 	const connections = 4
 	r := &restingLink{s: NewScheduler(alone(Limits{PerLink: connections}, testPolicy)), hop: mail.Hop{Kind: kind, Name: "next"}, now: epoch}
 	began := time.UnixMilli(r.now)
@@ -58,7 +62,7 @@ func (r *restingLink) woken() (ids []ConnID) {
 }
 
 // offer queues a message, and returns the connection that has taken it and gone to sleep without a reply.
-func (r *restingLink) offer(t *testing.T, size int64) ConnID {
+func (r *restingLink) offer(t rapid.TB, size int64) ConnID {
 	t.Helper()
 	r.queue(size)
 	for _, e := range r.s.Effects() {
@@ -117,6 +121,15 @@ func TestNoMessageJoinsALargeOne(t *testing.T) {
 	}
 }
 
+// The node holds back its replies while more data arrives.
+func TestALargeMessageJoinsNoBatch(t *testing.T) {
+	r := newRestingLink(t, mail.HopNode, 2)
+	batch := r.offer(t, 10_000)
+	if r.offer(t, 50<<20) == batch {
+		t.Error("a large message delays the replies to small ones, although other connections are idle")
+	}
+}
+
 // One sync announces many messages before the first woken connection can ask for any.
 func TestABurstWakesNoMoreConnectionsThanItFills(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -161,4 +174,71 @@ func TestMailLeavesAWokenConnectionThatCannotTakeIt(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A connection that is woken and never asks may keep one message waiting, because each message wakes one connection.
+func TestGatheringStrandsNoMail(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		r := newRestingLink(t, mail.HopNode, 2)
+		queue := keyFor(1).Name()
+		var called, silent []ConnID
+		var underway []mail.ID
+		waiting := 0
+		listen := func() {
+			for _, e := range r.s.Effects() {
+				if e.Kind == EffectWake || e.Kind == EffectDial {
+					called = append(called, e.Conn)
+				}
+			}
+		}
+		nextCalled := func() ConnID {
+			id := called[0]
+			called = called[1:]
+			return id
+		}
+		ask := func() {
+			id := nextCalled()
+			if taken := r.s.Take(id, r.now); taken != nil {
+				waiting--
+				underway = append(underway, taken[0].Ref.ID)
+				called = append(called, id)
+			} else if r.s.Idle(id, r.now) == RestAgain {
+				called = append(called, id)
+			}
+		}
+		pass := func(ms int64) {
+			r.now += ms
+			r.s.Tick(r.now)
+		}
+
+		for range rapid.IntRange(1, 60).Draw(t, "steps") {
+			switch step := rapid.SampledFrom([]string{"queue", "queue", "ask", "ask", "reply", "wait", "block"}).Draw(t, "step"); {
+			case step == "queue":
+				r.queue(rapid.SampledFrom([]int64{1000, 1000, 1000, smallMessage + 1}).Draw(t, "size"))
+				waiting++
+			case step == "wait":
+				pass(rapid.Int64Range(1, 40).Draw(t, "ms"))
+			case step == "ask" && len(called) > 0:
+				ask()
+			case step == "block" && len(called) > 0:
+				silent = append(silent, nextCalled())
+			case step == "reply" && len(underway) > 0:
+				r.s.ended(queue, underway[0], nil, r.now)
+				r.s.Gone(queue, underway[0], r.now)
+				underway = underway[1:]
+			}
+			listen()
+		}
+		for range len(r.s.conns) + 1 {
+			pass(jitter.Milliseconds())
+			for listen(); len(called) > 0; listen() {
+				ask()
+			}
+		}
+
+		isIdle := func(c *conn) bool { return c.asleep && len(c.underway) == 0 }
+		if waiting > len(silent) && slices.ContainsFunc(slices.Collect(maps.Values(r.s.conns)), isIdle) {
+			t.Errorf("%d messages wait for %d blocked connections, although another is idle", waiting, len(silent))
+		}
+	})
 }
