@@ -57,6 +57,7 @@ func (r rewritten) Read(p []byte) (int, error) {
 }
 
 // WriteTo implements io.WriterTo, so that the body goes from the receive buffer to the spool without a copy.
+// bufio then forgets an error that it has read ahead, so the source must repeat its error, as the engine's body does.
 func (r rewritten) WriteTo(w io.Writer) (int64, error) {
 	n, err := r.header.WriteTo(w)
 	if err != nil {
