@@ -146,6 +146,12 @@ func TestMain(m *testing.M) {
 	if os.Getenv(slowImageEnv) != "" {
 		serveSlowImage()
 	}
+	if harness.Isolated() {
+		// systemd sets this on a host. With the 10 of a new namespace, Postfix's processes would wait for its log daemon.
+		if err := os.WriteFile("/proc/sys/net/unix/max_dgram_qlen", []byte("512"), 0); err != nil {
+			fmt.Println("Postfix may be slower than usual:", err)
+		}
+	}
 	harness.Isolate(m, harness.LocalResolver)
 }
 

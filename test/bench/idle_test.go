@@ -5,7 +5,6 @@ package bench
 import (
 	"flag"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -60,9 +59,7 @@ func idlePostfix(b *testing.B, next string) idler {
 }
 
 func postfixOnDisk(b *testing.B, disk *harness.Disk, next string) idler {
-	harness.Must(b, os.Chmod(filepath.Dir(disk.Dir), 0o755)) // for Postfix's own user
-	b.Setenv("TMPDIR", disk.Dir)
-	p := startPostfix(b, "unused.test", map[string]string{"sink.test": next})
+	p := startPostfixOn(b, disk, next)
 	return idler{"postfix", p.Address(), p.Processes, disk}
 }
 

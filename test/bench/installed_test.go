@@ -3,60 +3,89 @@
 package bench
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/base64"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/test/e2e/harness"
 )
 
-const installedPassword = "kT7vq2Lx9RwZ4mHc8bNe"
+const (
+	installedPassword = "kT7vq2Lx9RwZ4mHc8bNe"
+	installedRounds   = 5
+	diskSize          = 16 << 30
+)
 
-// BenchmarkInstalled loads a host as `postroad init` makes it. Each message has its own connection with STARTTLS
-// and AUTH, gets a DKIM signature, and goes to a smart host over TLS. Postfix does the same with Dovecot and OpenDKIM.
-// It runs with its defaults and tuned, and the faster of the two counts.
-func BenchmarkInstalled(b *testing.B) {
-	s := newInstalled(b)
-	relays := []relay{s.postroad(b), s.postfix(b, "default"), s.postfix(b, "tuned", tunedPostfix()...)}
-	count := map[string]int{"postroad": 1500, "default": 700, "tuned": 700} // whole mixes
-	fmt.Println("warming up, which is not counted:")
-	for _, r := range relays {
-		s.round(b, r, rounds, len(s.mix))
+// installedLoad is one row of the published comparison.
+type installedLoad struct {
+	name string
+	// ours and theirs are the messages of a round, for Postroad and for Postfix. They are whole mixes.
+	ours, theirs int
+	starttls     bool // Each message of the office mix has its own connection, and TLS in and out.
+	signed       bool // The client authenticates, and the relay signs with DKIM.
+}
+
+func installedLoads() []installedLoad {
+	return []installedLoad{
+		{name: "Plain", ours: 20000, theirs: 2000},
+		{name: "STARTTLS", ours: 4000, theirs: 1000, starttls: true},
+		{name: "Signed", ours: 1900, theirs: 600, starttls: true, signed: true},
 	}
-	fmt.Println("measuring:")
-	rate, cost, dovecot := make(map[string][]float64), make(map[string][]float64), make(map[string][]float64)
-	for b.Loop() {
-		for i := range rounds {
-			for _, r := range relays {
-				before := cpuSeconds(withChildren(b, s.dovecot.PID()))
-				f := s.round(b, r, i, count[r.name])
-				used := cpuSeconds(withChildren(b, s.dovecot.PID())) - before
+}
+
+// BenchmarkInstalled loads a host as `postroad init` makes it, and a tuned Postfix. Each has its own ext4 disk with a journal.
+func BenchmarkInstalled(b *testing.B) {
+	for _, load := range installedLoads() {
+		b.Run(load.name, func(b *testing.B) {
+			s := newInstalled(b, load)
+			postroad, postfixes := s.postroad(b), s.tunedPostfixes(b)
+			rate, cost := make(map[string][]float64), make(map[string][]float64)
+			measure := func(r relay, round, n int) {
+				f := s.round(b, r, round, n)
 				rate[r.name] = append(rate[r.name], f.relayed)
 				cost[r.name] = append(cost[r.name], f.cpu)
-				dovecot[r.name] = append(dovecot[r.name], used*1e6/float64(count[r.name]))
 			}
-		}
+			takeTurns := func(round int) {
+				measure(postroad, round, load.ours)
+				for _, r := range postfixes {
+					measure(r, round, load.theirs)
+				}
+			}
+			fmt.Println("warming up, which is not counted:")
+			takeTurns(installedRounds)
+			clear(rate)
+			clear(cost)
+			fmt.Println("measuring:")
+			for b.Loop() {
+				for round := range installedRounds {
+					takeTurns(round)
+				}
+			}
+			by := func(measured map[string][]float64) func(x, y relay) int {
+				return func(x, y relay) int { return cmp.Compare(median(measured[x.name]), median(measured[y.name])) }
+			}
+			rate["postfix"] = rate[slices.MaxFunc(postfixes, by(rate)).name]
+			cost["postfix"] = cost[slices.MinFunc(postfixes, by(cost)).name]
+			compare(b, "as installed relays", "messages", rate)
+			compareCPU(b, cost)
+		})
 	}
-	faster := "default"
-	if median(rate["tuned"]) > median(rate["default"]) {
-		faster = "tuned"
-	}
-	rate["postfix"], cost["postfix"] = rate[faster], cost[faster]
-	compare(b, "as installed relays", "messages", rate)
-	compareCPU(b, cost)
-	fmt.Printf("that is the %s Postfix; Dovecot takes %.0f µs of its CPU for a message, and %.0f %% of one core\n",
-		faster, median(dovecot[faster]), median(dovecot[faster])*median(rate[faster])/1e4)
 }
 
 // The benchmark's set-up works, so that it does not rot between two runs.
 func TestInstalledMailIsVerified(t *testing.T) {
-	s := newInstalled(t)
-	s.round(t, s.postroad(t), 0, len(s.mix))
-	s.round(t, s.postfix(t, "postfix"), 0, len(s.mix))
+	for _, load := range installedLoads() {
+		t.Run(load.name, func(t *testing.T) {
+			s := newInstalled(t, load)
+			for _, r := range append(s.tunedPostfixes(t), s.postroad(t)) {
+				s.round(t, r, 0, len(s.mix))
+			}
+		})
+	}
 }
 
 func TestOfficeMixHasItsMeanSize(t *testing.T) {
@@ -66,62 +95,71 @@ func TestOfficeMixHasItsMeanSize(t *testing.T) {
 	}
 }
 
-// installed is what all relays of the benchmark share.
+// installed is what all relays of a load share.
 type installed struct {
-	signed  *signed
-	host    *host
-	dovecot *harness.DovecotAuth
-	mix     []string
+	load installedLoad
+	key  dkimKey
+	sink *Sink
+	host *host
+	mix  []string
 }
 
 // accountOf names an account for each round, because init limits an account to 2,000 recipients an hour.
 func accountOf(round int) string { return fmt.Sprint("sender", round) }
 
-// newInstalled gives the host and Dovecot the same accounts, with Postroad's default password hash.
-func newInstalled(t testing.TB) *installed {
-	s := &installed{signed: newSigned(t), mix: OfficeMix()}
-	harness.StartDNSAt(t, 53, s.signed.zone())
-	s.host = initHost(t, t.TempDir(), s.signed.sink.Address())
-	keys, err := directory.HashPassword(installedPassword)
-	harness.Must(t, err)
-	text := base64.StdEncoding.EncodeToString
-	var accounts, passwd strings.Builder
-	for i := range rounds + 1 {
-		fmt.Fprintf(&accounts, "---\nkind: Account\nname: %s\nspec: {password: %s, sendAs: [sender@bench.test]}\n", accountOf(i), installedPassword)
-		fmt.Fprintf(&passwd, "%s:{SCRAM-SHA-256}%d,%s,%s,%s\n", accountOf(i),
-			keys.GetIterations(), text(keys.GetSalt()), text(keys.GetStoredKey()), text(keys.GetServerKey()))
+func newInstalled(t testing.TB, load installedLoad) *installed {
+	s := &installed{load: load, key: newDKIMKey(t), mix: OfficeMix()}
+	var secure *tls.Config
+	if load.starttls {
+		secure = &tls.Config{Certificates: []tls.Certificate{s.key.certificate}}
 	}
-	s.dovecot = harness.StartDovecotPasswd(t, passwd.String())
+	var err error
+	s.sink, err = sinkAt("127.0.0.1:0", 0, secure)
+	harness.Must(t, err)
+	t.Cleanup(s.sink.Close)
+	if load.signed {
+		s.sink.Keep()
+	}
+	harness.StartDNSAt(t, 53, s.key.zone())
+	s.host = initHost(t, harness.NewDisk(t, diskSize).Dir, s.sink.Address())
 	s.host.awaitSetup()
-	harness.Must(t, s.host.ctl(accounts.String(), "apply", "-f", "-"))
 	return s
 }
 
+// postroad adds nothing to the host but accounts and a DKIM key, and those only if the load needs them.
 func (s *installed) postroad(t testing.TB) relay {
-	harness.Must(t, s.host.ctl(harness.ReadFile(t, s.signed.keyFile), "dkim", "create", "bench.test", "--selector", "s1", "--key-file", "-"))
-	harness.Must(t, s.host.ctl("", "dkim", "publish", "s1._domainkey.bench.test"))
-	r := relay{name: "postroad", address: hostAddress + ":587", pids: s.host.pids}
+	r := relay{name: "postroad", address: hostAddress + ":25", pids: s.host.pids}
+	if s.load.signed {
+		var accounts strings.Builder
+		for i := range installedRounds + 1 {
+			fmt.Fprintf(&accounts, "---\nkind: Account\nname: %s\nspec: {password: %s, sendAs: [sender@bench.test]}\n", accountOf(i), installedPassword)
+		}
+		harness.Must(t, s.host.ctl(accounts.String(), "apply", "-f", "-"))
+		harness.Must(t, s.host.ctl(harness.ReadFile(t, s.key.file), "dkim", "create", "bench.test", "--selector", "s1", "--key-file", "-"))
+		harness.Must(t, s.host.ctl("", "dkim", "publish", "s1._domainkey.bench.test"))
+		r.address = hostAddress + ":587"
+	}
 	if *profiles != "" {
 		r.metrics = s.host.serveProfiles()
 	}
 	return r
 }
 
-// postfix uses the very certificate and key that init has made for the node.
-func (s *installed) postfix(t testing.TB, name string, settings ...string) relay {
-	r := s.signed.postfixWith(t, s.dovecot, name, append(settings,
-		"smtpd_tls_cert_file = "+s.host.etc("node.crt"), "smtpd_tls_key_file = "+s.host.etc("node.key"))...)
-	others := r.pids
-	r.pids = func() []int { return append(others(), withChildren(t, s.dovecot.PID())...) }
-	return r
-}
-
-// round offers only X25519, because Postroad would otherwise choose ML-KEM, which this Postfix lacks.
+// round verifies the signatures when the clock has stopped, because the sink shares the cores with the relay.
 func (s *installed) round(t testing.TB, r relay, round, n int) figures {
-	f := r.round(t, s.signed.sink, Load{Messages: n, Mix: s.mix, Sessions: 32, PerConn: 1, To: "someone@sink.test",
-		User: accountOf(round), Password: installedPassword,
-		TLS: &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519}, VerifyConnection: sameHandshake}})
-	s.signed.verify(t, r, n)
+	l := Load{Messages: n, Size: 10 << 10, Sessions: 32, PerConn: 50, To: "someone@sink.test"}
+	if s.load.starttls {
+		l.Mix, l.PerConn = s.mix, 1
+		// The client offers only X25519, because Postroad would otherwise choose ML-KEM, which this Postfix lacks.
+		l.TLS = &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519}, VerifyConnection: sameHandshake}
+	}
+	if s.load.signed {
+		l.User, l.Password = accountOf(round), installedPassword
+	}
+	f := r.round(t, s.sink, l)
+	if s.load.signed {
+		s.key.verify(t, r.name, s.sink.Kept(), n)
+	}
 	return f
 }
 

@@ -140,9 +140,9 @@ func (l Load) session(body string, began time.Time, n int64, next *atomic.Int64)
 			l.Accepted[n] = time.Now()
 		}
 	}
-	fmt.Fprint(w, "QUIT\r\n")
-	w.Flush()
-	return took, nil
+	// A client that left without the reply could run into the relay's limit on connections from one address.
+	say("QUIT", "221")
+	return took, err
 }
 
 // expect reads one reply, of several lines perhaps.

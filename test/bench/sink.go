@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,6 +19,7 @@ type Sink struct {
 	l    net.Listener
 	want int
 	tls  *tls.Config // nil: no STARTTLS
+	keep atomic.Bool
 
 	mu    sync.Mutex
 	seen  map[int]time.Time
@@ -31,9 +33,7 @@ type Sink struct {
 // NewSink listens for want messages; Done is closed when all have come.
 func NewSink(want int) (*Sink, error) { return sinkAt("127.0.0.1:0", want, nil) }
 
-// NewTLSSink offers STARTTLS too, and keeps what comes over it.
-func NewTLSSink(want int, c *tls.Config) (*Sink, error) { return sinkAt("127.0.0.1:0", want, c) }
-
+// sinkAt listens at the address. With a TLS configuration, the sink takes mail only after STARTTLS.
 func sinkAt(address string, want int, c *tls.Config) (*Sink, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
@@ -112,7 +112,10 @@ func (s *Sink) Tally() Tally {
 	return s.tally
 }
 
-// Kept are the messages that came over TLS since Reset.
+// Keep makes the sink keep the messages of later connections. That costs CPU time, which the relay then lacks.
+func (s *Sink) Keep() { s.keep.Store(true) }
+
+// Kept are the messages that came since Reset.
 func (s *Sink) Kept() [][]byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -155,7 +158,11 @@ func (s *Sink) serve(c net.Conn) {
 	w.Flush()
 	number := -1
 	recipients := 0
-	var content *bytes.Buffer // with TLS
+	needsTLS := s.tls != nil
+	var content *bytes.Buffer
+	if s.keep.Load() {
+		content = new(bytes.Buffer)
+	}
 	for {
 		line, err := r.ReadString('\n')
 		if err != nil {
@@ -165,7 +172,7 @@ func (s *Sink) serve(c net.Conn) {
 		switch strings.ToUpper(verb) {
 		case "EHLO":
 			fmt.Fprint(w, "250-sink.test\r\n")
-			if s.tls != nil && content == nil {
+			if needsTLS {
 				fmt.Fprint(w, "250-STARTTLS\r\n")
 			}
 			fmt.Fprint(w, "250-PIPELINING\r\n250-8BITMIME\r\n250-ENHANCEDSTATUSCODES\r\n250-SIZE 0\r\n250-CHUNKING\r\n250 DSN\r\n")
@@ -175,8 +182,11 @@ func (s *Sink) serve(c net.Conn) {
 			secure := tls.Server(c, s.tls)
 			r.Reset(secure)
 			w.Reset(secure)
-			content = new(bytes.Buffer)
+			needsTLS = false
 		case "MAIL":
+			if needsTLS {
+				return
+			}
 			if content != nil {
 				content.Reset()
 			}

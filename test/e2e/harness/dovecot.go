@@ -160,10 +160,10 @@ func StartDovecotAuth(t testing.TB, users map[string]string) *DovecotAuth {
 	return StartDovecotPasswd(t, passwd)
 }
 
-// StartDovecotPasswd runs the authentication service for lines of the form "user:{SCHEME}hash".
-func StartDovecotPasswd(t testing.TB, passwd string) *DovecotAuth {
+// StartDovecotPasswd runs the authentication service for lines of the form "user:{SCHEME}hash". Lines for dovecot.conf may be added.
+func StartDovecotPasswd(t testing.TB, passwd string, settings ...string) *DovecotAuth {
 	t.Helper()
-	return startDovecotAuth(t, "plain login", "passwd-file", "scheme=PLAIN username_format=%u", passwd)
+	return startDovecotAuth(t, "plain login", "passwd-file", "scheme=PLAIN username_format=%u", passwd, settings...)
 }
 
 // StartDovecotOAuth runs the authentication service with OAUTHBEARER alone. It asks a URL about each token.
@@ -174,7 +174,7 @@ func StartDovecotOAuth(t testing.TB, introspection string) *DovecotAuth {
 }
 
 // startDovecotAuth gives the driver of the password database its arguments, and then a file with a text.
-func startDovecotAuth(t testing.TB, mechanisms, driver, args, text string) *DovecotAuth {
+func startDovecotAuth(t testing.TB, mechanisms, driver, args, text string, settings ...string) *DovecotAuth {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "postroad-dovecot-")
 	if err != nil {
@@ -221,7 +221,7 @@ service stats {
     mode = 0666
   }
 }
-`, dir, os.Getpid(), mechanisms, driver, args))
+`, dir, os.Getpid(), mechanisms, driver, args)+strings.Join(settings, "\n")+"\n")
 	a := &DovecotAuth{d}
 	d.begin("unix", a.AuthSocket())
 	return a
