@@ -363,7 +363,7 @@ nightly-year: $(YEAR_NEEDS)
 nightly-year-scripts: year-package
 	$(LONG) ./test/e2e/year -run TestYear -v -parallel 1 -script testdata/mistakes.steps,testdata/bridgeheads.steps -packages $(CURDIR)/$(BIN)/year
 nightly-upgrade: previous
-	$(LONG) ./test/e2e/previous -run TestUpgradeUnderLoadOverSlowLines -v -slow-lines
+	$(LONG) ./test/e2e/previous -run TestUpgradeUnderLoad -v -slow-lines
 # A race in a test with sockets or processes shows only after many runs. Five packages share each core, which keeps it busy.
 WITH_SOCKETS = $(sort $(dir $(shell git grep -lE 'net\.Listen|httptest\.New|exec\.Command|test(port|node)\.|[mM]ember\.Start' -- '*_test.go' ':!test' ':!internal/conventions' ':!*/tools/*')))
 nightly-repeats:
