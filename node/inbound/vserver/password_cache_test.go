@@ -316,7 +316,7 @@ func TestHitDoesNotExtendACachedPassword(t *testing.T) {
 	withAliceCached(t, func(_ *testing.T, d *loginDesk) {
 		time.Sleep(passwordCacheLifetime - 1)
 		d.expect("alice", "s3cret", "235", 0)
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		d.expect("alice", "s3cret", "235", 1)
 		d.expect("alice", "s3cret", "235", 0)
 	})
