@@ -67,7 +67,7 @@ func (d *Directory) Deposits(ctx context.Context) (map[string][]byte, error) {
 // LastChange returns a number that changes with anything that a backup holds.
 func (d *Directory) LastChange(ctx context.Context) (sum int64, err error) {
 	var reads []clientv3.Op
-	for _, prefix := range []string{d.keys.Touched(), d.keys.TrustRecord(), d.keys.Escrow(), d.keys.Deposit("")} {
+	for _, prefix := range []string{d.keys.Identity(), d.keys.Touched(), d.keys.TrustRecord(), d.keys.Escrow(), d.keys.Deposit("")} {
 		reads = append(reads, clientv3.OpGet(prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly()))
 	}
 	resp, err := d.txn(ctx, nil, reads)
