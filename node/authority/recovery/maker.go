@@ -54,6 +54,9 @@ func NewMaker(member *trust.Identity, data string, offsite Offsite, log *zap.Log
 }
 
 // Run makes backups until ctx ends. It may be called again afterwards.
+//
+// A watch would cost less traffic, but these reads also keep etcd moving on a slow link. etcd repeats a quorum read every
+// 500 ms, and stops its Raft loop for a second at each surplus answer but one, unless another read takes the answer.
 func (m *Maker) Run(ctx context.Context, s Source) {
 	pace.NowAndEvery(ctx, time.Second, func() {
 		revision, err := s.LastChange(ctx)
