@@ -176,6 +176,69 @@ func TestMailLeavesAWokenConnectionThatCannotTakeIt(t *testing.T) {
 	}
 }
 
+// Mail can arrive after a connection has found none and before it sleeps. That connection then asks again, like a woken one.
+func TestABurstCountsOnAConnectionThatAsksAgain(t *testing.T) {
+	r := newRestingLink(t, mail.HopNode, 2)
+	r.queue(10_000)
+	busy := r.woken()[0]
+	takeAndAnswer(r.s, busy, r.now)
+	r.now += jitter.Milliseconds() // The wake-up is too old to count.
+	r.s.Take(busy, r.now)
+	r.queue(10_000)
+	rest := r.s.Idle(busy, r.now)
+	if rest != RestAgain {
+		t.Fatalf("Idle returns %d although mail is due, want RestAgain", rest)
+	}
+	for range 31 {
+		r.queue(10_000)
+	}
+	if got := len(r.woken()); got != 1 {
+		t.Errorf("two windows of mail wake %d connections beside the one that asks again, want 1", got)
+	}
+}
+
+func TestAClockStepKeepsTheWaitForAWokenConnection(t *testing.T) {
+	for name, by := range map[string]int64{"back": -10 * minute, "forward": 10 * minute} {
+		t.Run(name, func(t *testing.T) {
+			r := newRestingLink(t, mail.HopNode, 2)
+			r.queue(10_000)
+			r.woken()
+			r.now += by
+			r.s.ClockStep(by, r.now)
+			r.queue(10_000)
+			if len(r.woken()) != 0 {
+				t.Fatal("a second connection is woken, although the first has had no time to ask")
+			}
+			r.now += jitter.Milliseconds()
+			r.s.Tick(r.now)
+			if len(r.woken()) == 0 {
+				t.Error("mail still waits for a connection that does not ask, although others are idle")
+			}
+		})
+	}
+}
+
+// Closing takes a round trip or a timeout, and the connection takes no mail meanwhile.
+func TestNoMailWaitsForAWokenConnectionThatWillClose(t *testing.T) {
+	for name, end := range map[string]func(*restingLink, ConnID){
+		"it exceeds a lowered limit": func(r *restingLink, id ConnID) {
+			r.s.SetSenders(alone(Limits{PerLink: 3}, testPolicy), r.now)
+			r.s.Take(id, r.now)
+		},
+		"it was told to break": func(r *restingLink, id ConnID) { r.s.breakOff(r.s.conns[id], "stalled") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRestingLink(t, mail.HopNode, 2)
+			r.queue(10_000)
+			end(r, r.woken()[0])
+			r.queue(10_000)
+			if len(r.woken()) == 0 {
+				t.Error("mail waits for a connection that will not take it, although others are idle")
+			}
+		})
+	}
+}
+
 // A connection that is woken and never asks may keep one message waiting, because each message wakes one connection.
 func TestGatheringStrandsNoMail(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
