@@ -52,6 +52,8 @@ type world struct {
 	// given has the orders, and how often each was carried out or came to nothing:
 	// twice if its entry parted meanwhile.
 	given map[*worldOrder]int
+
+	toNodes bool // the next hops are nodes, and not MX hosts
 }
 
 const destinations = 4
@@ -66,8 +68,14 @@ func newWorld(t *rapid.T) *world {
 	w.s = NewScheduler(all)
 	w.limit()
 	w.s.least = rapid.IntRange(1, 4).Draw(t, "least")
+	w.toNodes = rapid.Bool().Draw(t, "to nodes")
+	if w.toNodes {
+		for n := range 3 { // Few runs last until a first reply, and no batch forms before it.
+			w.s.estimates.of(w.hop(n)).learn(w.quickReply(), 0, true)
+		}
+	}
 	for d := range destinations {
-		w.hops[d] = worldHop(d % 2)
+		w.hops[d] = w.hop(d % 2)
 	}
 	return w
 }
@@ -95,6 +103,16 @@ func worldHop(n int) mail.Hop {
 	h := mail.Hop{Kind: mail.HopMX, Domain: "link" + strconv.Itoa(n)}
 	if n < 2 {
 		h.Connector = worldConnector
+	}
+	return h
+}
+
+// hop is worldHop, or a node in its place. Neither has a Name: a new name makes deferred mail due, which the checks of order and of
+// retry times do not expect.
+func (w *world) hop(n int) mail.Hop {
+	h := worldHop(n)
+	if w.toNodes {
+		h.Kind, h.Server = mail.HopNode, mail.GUID{byte(n + 1)}
 	}
 	return h
 }
@@ -344,11 +362,20 @@ func (w *world) end(t Taken) {
 		w.requeue(t)
 	default:
 		w.s.worked(c, w.now)
+		if w.toNodes {
+			w.s.ended(t.Queue, t.Ref.ID, w.quickReply(), w.now)
+		}
 		w.leave(t.Queue, t.Ref.ID)
 		// Sometimes others run between the commit and the news of it.
 		w.s.Gone(t.Queue, t.Ref.ID, w.now)
 	}
 	w.effects()
+}
+
+// quickReply has the measures of a node for which a link gathers batches. The depth is low, so that batches also fill up.
+func (w *world) quickReply() *mail.Transfer {
+	began := time.UnixMilli(w.now - 2)
+	return &mail.Transfer{Began: began, Sent: began, Answered: time.UnixMilli(w.now), RoundTrip: span(2), Depth: 3, Node: true}
 }
 
 func (w *world) requeue(t Taken) {
@@ -441,7 +468,7 @@ func (w *world) reroute() {
 	case 1:
 		w.hops[d] = mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{"branch"}, Options: mail.HopOptions{Remote: true}}
 	default:
-		w.hops[d] = worldHop(rapid.IntRange(0, 2).Draw(w.t, "link"))
+		w.hops[d] = w.hop(rapid.IntRange(0, 2).Draw(w.t, "link"))
 	}
 	before := map[string][]mail.ID{}
 	for name, q := range w.s.queues {
@@ -474,7 +501,7 @@ func (w *world) ask() {
 
 // doubt has the map say that the host of one link, or of none, is gone.
 func (w *world) doubt() {
-	gone := worldHop(rapid.IntRange(0, 3).Draw(w.t, "gone")).Key()
+	gone := w.hop(rapid.IntRange(0, 3).Draw(w.t, "gone")).Key()
 	w.s.Doubt(func(h mail.Hop) string {
 		if h.Key() == gone {
 			return "gone"
@@ -844,6 +871,9 @@ func (w *world) checkLanes(q *queue) {
 func (w *world) finish() {
 	for d := range destinations {
 		w.hops[d] = mail.Hop{Kind: mail.HopMX, Domain: "end" + strconv.Itoa(d%2), Connector: w.hops[d].Connector}
+		if w.toNodes {
+			w.hops[d] = w.hop(d % 2) // The remaining mail must also get through in batches.
+		}
 	}
 	w.forgetClocks()
 	w.confirm()
