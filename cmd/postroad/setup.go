@@ -100,7 +100,8 @@ that could bounce queued mail then needs --force.
 
 A field that somebody has changed with postroadctl or in the console keeps its value. If a flag
 asks for another value, the command names both values and changes nothing, unless you add --overwrite.
---relay-networks is the whole list.
+--relay-networks is the whole list. Virtual servers that "postroadctl node add" has copied for
+further hosts keep their own lists.
 
 Run the command on the host on which init ran. It names the files that further hosts need. With only
 --provider-secret-file, it also works on those hosts. A container follows its variables instead.`,
