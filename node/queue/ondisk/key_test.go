@@ -83,6 +83,27 @@ func TestNameForm(t *testing.T) {
 	}
 }
 
+// Spools hold these names. A version that misread one could send mail twice, in a loop, or through another tenant.
+func TestStoredNamesOfReroutedMail(t *testing.T) {
+	own, backup := mail.GUID{0: 1, 15: 2}, mail.GUID{0: 3, 15: 4}
+	k := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "a"}, mail.Class{}, nil)
+	rematched := k
+	rematched.Class.Sender = mail.RematchedSender([]uint64{3}, []uint64{7})
+	for stored, want := range map[string]Key{
+		"2|0||0|AQAAAAAAAAAAAAAAAAAAAg||03000000000000000000000000000004|SMTP|a":                       k.At(backup, own),
+		"2|0||0|AQAAAAAAAAAAAAAAAAAAAg_wAAAAAAAAAAAAAAAAAA3g||01000000000000000000000000000002|SMTP|a": k.BackTo(own),
+		"2|0||0|_wAAAAAAAAAAAAAAAAAA3Q|||SMTP|a":                                                       k.WithUnanswered(true),
+		"2|0||0|_wAAAAAAAAAAAAAAAAAA3A|||SMTP|a":                                                       k.Travelled(false),
+		"2|0||0|_wAAAAAAAAAAAAAAAAAA2w_wAAAAAAAAAAAAAAAAAA3A|||SMTP|a":                                 k.Travelled(true),
+		"2|0|~AAAAAAAAAAMAAAAAAAAABg|0||||SMTP|a":                                                      rematched,
+	} {
+		got, err := ParseName(stored)
+		if err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s is read as %+v (%v), want %+v", stored, got, err, want)
+		}
+	}
+}
+
 // A message's way must not matter beyond what routing looks at.
 func TestVisitedIsASet(t *testing.T) {
 	d := mail.Destination{Place: mail.PlaceServer, Server: mail.GUID{1}}
