@@ -20,7 +20,7 @@ var sickProvider = action{name: "sick-provider", weight: 3,
 	begin: func(m *model, args ...string) work {
 		var cure func()
 		f := &fault{hits: []string{"provider"}, hidden: true, degrades: "internet", repair: func(*world) { cure() },
-			causes: []string{"link-down internet", "smart-host", "smart-host-recovered", "mail-stalled"}}
+			causes: []string{"link-down internet", "link-degraded internet", "smart-host", "smart-host-recovered", "mail-stalled"}}
 		if args[0] == "hang" || args[0] == "silent" { // A node that stops would wait for the missing replies.
 			f.hits = append(f.hits, exits...)
 		}
