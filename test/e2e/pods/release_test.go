@@ -77,6 +77,7 @@ func TestPodsOfReleases(t *testing.T) {
 	for _, archive := range archives {
 		isOf060 := filepath.Base(archive) == "v0.6.0.tar.gz"
 		isBefore080 := isOf060 || filepath.Base(archive) == "v0.7.0.tar.gz"
+		isBefore090 := isBefore080 || filepath.Base(archive) == "v0.8.0.tar.gz"
 		t.Run(filepath.Base(archive), func(t *testing.T) {
 			c := unpack(t, archive)
 			founded := c.authority()
@@ -99,7 +100,8 @@ func TestPodsOfReleases(t *testing.T) {
 			c.deliverAll()
 
 			// A release keeps the defaults with which it was installed.
-			for setting, lacks := range map[string]bool{"reserveQuota: true": isOf060, "completeAddresses: true": isOf060, "forwarding: true": isBefore080} {
+			lacking := map[string]bool{"reserveQuota: true": isOf060, "completeAddresses: true": isOf060, "forwarding: true": isBefore080, "00-postmaster": isBefore090}
+			for setting, lacks := range lacking {
 				if lacks {
 					setting = "!" + setting
 				}

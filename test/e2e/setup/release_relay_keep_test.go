@@ -33,6 +33,9 @@ const (
 	keptRecoveryKey  = "/home/ada/recovery.key"
 )
 
+// keptSecret begins the path of the relay's copy of the provider's secret.
+const keptSecret = volume + "/etc/microsoft365-hve-oauth-"
+
 const (
 	// forEver is longer than anybody will run this test.
 	forEver       = "876000h"
@@ -199,7 +202,7 @@ func keepRelay(t *testing.T, archive string) {
 			return errors.New("there is no backup")
 		}
 		c.write(keptBackup, harness.ReadFile(t, all[len(all)-1]))
-		return errors.Join(c.ctl("recovery test --key-file "+keptRecoveryKey+" "+keptBackup).Says(0, "helpdesk/dana"),
+		return errors.Join(c.ctl("recovery test --key-file "+keptRecoveryKey+" "+keptBackup).Says(0, "helpdesk/dana", keptSecret, "!have not stored them"),
 			c.ctl("directory restore --dry-run --recovery-key-file "+keptRecoveryKey+" "+keptBackup).Says(0, "is what the backup says"))
 	})
 	running.stop().OK(t)

@@ -4,24 +4,19 @@ package setup
 
 import (
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/emersion/go-sasl"
 	"github.com/emersion/go-smtp"
 
-	"github.com/postroad/postroad/store/spool"
 	"github.com/postroad/postroad/test/e2e/harness"
 )
 
@@ -52,7 +47,11 @@ func TestContainersOfReleases(t *testing.T) {
 		eachRelay(t, func(c *contained) {
 			c.redateRequests()
 			c.redateUsage()
+			c.redateSessions()
 			running := c.runRelay().says(folderApplied)
+			if !isBefore090(c.t) {
+				c.remembersItsClients()
+			}
 			c.isUnchanged(running)
 			if c.isOf060() {
 				harness.Must(c.t, c.ctl("export").Says(0, "!distrustOwnAddress", "!completeAddresses", "!reserveQuota"))
@@ -90,6 +89,14 @@ func (c *contained) runRelay(changed ...string) *process {
 
 // isOf060 reports whether the archive is that of 0.6.0, which lacks all later settings.
 func (c *contained) isOf060() bool { return strings.HasSuffix(c.t.Name(), "/v0.6.0.tar.gz") }
+
+// remembersItsClients previews a change that would refuse a device, before that device has sent mail again.
+func (c *contained) remembersItsClients() {
+	harness.Shows(c.t, patience, func() string {
+		r := c.ctl("patch VirtualServer mx relay.networks=198.51.100.0/24 --dry-run")
+		return r.Stdout + r.Stderr
+	}, "refuses 1 recent client: "+c.world.Addr.String())
+}
 
 // isUnchanged checks that the same variables and files have changed no object, and that the relay signs in to its provider.
 func (c *contained) isUnchanged(running *process) {
@@ -252,44 +259,23 @@ func (c *contained) followsAnOmission() {
 	c.ctlSays("get VirtualServer mx -o yaml", network)
 }
 
-// recoversFromBackup loses the volume. The backup brings back the API keys, the passwords and the users.
+// recoversFromBackup loses the volume. The backup brings back the API keys, the passwords, the users and the provider's secret.
 func (c *contained) recoversFromBackup() {
 	lost, err := filepath.Glob(c.path(volume + "/*"))
 	harness.Must(c.t, err)
 	for _, path := range lost {
 		harness.Must(c.t, os.RemoveAll(path))
 	}
-	c.launch("postroad recover --foreground --yes --as relay --admin ada --key-file " + keptRecoveryKey + " --backup " + keptBackup).says(recovered)
+	running := c.launch("postroad recover --foreground --yes --as relay --admin ada --key-file " + keptRecoveryKey + " --backup " + keptBackup).says(recovered)
 	c.takesItsKeys()
+	if !isBefore090(c.t) {
+		running.says("Restored " + keptSecret)
+		harness.Eventually(c.t, patience, func() error { return c.world.send(c.host, "scan@mfp3.local", "pat@example.test", "recovered") })
+		c.provided("Subject: recovered")
+	}
 	c.prints("postroadctl patch Account shop disabled=true", "Account/shop")
 	c.newVisitor().sees(c.t, "/", "Continue with Staff")
 	harness.Has(c.t, c.newVisitor().ask("/sign-in", url.Values{"name": {"erin"}, "password": {c.read(keptPassword)}}), "status 200", "helpdesk on relay")
-}
-
-// redateRequests moves the spool's notes of API requests to today, because a node forgets an idempotency key after two days.
-func (c *contained) redateRequests() {
-	c.t.Helper()
-	folder := c.path(volume + "/spool")
-	s, err := spool.Open(folder, spool.Options{})
-	harness.Must(c.t, err)
-	day := regexp.MustCompile(`^i\d{8}`)
-	var removals, moved []spool.Note
-	harness.Must(c.t, s.Notes(func(n spool.Note) {
-		if day.MatchString(n.Key) {
-			removals = append(removals, spool.Note{Key: n.Key})
-			moved = append(moved, spool.Note{Key: day.ReplaceAllString(n.Key, "i"+time.Now().UTC().Format("20060102")), Value: []byte(string(n.Value))})
-		}
-	}))
-	harness.Must(c.t, errors.Join(s.SetNotes(removals...), s.SetNotes(moved...), s.Close()))
-	harness.Must(c.t, filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
-		return errors.Join(err, os.Chown(path, postroad, postroad))
-	}))
-}
-
-// redateUsage moves the mail that counts against a daily limit to the present moment.
-func (c *contained) redateUsage() {
-	const file = volume + "/providers"
-	c.write(file, regexp.MustCompile(`"At":\d{13}`).ReplaceAllString(c.read(file), fmt.Sprint(`"At":`, time.Now().UnixMilli())))
 }
 
 // newVisitor browses on the relay's own host, where the provider of the SignIn listens.

@@ -57,6 +57,7 @@ func keepHost(t *testing.T, archive string) {
 	harness.Must(t, h.send(h, "ada@example.test", "pat@partner.test", "frozen"))
 	h.prints("postroadctl queue messages", "pat@partner.test")
 	h.run("postroadctl message freeze --filter recipient=pat@partner.test --reason ask --yes").OK(t)
+	h.run("postroadctl node add paris-2").OK(t)
 	h.run("postroadctl directory backup /home/ada/backup.yaml").OK(t)
 	running.stop()
 	h.pack(archive, "etc/postroad", "var/lib", "home/ada")
@@ -85,6 +86,7 @@ func TestHostsOfReleases(t *testing.T) {
 			harness.Command(t, "", "tar", "--numeric-owner", "-xzf", archive, "-C", h.root).OK(t)
 			h.redate("/var/lib/postroad/issuer/authority.key", "/etc/postroad/node.crt", "/etc/postroad/etcd.crt", "/var/lib/postroad-etcd/trust/chain.crt")
 			h.redate("/etc/postroad/ca/ca.key", contexts)
+			h.redateTokens()
 			h.start(keptInit)
 
 			h.prints("postroadctl get Organization example -o yaml", "security: strict")
@@ -96,6 +98,12 @@ func TestHostsOfReleases(t *testing.T) {
 			h.prints("postroadctl queue messages --filter hold=hand", "pat@partner.test")
 			h.prints("postroadctl queue messages --filter hold=rule", "ada@example.test")
 			h.receives("ada@example.test", "delivered")
+			postmasterRule := "!00-postmaster"
+			if !isBefore090(t) {
+				postmasterRule = "00-postmaster"
+				harness.Shows(t, time.Minute, func() string { return harness.OneLine(h.run("postroadctl status").Stdout) }, "paris-2 has not joined yet")
+			}
+			harness.Must(t, h.run("postroadctl export").Says(0, postmasterRule))
 
 			h.run("postroadctl delete MailRule look-first").OK(t)
 			h.receives("ada@example.test", "held")
@@ -106,7 +114,8 @@ func TestHostsOfReleases(t *testing.T) {
 			// The networks of the last answers make room for the new ones. Networks that look like somebody's patch would stay.
 			h.env = []string{"POSTROAD_CONFIG=" + contexts} // The archive lacks root's context.
 			h.run("sudo postroad reconfigure --relay-networks 198.51.100.0/24").OK(t)
-			harness.Must(t, h.run("postroadctl get VirtualServer -o yaml").Says(0, "198.51.100.0/24", "!10.0.0.0/8", "!192.0.2.0/24"))
+			// The copy that paris-2 has of this virtual server keeps its networks.
+			harness.Must(t, h.run("postroadctl get VirtualServer mx -o yaml").Says(0, "198.51.100.0/24", "!10.0.0.0/8", "!192.0.2.0/24"))
 			if isBefore080(t) {
 				harness.Must(t, h.run("postroadctl export").Says(0, "!forwarding"))
 			} else {
@@ -125,6 +134,11 @@ func isBefore080(t *testing.T) bool {
 	return slices.Contains([]string{"9f436889", "e52ecf7e", "v0.5.0", "v0.6.0", "v0.7.0"}, strings.TrimSuffix(filepath.Base(t.Name()), ".tar.gz"))
 }
 
+// isBefore090 is like isBefore080, for 0.9.0.
+func isBefore090(t *testing.T) bool {
+	return isBefore080(t) || filepath.Base(t.Name()) == "v0.8.0.tar.gz"
+}
+
 // moveCA moves the CA's folder to the user ada, as onto a workstation, and returns its path.
 func (h *host) moveCA() string {
 	h.t.Helper()
@@ -140,6 +154,13 @@ func (h *host) prints(line, text string) {
 		r := h.run(line)
 		return errors.Join(r.Err(), harness.Contains(r.Stdout, text))
 	})
+}
+
+// redateTokens makes the tokens for new hosts valid for another hour, because the issuer forgets one 30 days after its end.
+func (h *host) redateTokens() {
+	const book = "/var/lib/postroad/issuer/book.json"
+	expires := `"expires": "` + time.Now().Add(time.Hour).Format(time.RFC3339)
+	h.write(book, regexp.MustCompile(`"expires": "[^"]+`).ReplaceAllString(h.read(book), expires))
 }
 
 // redate signs the certificates of hosts and people in the files again, as if they were issued now.

@@ -116,6 +116,12 @@ func makeFolder(t *testing.T, name string) {
 	f.order("north-1", "queue", "freeze", "--filter", "destination ~ *parked.test", "--reason", "their host is ill")
 	f.order("north-1", "queue", "freeze", "--destination", "*.future.test", "--reason", "not yet")
 
+	// A new connector claims the sender of a message that is already queued.
+	f.send("north-1", "shop@example.test", "tenant@tenant.test")
+	f.await("messages", "recipient = tenant@tenant.test")
+	f.Apply(`{kind: SMTPConnector, name: tenant, spec: {routingGroup: north, smartHosts: ["[127.66.0.9]:2525"], addressSpaces: ["SMTP:tenant.test"], senders: [shop@example.test]}}`)
+	f.await("messages", "recipient = tenant@tenant.test and connector = tenant")
+
 	// The same before routing.
 	f.order("north-1", "queue", "freeze", "pre-submission", "--reason", "look first")
 	for _, to := range []string{"early@outside.test", "early.frozen@outside.test", "early.moved@outside.test"} {
