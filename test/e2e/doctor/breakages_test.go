@@ -140,7 +140,10 @@ var clusterBreakages = []breakage{
 	{name: "a node is dead", result: fail, code: "node-silent", about: "oslo-1",
 		harm: func(s *site) { s.kill("oslo-1") }, cure: pasteCommands},
 	{name: "a firewall closes the admin port", result: warn, code: "node-not-reached", about: ":6910",
-		harm: func(s *site) { s.refuse("paris-1", osloAddress, 6910) }},
+		harm: func(s *site) { // A node that still reached the port would take over the alerts, and have nothing to report.
+			s.refuse("paris-1", osloAddress, 6910)
+			s.refuse("mail", osloAddress, 6910)
+		}},
 	{name: "a virtual server is paused", result: fail, code: "node-refuses-mail", about: "paused",
 		harm: func(s *site) {
 			s.order("oslo-1", "virtualserver pause oslo-1-smtp", "virtualserver start oslo-1-smtp")
