@@ -11,7 +11,7 @@ import (
 
 // This file finds the domains to which untrusted clients can no longer send, and those to which they newly can.
 
-// caller is a client that is greeted on both sides, and whose trust stays the same.
+// caller is a client that is greeted on both sides, and whose trust stays the same. A newcomer has no former grant.
 type caller struct {
 	client
 	binding string
@@ -30,6 +30,28 @@ func (s *survey) callers(ctx context.Context, p *peers) (all []caller) {
 			repeated := slices.ContainsFunc(all[first:], func(other caller) bool { return other.was.by == c.was.by && other.is.by == c.is.by })
 			if c.was.connects() && c.is.connects() && c.was.trusted == c.is.trusted && !repeated {
 				all = append(all, c)
+			}
+		}
+	}
+	return all
+}
+
+// newcomers are the clients of the virtual servers that open a new port, of which [survey.openings] says nothing.
+// A first configuration has none, because its author has just chosen the open domains too.
+func (s *survey) newcomers(ctx context.Context, p *peers) (all []caller) {
+	if !s.prepare(p) || len(s.before.conf.VirtualServers()) == 0 {
+		return nil
+	}
+	for _, v := range p.is.running() {
+		for _, b := range directory.Bindings(v.Spec) {
+			if !opensItsPort(p, v, b) {
+				continue
+			}
+			for _, k := range p.clients {
+				is := s.grant(ctx, p.is, k.at(b))
+				if is.connects() && is.by.Name == v.Name {
+					all = append(all, caller{client: k, binding: b, is: is})
+				}
 			}
 		}
 	}
@@ -90,7 +112,7 @@ func (s *survey) compareDestinations(ctx context.Context, p *peers) {
 		return ours
 	})
 	found := newTally()
-	for _, c := range s.callers(ctx, p) {
+	for _, c := range slices.Concat(s.callers(ctx, p), s.newcomers(ctx, p)) {
 		if c.is.trusted || c.is.by.Spec.GetAuthentication().GetRequired() {
 			continue
 		}
@@ -98,10 +120,7 @@ func (s *survey) compareDestinations(ctx context.Context, p *peers) {
 		exits := map[directory.DomainPattern]string{}
 		for _, to := range targets {
 			_, is := s.try(ctx, p.is, c.visit(), "", outsider, to.Address.String())
-			if is.Fate == simulate.Refused {
-				continue
-			}
-			if _, was := s.try(ctx, p.was, c.visit(), "", outsider, to.Address.String()); was.Fate == simulate.Refused {
+			if is.Fate != simulate.Refused && !s.couldSend(ctx, p, c, to) {
 				exits[patternOf(to)] = s.exitOf(is)
 			}
 		}
@@ -110,6 +129,18 @@ func (s *survey) compareDestinations(ctx context.Context, p *peers) {
 		}
 	}
 	s.noteRights(found)
+}
+
+// couldSend tries all former ports for a newcomer, so that one more port does not look like a new right.
+func (s *survey) couldSend(ctx context.Context, p *peers, c caller, to probeTarget) bool {
+	bindings := []string{c.binding}
+	if !c.was.connects() {
+		bindings = p.was.bindings()
+	}
+	return slices.ContainsFunc(bindings, func(b string) bool {
+		_, was := s.try(ctx, p.was, c.at(b), "", outsider, to.Address.String())
+		return was.Fate != simulate.Refused
+	})
 }
 
 // smtpTargets are the targets that a client can name in RCPT.

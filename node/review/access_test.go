@@ -203,6 +203,7 @@ func TestAccessToDestinations(t *testing.T) {
 	}
 	const open = "allowRelay: true"
 	second := domains("{domain: example.test}, {domain: second.test}")
+	opened, submission := groupConnector("partner", "addressSpaces: [a.test], "+open), groupListener("users", "preset: submission")
 	wantAccess(t, []accessCase{
 		{partner("a.test", ""), partner("a.test", open), "lets untrusted clients of mx relay to a.test through partner"},
 		{partner("a.test", open), partner("a.test, '*.b.test', x.b.test", open), "lets untrusted clients of mx relay to *.b.test through partner"},
@@ -213,6 +214,15 @@ func TestAccessToDestinations(t *testing.T) {
 		{mx, partner("a.test", ""), ""},
 		{mx, partner("second.test", "") + domains("{domain: example.test}, {domain: second.test, shared: true}"), ""},
 		{groupMX("preset: submission"), groupMX("preset: submission") + groupConnector("partner", "addressSpaces: [a.test], "+open), ""},
+
+		// A new listener opens the domains of allowRelay, unless another one has.
+		{opened + submission, opened + submission + mx, "lets untrusted clients of mx relay to a.test through partner"},
+		{opened + submission, opened + submission + groupMX("relay: {only: true}"), "lets untrusted clients of mx relay to a.test through partner"},
+		{opened + submission, opened + submission + groupListener("more", "preset: submission, bindings: [':588']"), ""},
+		{opened + submission, opened + submission + groupMX("clients: [10.1.0.0/16], relay: {networks: [10.1.0.0/16]}"),
+			"mx lets 10.1.0.0/16 relay without signing in (65,536 more addresses)"},
+		{opened + mx, opened + mx + groupListener("other", "bindings: [':26']"), ""},
+		{opened + mx, opened + groupListener("renamed", ""), ""},
 
 		{mx, groupMX("relay: {only: true}"), "mx refuses mail to example.test from untrusted clients, because of relay.only"},
 		{mx, groupMX("authentication: {required: true}"), "mx refuses mail to example.test from untrusted clients, because of authentication.required"},
