@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/postroad/postroad/store/directory"
 )
 
 // This file compares two observations.
@@ -108,6 +110,15 @@ func (e *effects) compareProbe(p probe, was, is []string) {
 		if !accepted(was[i]) && mayHaveRight(is[i]) && was[i] != is[i] {
 			certain := !slices.ContainsFunc(was, mayHaveRight) && accepted(is[i])
 			e.relay.add(p, certain, "%s to %s got %q, and gets %q", p.address, p.domain, was, is)
+		}
+	}
+}
+
+// excuseOwnDomains asks for no warning about a domain that a change makes the organisation's own. To accept its mail is no relaying.
+func (e *effects) excuseOwnDomains(applied []*directory.Object) {
+	for _, o := range applied {
+		for _, own := range o.GetRecipientPolicy().GetDomains() {
+			maps.DeleteFunc(e.relay.certain, func(p probe, _ string) bool { return p.domain == own.GetDomain() })
 		}
 	}
 }
