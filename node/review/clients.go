@@ -14,6 +14,7 @@ import (
 
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/mail"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -29,8 +30,8 @@ func (c *comparison) mayStopClients(ch directory.Change) bool {
 	switch kind := ch.Key().Kind; {
 	case !concernsClients(kind):
 		return false
-	case ch.Before == nil && kind == directory.KindRecipient:
-		return false
+	case ch.Before == nil && kind == directory.KindRecipient: // Mail for its addresses may have gone elsewhere until now.
+		return !isPlainMailbox(ch.After.GetRecipient())
 	case ch.Before == nil && kind == directory.KindAccount: // It goes before a user of the same name elsewhere.
 		return slices.ContainsFunc(c.before.conf.VirtualServers(), func(v directory.VirtualServer) bool {
 			return v.Spec.GetAuthentication().GetLdap() != nil || v.Spec.GetAuthentication().GetDovecotSocket() != ""
@@ -42,6 +43,14 @@ func (c *comparison) mayStopClients(ch directory.Change) bool {
 		return !slices.Equal(was.GetAddresses(), is.GetAddresses()) || !slices.Equal(was.GetVirtualServers(), is.GetVirtualServers())
 	}
 	return !proto.Equal(&directory.Object{Spec: ch.Before.GetSpec()}, &directory.Object{Spec: ch.After.GetSpec()})
+}
+
+// isPlainMailbox reports whether a recipient stores all its mail under the address to which it was sent. That is the
+// usual new user, who should not have to wait for an answer from each node.
+func isPlainMailbox(r *directoryv1.Recipient) bool {
+	mailbox := r.GetMailbox()
+	storesAll := mailbox != nil && mailbox.GetQuota() == nil && mailbox.GetForwardTo() == ""
+	return storesAll && r.GetRestrictions() == nil && len(r.GetAddresses()) <= 1
 }
 
 // recentClients names the clients whose recent mail would no longer get through.

@@ -99,6 +99,7 @@ func TestWhatAChangeDoesToARecentClient(t *testing.T) {
 	cy := func(department string) string {
 		return recipient("cy", "cy@example.test", "mailbox: {homeServer: mail}, person: {department: "+department+"}")
 	}
+	newX := func(spec string) string { return recipient("x", "x@far.test", spec) }
 	// want has the beginning of the only warning and a later part of it, divided by "...".
 	for name, c := range map[string]struct {
 		session              *trackingv1.ClientSession
@@ -169,6 +170,13 @@ func TestWhatAChangeDoesToARecentClient(t *testing.T) {
 		"a rule that bounces":      {plain, "", rule("match: 'sender = scan@example.test', action: bounce"), "this change bounces the mail of 1 recent client...(MailRule/r)"},
 		"a rule for others":        {plain, "", rule("match: 'sender = other@example.test', action: refuse"), ""},
 		"a rule on the header":     {plain, "", rule("match: 'header.subject = x', action: refuse"), mayRefuse + "the content of their mail"},
+
+		"a new mailbox":               {plain, "", newX("mailbox: {homeServer: mail}"), ""},
+		"a new mailbox with a quota":  {with(onlyLarge), "", newX("mailbox: {homeServer: mail, quota: {size: 1MiB}}"), refuses + "with 552 5.2.3"},
+		"a new mailbox with a limit":  {with(onlyLarge), "", newX("mailbox: {homeServer: mail}, restrictions: {maxReceiveSize: 1MiB}"), refuses + "with 552"},
+		"a new group without members": {plain, "", newX("group: {filter: department = Sales}"), refuses + "with 550 5.2.4"},
+		"a new alias that meets a rule": {plain, rule("match: 'recipient = cy@example.test', action: hold"),
+			recipient("cy", "cy@example.test, x@far.test", "mailbox: {homeServer: mail}"), "this change holds the mail of 1 recent client...(MailRule/r)"},
 
 		"a deleted Account":     {ann, annAccount, "delete Account ann", refusesAnn + "because the Account does not exist"},
 		"a disabled Account":    {ann, annAccount, `{kind: Account, name: ann, spec: {disabled: true}}`, refusesAnn + "because the Account is disabled"},
