@@ -10,6 +10,7 @@ import (
 
 	"github.com/postroad/postroad/node/inbound/httpd"
 	"github.com/postroad/postroad/node/inbound/smtpd"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // This file runs the listeners of the mail API, by which programs submit mail over HTTPS or gRPC. A request passes
@@ -22,6 +23,23 @@ type apiListener struct {
 	server *httpd.Server
 	// closed is closed before the listener, and tells the accept loop that the end is intended.
 	closed chan struct{}
+}
+
+// releaseAPIPorts closes the API listeners that the plans give up and whose ports they need for SMTP. Otherwise a virtual
+// server could never take the port of its own API: it would keep its old settings, and with them the listener.
+func (s *Set) releaseAPIPorts(plans []*listenPlan) {
+	var smtp []string
+	for _, p := range plans {
+		smtp = append(smtp, p.bindings()...)
+	}
+	for _, p := range plans {
+		for binding := range p.v.api {
+			stays := slices.Contains(p.settings.Spec.GetApi().GetBindings(), binding)
+			if !stays && directory.SharedBinding([]string{binding}, smtp) != "" {
+				s.closeAPIListener(p.v, binding)
+			}
+		}
+	}
 }
 
 // bindAPI opens and closes listeners until each running virtual server has the api.bindings of its applied settings. A

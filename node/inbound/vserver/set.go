@@ -153,6 +153,7 @@ func (s *Set) Update() {
 
 	s.remove(wanted)
 	plans, apply := s.prepare(wanted, conf)
+	s.releaseAPIPorts(plans)
 	s.bind(plans)
 	for _, p := range plans {
 		if !p.keepsOldSettings {
