@@ -25,33 +25,49 @@ type apiListener struct {
 	closed chan struct{}
 }
 
-// releaseAPIPorts closes the API listeners that the plans give up and whose ports they need for SMTP. Otherwise a virtual
-// server could never take the port of its own API: it would keep its old settings, and with them the listener.
-func (s *Set) releaseAPIPorts(plans []*listenPlan) {
-	var smtp []string
-	for _, p := range plans {
-		smtp = append(smtp, p.bindings()...)
+// releaseAPIPorts closes the API listeners that are in the way of the blocked SMTP bindings, and reports whether it did.
+// Otherwise a virtual server could never take the port of its own API: it would keep its old settings, and with them the
+// listener. Nothing is closed unless each binding waits for a listener that the plans give up, because the move would fail anyway.
+func (s *Set) releaseAPIPorts(plans []*listenPlan, blocked []string) bool {
+	for _, binding := range blocked {
+		if !slices.ContainsFunc(plans, func(p *listenPlan) bool { return len(p.apiGivenUpAt(binding)) > 0 }) {
+			return false
+		}
 	}
-	for _, p := range plans {
-		for binding := range p.v.api {
-			stays := slices.Contains(p.settings.Spec.GetApi().GetBindings(), binding)
-			if !stays && directory.SharedBinding([]string{binding}, smtp) != "" {
-				s.closeAPIListener(p.v, binding)
+	for _, binding := range blocked {
+		for _, p := range plans {
+			for _, api := range p.apiGivenUpAt(binding) {
+				s.closeAPIListener(p.v, api)
+				p.releasedAPI = append(p.releasedAPI, api)
 			}
 		}
 	}
+	return true
+}
+
+// apiGivenUpAt returns the open API bindings that overlap an SMTP binding, and that the plan no longer has.
+func (p *listenPlan) apiGivenUpAt(smtp string) (bindings []string) {
+	for api := range p.v.api {
+		stays := slices.Contains(p.settings.Spec.GetApi().GetBindings(), api)
+		if !stays && directory.SharedBinding([]string{api}, []string{smtp}) != "" {
+			bindings = append(bindings, api)
+		}
+	}
+	return bindings
 }
 
 // bindAPI opens and closes listeners until each running virtual server has the api.bindings of its applied settings. A
 // port can move from one virtual server to another, so all closing comes first. A binding that cannot be opened is
-// recorded as a fault. As with SMTP, outdated settings get no new listener.
-func (s *Set) bindAPI() {
+// recorded as a fault. As with SMTP, outdated settings get no new listener, but they get back one that was released in vain.
+func (s *Set) bindAPI(plans []*listenPlan) {
 	for _, v := range s.running {
 		s.closeAPI(v, v.applied.Spec.GetApi().GetBindings())
 	}
-	for _, v := range s.running {
+	for _, p := range plans {
+		v := p.v
 		for _, binding := range v.applied.Spec.GetApi().GetBindings() {
-			if v.api[binding] != nil || s.deps.API == nil || v.outdated.Load() {
+			mayOpen := !v.outdated.Load() || slices.Contains(p.releasedAPI, binding)
+			if v.api[binding] != nil || s.deps.API == nil || !mayOpen {
 				continue
 			}
 			if err := s.openAPI(v, binding); err != nil {

@@ -46,6 +46,8 @@ type listenPlan struct {
 	keepsOldSettings bool
 	// idle is true if the virtual server will not listen at all.
 	idle bool
+	// releasedAPI has the API bindings that this update has closed to make way for SMTP.
+	releasedAPI []string
 }
 
 // bindings returns the bindings on which the virtual server will listen. Old settings keep their listeners but get no
@@ -109,10 +111,7 @@ func (s *Set) bind(plans []*listenPlan) {
 // of another, so the work is repeated until no move is stuck.
 func (s *Set) openOrFallBack(plans []*listenPlan) map[socketKey]error {
 	failed := map[socketKey]error{}
-	isStuck := func(p *listenPlan) bool {
-		lacksSocket := func(binding string) bool { return s.socketFor(p.v, binding) == nil }
-		return p.moves() && slices.ContainsFunc(p.bindings(), lacksSocket)
-	}
+	isStuck := func(p *listenPlan) bool { return p.moves() && len(s.blocked(p)) > 0 }
 	for {
 		s.resolveTies(plans)
 		s.openSockets(plans, failed)
@@ -120,9 +119,24 @@ func (s *Set) openOrFallBack(plans []*listenPlan) map[socketKey]error {
 		if stuck < 0 {
 			return failed
 		}
-		s.noteFaults(plans[stuck], failed)
-		plans[stuck].fallBack()
+		p := plans[stuck]
+		if s.releaseAPIPorts(plans, s.blocked(p)) {
+			clear(failed)
+			continue
+		}
+		s.noteFaults(p, failed)
+		p.fallBack()
 	}
+}
+
+// blocked returns the bindings of a plan that have no socket.
+func (s *Set) blocked(p *listenPlan) (bindings []string) {
+	for _, binding := range p.bindings() {
+		if s.socketFor(p.v, binding) == nil {
+			bindings = append(bindings, binding)
+		}
+	}
+	return bindings
 }
 
 // resolveTies makes a new or changed virtual server fall back if it would claim the same clients at the same binding as

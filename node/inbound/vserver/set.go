@@ -153,7 +153,6 @@ func (s *Set) Update() {
 
 	s.remove(wanted)
 	plans, apply := s.prepare(wanted, conf)
-	s.releaseAPIPorts(plans)
 	s.bind(plans)
 	for _, p := range plans {
 		if !p.keepsOldSettings {
@@ -161,7 +160,7 @@ func (s *Set) Update() {
 		}
 		p.v.outdated.Store(p.keepsOldSettings)
 	}
-	s.bindAPI()
+	s.bindAPI(plans)
 	// New sockets begin to accept only now, so that their first clients meet the new rules.
 	s.publishDispatchTables(all, conf)
 	s.logNewFaults(oldFaults)

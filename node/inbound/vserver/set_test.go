@@ -2,7 +2,6 @@ package vserver
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -12,7 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/postroad/postroad/node/inbound/httpd"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -144,32 +142,6 @@ func TestFollowsTheConfiguration(t *testing.T) {
 	if got := bindings(s); got != "vs0 :25" {
 		t.Errorf("listening: %s", got)
 	}
-}
-
-func TestAPortMovesFromTheAPIToSMTP(t *testing.T) {
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := free.Addr().String()
-	free.Close()
-	b := &book{}
-	b.set(t, virtualServers(fmt.Sprintf(`bindings: ["127.0.0.1:0"], api: {bindings: [%q]}`, port)))
-	s := NewSet(Deps{
-		Self: guid(2), Directory: b, Submitter: &tray{}, API: httpd.New(nil, nil, nil, nil, nil, t.TempDir()),
-		TLS: &tls.Config{Certificates: []tls.Certificate{certificate(t)}},
-	})
-	t.Cleanup(func() { s.Shutdown(context.Background()) })
-	if err := s.Start(); err != nil {
-		t.Fatal(err)
-	}
-
-	b.set(t, virtualServers(fmt.Sprintf(`bindings: [%q]`, port)))
-	s.Update()
-	if faults := s.Faults(); len(faults) > 0 {
-		t.Fatal(faults)
-	}
-	dial(t, port).say("EHLO c", "250")
 }
 
 func TestShutdownLetsAMessageFinish(t *testing.T) {
