@@ -6525,6 +6525,7 @@ type RelayPolicy struct {
 	Scanner Scanner `protobuf:"varint,95,opt,name=scanner,proto3,enum=postroad.directory.v1.Scanner" json:"scanner,omitempty"`
 	// Accepts mail only from clients that may relay or have signed in. Other clients are refused for
 	// your own domains too. Use it on an inside relay, never on a host that receives Internet mail.
+	// The domains of a connector with allowRelay stay open to every client.
 	Only          bool `protobuf:"varint,210,opt,name=only,proto3" json:"only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
