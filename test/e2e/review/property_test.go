@@ -117,7 +117,9 @@ func (tr *trial) step(name string, c change, stdin string, args ...string) bool 
 	// The node applies rules and limits to its queues in the background, and tells nobody when it has finished.
 	for deadline := time.Now().Add(within); ; after.queued, after.failures = tr.queued(), tr.failuresSince(start) {
 		found = effectsOf(tr.clients, before, after)
-		found.excuseOwnDomains(c.applied)
+		if args[0] == "apply" {
+			found.excuseOwnDomains(c.applied)
+		}
 		faults = slices.Concat(found.check(warningsOf(dryRun), objects), found.check(warningsOf(made), objects))
 		if !slices.ContainsFunc(faults, isPending) || time.Now().After(deadline) {
 			break
