@@ -3,8 +3,10 @@ package vserver
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"slices"
+	"syscall"
 
 	"go.uber.org/zap"
 
@@ -25,24 +27,30 @@ type apiListener struct {
 	closed chan struct{}
 }
 
-// releaseAPIPorts closes the API listeners that are in the way of the blocked SMTP bindings, and reports whether it did.
-// Otherwise a virtual server could never take the port of its own API: it would keep its old settings, and with them the
-// listener. Nothing is closed unless each binding waits for a listener that the plans give up, because the move would fail anyway.
-func (s *Set) releaseAPIPorts(plans []*listenPlan, blocked []string) bool {
-	for _, binding := range blocked {
-		if !slices.ContainsFunc(plans, func(p *listenPlan) bool { return len(p.apiGivenUpAt(binding)) > 0 }) {
+// waitsOnlyForAPI reports whether each blocked binding of p has met the port of an API listener that the plans give up.
+func (s *Set) waitsOnlyForAPI(p *listenPlan, plans []*listenPlan, failed map[socketKey]error) bool {
+	for _, binding := range s.blocked(p) {
+		inUse := errors.Is(failed[socketKeyOf(p.v, binding)], syscall.EADDRINUSE)
+		givesUp := func(holder *listenPlan) bool { return len(holder.apiGivenUpAt(binding)) > 0 }
+		if !inUse || !slices.ContainsFunc(plans, givesUp) {
 			return false
 		}
 	}
-	for _, binding := range blocked {
-		for _, p := range plans {
-			for _, api := range p.apiGivenUpAt(binding) {
-				s.closeAPIListener(p.v, api)
-				p.releasedAPI = append(p.releasedAPI, api)
+	return true
+}
+
+// releaseAPIPorts closes the API listeners that are in the way of p. Otherwise a virtual server could never take the port
+// of its own API: it would keep its old settings, and with them the listener. If another program holds the port at
+// another address, each retry closes and reopens the listener.
+func (s *Set) releaseAPIPorts(p *listenPlan, plans []*listenPlan) {
+	for _, binding := range s.blocked(p) {
+		for _, holder := range plans {
+			for _, api := range holder.apiGivenUpAt(binding) {
+				s.closeAPIListener(holder.v, api)
+				holder.releasedAPI = append(holder.releasedAPI, api)
 			}
 		}
 	}
-	return true
 }
 
 // apiGivenUpAt returns the open API bindings that overlap an SMTP binding, and that the plan no longer has.
@@ -58,7 +66,8 @@ func (p *listenPlan) apiGivenUpAt(smtp string) (bindings []string) {
 
 // bindAPI opens and closes listeners until each running virtual server has the api.bindings of its applied settings. A
 // port can move from one virtual server to another, so all closing comes first. A binding that cannot be opened is
-// recorded as a fault. As with SMTP, outdated settings get no new listener, but they get back one that was released in vain.
+// recorded as a fault. As with SMTP, outdated settings get no new listener. A listener that was closed for a failed move
+// is reopened.
 func (s *Set) bindAPI(plans []*listenPlan) {
 	for _, v := range s.running {
 		s.closeAPI(v, v.applied.Spec.GetApi().GetBindings())

@@ -112,20 +112,21 @@ func (s *Set) bind(plans []*listenPlan) {
 func (s *Set) openOrFallBack(plans []*listenPlan) map[socketKey]error {
 	failed := map[socketKey]error{}
 	isStuck := func(p *listenPlan) bool { return p.moves() && len(s.blocked(p)) > 0 }
+	cannotMove := func(p *listenPlan) bool { return isStuck(p) && !s.waitsOnlyForAPI(p, plans, failed) }
 	for {
 		s.resolveTies(plans)
 		s.openSockets(plans, failed)
-		stuck := slices.IndexFunc(plans, isStuck)
-		if stuck < 0 {
+		stuck, lost := slices.IndexFunc(plans, isStuck), slices.IndexFunc(plans, cannotMove)
+		switch {
+		case lost >= 0: // This comes first, because a virtual server that falls back keeps its API.
+			s.noteFaults(plans[lost], failed)
+			plans[lost].fallBack()
+		case stuck >= 0:
+			s.releaseAPIPorts(plans[stuck], plans)
+			clear(failed) // openSockets skips the sockets that have failed.
+		default:
 			return failed
 		}
-		p := plans[stuck]
-		if s.releaseAPIPorts(plans, s.blocked(p)) {
-			clear(failed)
-			continue
-		}
-		s.noteFaults(p, failed)
-		p.fallBack()
 	}
 }
 
