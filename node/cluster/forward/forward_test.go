@@ -3,6 +3,7 @@ package forward
 import (
 	"context"
 	"errors"
+	"io"
 	"slices"
 	"syscall"
 	"testing"
@@ -194,9 +195,27 @@ func TestSwitchingOffEndsStreams(t *testing.T) {
 	n := newNetwork(t, connectorsOnly(t, "691"))
 	conn := n.reaches(n.nodes["rome"].DialEtcd, member, "etcd")
 	n.conf.Store(configuration(t, "forwarding: true", ""))
+	now := time.Now()
+	n.nodes["hub"].maintain(now)
+	n.refuses("hub", n.nodes["rome"].cfg.Identity, &forwardv1.Open{Service: issuer}, errNotOffered)
+
+	// The branch learns of the change through this stream.
+	const change = "forwarding is off"
+	got := make([]byte, len(change))
+	_, _ = io.WriteString(conn, change)
+	if _, err := io.ReadFull(conn, got); err != nil {
+		t.Fatalf("the stream has ended before it could carry the change: %v", err)
+	}
+	n.nodes["hub"].maintain(now.Add(offGrace))
+	n.ends(conn)
+}
+
+func TestADeletedServerGetsNoGrace(t *testing.T) {
+	n := newNetwork(t, connectorsOnly(t, "691"))
+	conn := n.reaches(n.nodes["rome"].DialEtcd, member, "etcd")
+	n.conf.Store(configuration(t, "forwarding: true", "", "name: rome,", "name: milan,"))
 	n.nodes["hub"].maintain(time.Now())
 	n.ends(conn)
-	n.refuses("hub", n.nodes["rome"].cfg.Identity, &forwardv1.Open{Service: issuer}, errNotOffered)
 }
 
 // Bound on the streams that a node forwards, for one origin and for all.

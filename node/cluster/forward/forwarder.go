@@ -91,6 +91,7 @@ type Forwarder struct {
 	byOrigin     map[party]int
 	adminStreams int
 	lastLogged   time.Time // of a refusal
+	offSince     time.Time // It is zero while forwarding is on.
 }
 
 // New returns a Forwarder that can dial at once.
@@ -134,7 +135,7 @@ func (f *Forwarder) maintain(now time.Time) {
 	conf := f.cfg.Configuration()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.reviewStreams(conf)
+	f.reviewStreams(conf, now)
 	f.reviewPeers(conf)
 	f.reviewRoutes(now)
 	f.reviewHops(conf, now)

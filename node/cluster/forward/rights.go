@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"slices"
@@ -89,12 +90,15 @@ func decide(r request) (target, error) {
 	if !r.conf.Forwards() {
 		return target{}, errOff
 	}
-	for _, err := range []error{r.checkParty(r.sender), r.checkPath(), r.checkParty(r.origin), r.checkService()} {
-		if err != nil {
-			return target{}, err
-		}
+	if err := r.checkRights(); err != nil {
+		return target{}, err
 	}
 	return r.resolve()
+}
+
+// checkRights returns the first reason why the parties may not use the service, even while forwarding is on.
+func (r request) checkRights() error {
+	return cmp.Or(r.checkParty(r.sender), r.checkPath(), r.checkParty(r.origin), r.checkService())
 }
 
 // checkOffer is the only rule that admits a node which the configuration lacks, and that ignores the setting. Both may

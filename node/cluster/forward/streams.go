@@ -18,6 +18,9 @@ const (
 	bufferSize = 16 << 10
 	// issuerStreamLife is more than a join or a renewal may take.
 	issuerStreamLife = 2 * time.Minute
+	// offGrace lets the change that turns forwarding off reach the nodes that follow etcd through a stream. A node that
+	// missed it would defer unknown recipients, and its doctor could not name the cause.
+	offGrace = 2 * time.Second
 )
 
 var errBusy = errors.New("the node is forwarding too many connections; try again later")
@@ -54,12 +57,21 @@ func (f *Forwarder) removeStream(h *hop) {
 }
 
 // reviewStreams ends the streams that a new configuration would refuse. mu is held.
-func (f *Forwarder) reviewStreams(conf *directory.Configuration) {
+func (f *Forwarder) reviewStreams(conf *directory.Configuration, now time.Time) {
+	if conf.Forwards() {
+		f.offSince = time.Time{}
+	} else if f.offSince.IsZero() {
+		f.offSince = now
+	}
+	inGrace := !conf.Forwards() && now.Sub(f.offSince) < offGrace
 	for h, r := range f.streams {
 		if r.conf == conf {
 			continue
 		}
 		r.conf = conf
+		if inGrace && r.service == etcd && r.checkRights() == nil {
+			continue
+		}
 		f.streams[h] = r
 		if _, err := decide(r); err != nil {
 			h.cut()
