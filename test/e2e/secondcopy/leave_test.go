@@ -40,7 +40,8 @@ func TestRemovedNodesHandTheirMailOver(t *testing.T) {
 	removals.Wait()
 
 	ctl := func(args ...string) string { return s.AtNode("c", "", args...).OK(t).Stdout }
-	harness.Has(t, ctl("track", "follow", "of-b@drill.test"), "TAKEOVER", "taken over from b: it is being removed")
+	// Node b may hand the message to node a before it knows that node a is leaving too.
+	harness.Must(t, harness.Matches(ctl("track", "follow", "of-b@drill.test"), "TAKEOVER .* taken over from [ab]: it is being removed"))
 	s.AtNode("c", s.connector("wait", "always"), "apply", "-f", "-").OK(t)
 	s.arrived("")
 	harness.Eventually(t, soon, func() error {
