@@ -114,8 +114,11 @@ func TestHostsOfReleases(t *testing.T) {
 			// The networks of the last answers make room for the new ones. Networks that look like somebody's patch would stay.
 			h.env = []string{"POSTROAD_CONFIG=" + contexts} // The archive lacks root's context.
 			h.run("sudo postroad reconfigure --relay-networks 198.51.100.0/24").OK(t)
-			// The copy that paris-2 has of this virtual server keeps its networks.
-			harness.Must(t, h.run("postroadctl get VirtualServer mx -o yaml").Says(0, "198.51.100.0/24", "!10.0.0.0/8", "!192.0.2.0/24"))
+			reconfigured := "VirtualServer"
+			if !isBefore090(t) {
+				reconfigured = "VirtualServer mx" // The copy that paris-2 has of this virtual server keeps its networks.
+			}
+			harness.Must(t, h.run("postroadctl get "+reconfigured+" -o yaml").Says(0, "198.51.100.0/24", "!10.0.0.0/8", "!192.0.2.0/24"))
 			if isBefore080(t) {
 				harness.Must(t, h.run("postroadctl export").Says(0, "!forwarding"))
 			} else {
