@@ -56,7 +56,8 @@ func (f *Forwarder) removeStream(h *hop) {
 	}
 }
 
-// reviewStreams ends the streams that a new configuration would refuse. mu is held.
+// reviewStreams ends the streams that a new configuration would refuse. A stream to etcd that only the setting
+// forbids lasts for offGrace. mu is held.
 func (f *Forwarder) reviewStreams(conf *directory.Configuration, now time.Time) {
 	if conf.Forwards() {
 		f.offSince = time.Time{}

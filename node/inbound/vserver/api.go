@@ -27,7 +27,8 @@ type apiListener struct {
 	closed chan struct{}
 }
 
-// waitsOnlyForAPI reports whether each blocked binding of p has met the port of an API listener that the plans give up.
+// waitsOnlyForAPI reports whether each blocked binding of p failed because its port is in use by an API listener that
+// the new settings remove.
 func (s *Set) waitsOnlyForAPI(p *listenPlan, plans []*listenPlan, failed map[socketKey]error) bool {
 	for _, binding := range s.blocked(p) {
 		inUse := errors.Is(failed[socketKeyOf(p.v, binding)], syscall.EADDRINUSE)
