@@ -106,7 +106,8 @@ const (
 	mtu = 1500
 	// transmitQueue is how many packets the device keeps until this process reads them. The
 	// default of 500 is less than one window of TCP, and the device would lose the rest uncounted.
-	transmitQueue = 32768
+	// Newer kernels refuse a longer queue than this.
+	transmitQueue = 32767
 )
 
 // openTUN makes the interface in the namespace of the calling thread. It asks for no offloads,
