@@ -123,6 +123,25 @@ func (e *effects) excuseOwnDomains(applied []*directory.Object) {
 	}
 }
 
+// excuseHeaderRules allows a warning about a client whose message an undone rule had stopped by its subject. Nodes record
+// no headers, and the rule let that client's other messages pass.
+func (e *effects) excuseHeaderRules(undone []*directory.Object, clients []client, after observation) {
+	testsSubject := func(o *directory.Object) bool { return strings.Contains(o.GetMailRule().GetMatch(), urgentSubject) }
+	if !slices.ContainsFunc(undone, testsSubject) {
+		return
+	}
+	for i, c := range clients {
+		if c.subject != urgent {
+			continue
+		}
+		passed := outcome{replies: replies{}}
+		for _, to := range c.to {
+			passed.replies[to] = "250"
+		}
+		e.compareClient(c, passed, after.outcomes[i]) // The outcome is not recent, so no warning is demanded.
+	}
+}
+
 func (e *effects) compareEntry(key entry, was, is place) {
 	evidence := fmt.Sprintf("for %s: %+v, then %+v", key.recipient, was, is)
 	if is.held {

@@ -16,6 +16,9 @@ const (
 	// closedPort is the address of every smart host, milter and other peer. Nothing listens there in the tests' network.
 	closedPort = "127.0.0.1:9"
 	closedHost = "[127.0.0.1]:9"
+	// urgent is the subject of some clients, and urgentSubject the condition that singles them out.
+	urgent        = "urgent"
+	urgentSubject = "header.Subject ~ *" + urgent + "*"
 )
 
 // The pools from which organisations, clients and changes take their values, so that these meet often.
@@ -36,7 +39,7 @@ var (
 	messageSizes = []int{600, 6000, 40000}
 	sizeLimits   = []int64{4000, 20000, 1 << 20}
 	conditions   = []string{"sender = @shop.example", "recipient = @example.com", "recipient = bruno@example.test", "size > 20000", "client = 127.1.0.0/24",
-		"account = shop", "submitter = relay", "connector = internet", "virtualserver = paris-1-smtp", "header.Subject ~ *urgent*"}
+		"account = shop", "submitter = relay", "connector = internet", "virtualserver = paris-1-smtp", urgentSubject}
 )
 
 // fixedObjects are in every organisation.
@@ -104,7 +107,7 @@ func (d dice) organization() string {
 func (d dice) clients() (all []client) {
 	add := func(address string, port int, account, from string) {
 		c := client{address: address, listener: fmt.Sprint("127.0.0.1:", port), account: account, from: from, to: []string{pick(d, recipients...)},
-			size: pick(d, messageSizes...), startTLS: account != "" || d.oneIn(3), subject: pick(d, "scan", "urgent"), declaresSize: d.oneIn(2)}
+			size: pick(d, messageSizes...), startTLS: account != "" || d.oneIn(3), subject: pick(d, "scan", urgent), declaresSize: d.oneIn(2)}
 		if second := pick(d, recipients...); d.oneIn(4) && second != c.to[0] {
 			c.to = append(c.to, second)
 		}
