@@ -193,7 +193,9 @@ func (e effects) takesRoute(key entry, text string) bool {
 		return ""
 	}
 	moved, seen := e.connectors[key]
-	return !seen || nameIn(is) == moved[1] && (nameIn(was) == "" || nameIn(was) == moved[0])
+	// The queue of mail that waits for a disabled connector does not name it.
+	sameOrigin := nameIn(was) == "" || moved[0] == "" || nameIn(was) == moved[0]
+	return !seen || nameIn(is) == moved[1] && sameOrigin
 }
 
 func messagesOf(entries map[entry]string) int {
