@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"sigs.k8s.io/yaml"
 
+	"github.com/postroad/postroad/internal/nameless"
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/mail"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -152,10 +153,7 @@ func (s *pageStack) push(page *trackingv1.SearchResponse) (err error) {
 		return nil
 	}
 	if s.file == nil {
-		if s.file, err = os.CreateTemp("", "postroadctl-events-"); err != nil {
-			return err
-		}
-		if err := os.Remove(s.file.Name()); err != nil {
+		if s.file, err = nameless.Create("", "postroadctl-events-"); err != nil {
 			return err
 		}
 	}

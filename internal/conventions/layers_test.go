@@ -46,7 +46,7 @@ var layers = [][]string{
 	{"node/mail/"},
 	{"linkstate/", "routing", "filter"},
 	{"internal/clientauth", "internal/intake/", "internal/secret"},
-	{"internal/syntax", "internal/budget", "internal/container", "internal/dialfault", "internal/envproxy", "internal/journald", "internal/lazyregexp", "internal/pace", "internal/phrase", "internal/tcpline", "internal/testport", "proto/", "deploy/scenarios"},
+	{"internal/syntax", "internal/budget", "internal/container", "internal/dialfault", "internal/envproxy", "internal/journald", "internal/lazyregexp", "internal/nameless", "internal/pace", "internal/phrase", "internal/tcpline", "internal/testport", "proto/", "deploy/scenarios"},
 }
 
 // rules is the whole import graph. A new edge needs a new entry here, and a reason in the commit.
@@ -60,7 +60,7 @@ var rules = []rule{
 	{pkg: "node/inbound/dequeue", imports: []string{"node/mail"}},
 	{pkg: "node/inbound/pickup", imports: []string{"internal/syntax", "node/mail", "node/mail/codec", "node/mail/header", "store/safefile"}},
 	{pkg: "node/inbound/localsenders", imports: []string{"filter", "node/border/vouch", "node/inbound/pickup", "node/inbound/vserver", "node/mail", "node/mail/rewrite", "proto/postroad/directory/v1", "store/directory"}},
-	{pkg: "node/inbound/checkpoint", imports: []string{"node/mail"}},
+	{pkg: "node/inbound/checkpoint", imports: []string{"internal/nameless", "node/mail"}},
 	{pkg: "node/inbound/ratelimit"},
 	{pkg: "node/inbound/w3clog"},
 	{pkg: "node/inbound/policy", imports: []string{"node/mail/access"}},
@@ -86,7 +86,7 @@ var rules = []rule{
 	{pkg: "node/outbound/callout", imports: []string{"node/mail"}},
 	{pkg: "node/outbound/sizes", imports: []string{"node/mail", "node/mail/codes", "store/counts"}},
 	{pkg: "node/outbound/local", imports: []string{"node/mail", "proto/", "store/directory", "store/maildir"}},
-	{pkg: "node/outbound/hostusers", imports: []string{"node/mail"}},
+	{pkg: "node/outbound/hostusers", imports: []string{"internal/nameless", "node/mail"}},
 	{pkg: "node/outbound/report", imports: []string{"node/border/authenticate", "node/mail", "node/mail/codec", "node/mail/header", "node/mail/rewrite", "node/mail/srs", "node/outbound/badmail", "node/outbound/dsn", "proto/", "store/counts", "store/directory", "store/spool"}},
 	{pkg: "node/outbound/dsn", imports: []string{"node/mail", "node/mail/header", "node/mail/codes", "node/mail/rewrite"}, not: impure},
 	{pkg: "node/outbound/failed", imports: []string{"node/mail", "node/mail/codec", "node/mail/codes", "store/safefile", "node/mail/header", "node/mail/rewrite", "store/directory"}},
@@ -155,7 +155,7 @@ var rules = []rule{
 	{pkg: "node/mail/codec", imports: []string{"node/mail", "proto/"}},
 	{pkg: "node/mail/codes", imports: []string{"node/mail"}, not: impure},
 	{pkg: "node/mail/dialog"},
-	{pkg: "node/mail/draft", imports: []string{"node/mail/header"}},
+	{pkg: "node/mail/draft", imports: []string{"internal/nameless", "node/mail/header"}},
 	{pkg: "node/mail/header", imports: []string{"filter", "node/mail"}, not: impure},
 	{pkg: "node/mail/journey", imports: []string{"node/mail", "proto/"}, not: impure},
 	{pkg: "node/mail/oneshot", imports: []string{"node/mail"}},
@@ -227,6 +227,7 @@ var rules = []rule{
 	{pkg: "internal/dialfault"},
 	{pkg: "internal/envproxy"},
 	{pkg: "internal/tcpline"},
+	{pkg: "internal/nameless"},
 	{pkg: "internal/budget"},
 	{pkg: "internal/intake"},
 	{pkg: "internal/intake/intaketest"},
@@ -244,7 +245,7 @@ var rules = []rule{
 	{pkg: "cmd/endpoints", imports: []string{"store/safefile"}},
 	{pkg: "cmd/postroad/steward/kube"},
 	{pkg: "cmd/postroad/", imports: []string{"docs", "node/review", "cmd/render", "internal/container", "internal/journald", "node/admin/verify", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/post", "node/authority/changes", "node/authority/grants", "node/authority/consoleusers", "node/authority/issuer", "node/authority/member", "node/cluster/reach", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/mail/rewrite", "node/mail/provider", "node/observe/pressure", "node/queue", "node/secondcopy", "node/outbound/hostusers", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax", "store/secretfile"}},
-	{pkg: "cmd/postroadctl/", imports: []string{"cmd/render", "node/review", "internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "filter", "movein/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/overview", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/mail", "node/mail/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
+	{pkg: "cmd/postroadctl/", imports: []string{"internal/nameless", "cmd/render", "node/review", "internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "filter", "movein/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/overview", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/mail", "node/mail/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
 
 	// End-to-end tests see the product from outside only. reference writes pages; only tests
 	// import the packages that those pages describe. The harness reads an organisation's file to make it strict,

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/postroad/postroad/internal/nameless"
 )
 
 // These bound the parts of unfinished transfers. Each counts with the size of its whole message, and the oldest makes room.
@@ -58,12 +60,8 @@ func (all *parts) take(k key, size int64) *part {
 		}
 		all.drop(all.waiting[0])
 	}
-	file, err := os.CreateTemp(all.folder, ".part-")
+	file, err := nameless.Create(all.folder, ".part-")
 	if err != nil {
-		return nil
-	}
-	if os.Remove(file.Name()) != nil {
-		_ = file.Close()
 		return nil
 	}
 	all.count, all.octets = all.count+1, all.octets+size

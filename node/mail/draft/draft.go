@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/postroad/postroad/internal/nameless"
 	"github.com/postroad/postroad/node/mail/header"
 )
 
@@ -72,14 +73,12 @@ func (b *Body) Write(p []byte) (int, error) {
 	return b.file.Write(p)
 }
 
-// spill moves the body to a file. That loses its name at once, so a crash leaves no mail behind.
+// spill moves the body to a file. That has no name, so a crash leaves no mail behind.
 func (b *Body) spill() (err error) {
-	if b.file, err = os.CreateTemp(b.folder, ".draft-"); err != nil {
+	if b.file, err = nameless.Create(b.folder, ".draft-"); err != nil {
 		return err
 	}
-	if err = os.Remove(b.file.Name()); err == nil {
-		_, err = b.file.Write(b.small)
-	}
+	_, err = b.file.Write(b.small)
 	b.small = nil
 	return err
 }

@@ -8,12 +8,12 @@ import (
 	"io"
 	"net"
 	"net/textproto"
-	"os"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/postroad/postroad/internal/lazyregexp"
+	"github.com/postroad/postroad/internal/nameless"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -139,12 +139,11 @@ func (s *session) run() {
 
 // data takes the whole message before it delivers any of it. It returns the last reply, which it has not sent.
 func (s *session) data() (reply string, err error) {
-	file, err := os.CreateTemp("", "postroad-local-")
+	file, err := nameless.Create("", "postroad-local-")
 	if err != nil {
 		return "451 4.3.0 " + oneLine(err.Error()), nil
 	}
 	defer file.Close()
-	_ = os.Remove(file.Name()) // the open file keeps its content
 	if err := s.reply("354 Go ahead"); err != nil {
 		return "", err
 	}

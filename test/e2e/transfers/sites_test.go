@@ -167,14 +167,16 @@ func (s *sites) balanced() error {
 	return nil
 }
 
-// partPrefix begins the name that the file of a part has for a moment.
+// partPrefix begins the name that the file of a part has for a moment on some file systems.
 const partPrefix = ".part-"
 
-// holdsNoPart looks among the receiver's open files, because a part has no name in any folder.
+// holdsNoPart looks among the receiver's open files, because a part has no name in any folder. Linux shows a file that
+// never had one as "#" and a number.
 func (s *sites) holdsNoPart() error {
 	open, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", s.running[receiver]))
 	for _, descriptor := range open {
-		if file, _ := os.Readlink(descriptor); strings.Contains(file, partPrefix) {
+		file, _ := os.Readlink(descriptor)
+		if strings.Contains(file, "/#") || strings.Contains(file, partPrefix) {
 			return fmt.Errorf("the receiver still holds %s", file)
 		}
 	}
