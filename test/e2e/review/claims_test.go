@@ -192,10 +192,12 @@ func (e effects) takesRoute(key entry, text string) bool {
 		}
 		return ""
 	}
-	moved, seen := e.connectors[key]
-	// The queue of mail that waits for a disabled connector does not name it.
-	sameOrigin := nameIn(was) == "" || moved[0] == "" || nameIn(was) == moved[0]
-	return !seen || nameIn(is) == moved[1] && sameOrigin
+	move, seen := e.moves[key]
+	from, to := move[0], move[1]
+	// Mail for a disabled connector is in a queue that does not name it.
+	unnamed := !from.routed && from.connector == ""
+	sameOrigin := unnamed || nameIn(was) == "" || nameIn(was) == from.connector
+	return !seen || nameIn(is) == to.connector && sameOrigin
 }
 
 func messagesOf(entries map[entry]string) int {

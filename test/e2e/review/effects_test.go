@@ -44,18 +44,18 @@ type effects struct {
 	relay   affected[probe]
 	// queued has entries by verb.
 	queued map[string]*affected[entry]
-	// connectors has the old and the new connector of each entry that was seen to move.
-	connectors map[entry][2]string
+	// moves has the old and the new place of each entry that was seen to move.
+	moves map[entry][2]place
 	// onHold has the entries that were queued before the change, and are on hold after it.
 	onHold map[entry]string
 }
 
 func effectsOf(clients []client, before, after observation) effects {
 	e := effects{
-		clients:    map[string]*affected[string]{refuses: {}, bounces: {}, discards: {}, holds: {}},
-		queued:     map[string]*affected[entry]{sends: {}, redirects: {}, bounces: {}, discards: {}, holds: {}},
-		connectors: map[entry][2]string{},
-		onHold:     map[entry]string{},
+		clients: map[string]*affected[string]{refuses: {}, bounces: {}, discards: {}, holds: {}},
+		queued:  map[string]*affected[entry]{sends: {}, redirects: {}, bounces: {}, discards: {}, holds: {}},
+		moves:   map[entry][2]place{},
+		onHold:  map[entry]string{},
 	}
 	for i, c := range clients {
 		e.compareClient(c, before.outcomes[i], after.outcomes[i])
@@ -124,8 +124,8 @@ func (e *effects) excuseOwnDomains(applied []*directory.Object) {
 }
 
 // excuseHeaderRules allows a warning about a client whose message an undone rule had stopped by its subject. Nodes record
-// no headers, and the rule let that client's other messages pass.
-func (e *effects) excuseHeaderRules(undone []*directory.Object, clients []client, after observation) {
+// no headers, so the review assumes that the message passed.
+func (e *effects) excuseHeaderRules(undone []*directory.Object, clients []client, before, after observation) {
 	testsSubject := func(o *directory.Object) bool { return strings.Contains(o.GetMailRule().GetMatch(), urgentSubject) }
 	if !slices.ContainsFunc(undone, testsSubject) {
 		return
@@ -134,11 +134,13 @@ func (e *effects) excuseHeaderRules(undone []*directory.Object, clients []client
 		if c.subject != urgent {
 			continue
 		}
-		passed := outcome{replies: replies{}}
-		for _, to := range c.to {
-			passed.replies[to] = "250"
+		passed := outcome{replies: maps.Clone(before.outcomes[i].replies)}
+		for to, reply := range passed.replies {
+			if strings.HasPrefix(reply, "DATA: ") {
+				passed.replies[to] = "250"
+			}
 		}
-		e.compareClient(c, passed, after.outcomes[i]) // The outcome is not recent, so no warning is demanded.
+		e.compareClient(c, passed, after.outcomes[i]) // passed.recent is false, so no warning is required.
 	}
 }
 
@@ -161,7 +163,7 @@ func (e *effects) compareEntry(key entry, was, is place) {
 		// Mail without a route names the connector that it waits for, if there is one.
 		moved := was.connector != is.connector && (was.routed || was.connector != "")
 		e.queued[sends].add(key, moved && is.routed && !is.held && !was.held, "%s", evidence)
-		e.connectors[key] = [2]string{was.connector, is.connector}
+		e.moves[key] = [2]place{was, is}
 	}
 }
 

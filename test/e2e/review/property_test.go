@@ -120,7 +120,7 @@ func (tr *trial) step(name string, c change, stdin string, args ...string) bool 
 		if args[0] == "apply" {
 			found.excuseOwnDomains(c.applied)
 		} else {
-			found.excuseHeaderRules(c.applied, tr.clients, after)
+			found.excuseHeaderRules(c.applied, tr.clients, before, after)
 		}
 		faults = slices.Concat(found.check(warningsOf(dryRun), objects), found.check(warningsOf(made), objects))
 		if !slices.ContainsFunc(faults, isPending) || time.Now().After(deadline) {
