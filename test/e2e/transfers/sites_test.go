@@ -123,6 +123,16 @@ func (s *sites) rest() {
 	}
 }
 
+// syncReceiver makes the receiver's earlier deliveries durable. A node counts mail as gone before the sync, so a slow disk
+// could otherwise let a kill repeat mail of an earlier batch. Accepting one more letter syncs all that came before it.
+func (s *sites) syncReceiver() {
+	s.t.Helper()
+	l := s.write(rand.New(rand.NewPCG(0, 0)), 0)
+	l.spare = 1 // Its own delivery may be the one that is not synced.
+	s.send(l)
+	s.rest()
+}
+
 // account checks all arrivals, the ledgers, and the data folders.
 func (s *sites) account() {
 	s.t.Helper()
@@ -171,7 +181,7 @@ func (s *sites) balanced() error {
 const partPrefix = ".part-"
 
 // holdsNoPart looks among the receiver's open files, because a part has no name in any folder. Linux shows a file that
-// never had one as "#" and a number.
+// never had a name as "#" and a number.
 func (s *sites) holdsNoPart() error {
 	open, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", s.running[receiver]))
 	for _, descriptor := range open {

@@ -91,6 +91,9 @@ func (s *sites) batch(r *rand.Rand) (letters []*letter, octets int) {
 // suffer sends a batch into an accident. It then waits until the nodes rest, so that a kill excuses only this batch's duplicates.
 func (s *sites) suffer(r *rand.Rand, a accident) {
 	s.t.Helper()
+	if a.victim == receiver {
+		s.syncReceiver()
+	}
 	letters, octets := s.batch(r)
 	if a.trap.direction == back {
 		octets = 60 * len(letters) // The replies to a message are at least so long.
