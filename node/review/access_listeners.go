@@ -127,10 +127,11 @@ func (g *gain) add(k client, isNew bool) {
 type trust struct {
 	virtualServer            string
 	trusted, relays, proxies cellSet
+	inboundScanners          cellSet
 }
 
 func newTrust(virtualServer string) trust {
-	return trust{virtualServer, cellSet{}, cellSet{}, cellSet{}}
+	return trust{virtualServer, cellSet{}, cellSet{}, cellSet{}, cellSet{}}
 }
 
 func (t trust) empty() bool { return len(t.trusted)+len(t.proxies) == 0 }
@@ -141,6 +142,7 @@ func sumTrust(list []trust) trust {
 		maps.Copy(sum.trusted, t.trusted)
 		maps.Copy(sum.relays, t.relays)
 		maps.Copy(sum.proxies, t.proxies)
+		maps.Copy(sum.inboundScanners, t.inboundScanners)
 	}
 	return sum
 }
@@ -151,7 +153,11 @@ func (s *survey) trustAt(ctx context.Context, h *host, clients []client) (all []
 		t := newTrust(v.Name)
 		for _, k := range clients {
 			for _, at := range visitsTo(v, k) {
-				if g := s.grant(ctx, h, at); g.trusted && g.by.Name == v.Name {
+				g := s.grant(ctx, h, at)
+				if g.inboundScanner && g.by.Name == v.Name {
+					t.inboundScanners.add(k)
+				}
+				if g.trusted && g.by.Name == v.Name {
 					t.trusted.add(k)
 					if g.relays {
 						t.relays.add(k)
@@ -215,7 +221,9 @@ func (s *survey) relayOpenings(was trust, after []trust) (found []accessNote) {
 		}
 		relay := gain{is.trusted, is.trusted.without(was.trusted)}
 		maps.Copy(relay.gained, is.relays.without(was.relays))
-		say(relay, relayRight)
+		others := gain{relay.all.without(was.inboundScanners), relay.gained.without(was.inboundScanners)}
+		say(others, relayRight)
+		say(gain{relay.all.without(others.all), relay.gained.without(others.gained)}, "send trusted mail instead of inbound scanner mail")
 		say(gain{is.proxies, is.proxies.without(was.proxies)}, "claim any address, including one that may relay")
 	}
 	return found

@@ -177,6 +177,8 @@ type grant struct {
 	sends bool
 	// trusted says that the client has the right to relay, and relays that no check or rule takes it away.
 	trusted, relays bool
+	// inboundScanner says that the client may relay too, although its mail is not trusted.
+	inboundScanner bool
 }
 
 func (g grant) connects() bool { return g.by != nil }
@@ -213,6 +215,7 @@ func (s *survey) findGrant(ctx context.Context, h *host, v visit) (g grant) {
 			continue
 		}
 		g.trusted = t.Trusted
+		g.inboundScanner = t.Envelope.Scanned && !t.Trusted
 		g.relays = g.relays || t.Trusted && !denied(o)
 		g.sends = g.sends || slices.ContainsFunc(recipients, func(to string) bool {
 			_, o := s.try(ctx, h, v, "", from, to)

@@ -82,9 +82,11 @@ func wantAccess(t *testing.T, cases []accessCase) {
 
 func TestAccessOfClients(t *testing.T) {
 	const (
-		relays = "relay: {networks: [10.0.0.0/8]}"
-		lab    = "clients: [10.1.0.0/16]"
-		wide   = "mx lets 10.0.0.0/8 relay without signing in (16,777,216 more addresses)"
+		relays   = "relay: {networks: [10.0.0.0/8]}"
+		inbound  = "relay: {networks: [10.0.0.0/8], scanner: inbound}"
+		promoted = "mx lets 10.0.0.0/8 send trusted mail instead of inbound scanner mail (16,777,216 more addresses)"
+		lab      = "clients: [10.1.0.0/16]"
+		wide     = "mx lets 10.0.0.0/8 relay without signing in (16,777,216 more addresses)"
 	)
 	mx, listener := groupMX, groupListener
 	list := func(fields string) string { return objectLine("Recipient", "staff", fields) }
@@ -108,6 +110,11 @@ func TestAccessOfClients(t *testing.T) {
 			"mx lets 10.0.0.0/16, 10.2.0.0-10.255.255.255 relay without signing in (16,711,680 more addresses) | mx lets all clients connect to :25"},
 		{mx(""), mx(relays), wide},
 		{mx(relays), mx(""), ""},
+		{mx(""), mx(inbound), "lets 10.0.0.0/8 at mx relay to any domain"},
+		{mx(inbound), mx(relays), promoted},
+		{mx(inbound), mx("relay: {networks: [10.0.0.0/8], scanner: outbound}"), promoted},
+		{mx(inbound), mx("relay: {networks: [10.0.0.0/8, 192.168.0.9]}"), promoted + " | mx lets 192.168.0.9 relay without signing in (1 more address)"},
+		{mx(relays), mx(inbound), ""},
 		{"", mx(relays), wide},
 		{mx(relays), mx(relays + ", bindings: [':25', ':26']"), "mx lets all clients connect to :26"},
 		{mx(""), mx("relay: {domains: [a.test]}"), "mx lets the hosts in a.test relay without signing in"},
