@@ -55,6 +55,8 @@ type Router interface {
 	Bucket(dest mail.Destination, class mail.Class, visited []mail.GUID, origin mail.ID) uint8
 	// Gone returns why the routing table considers the host of a hop to be down, or "". It must be fast too.
 	Gone(hop mail.Hop) string
+	// Stale reports whether the table is older than the configuration. A change of the table then follows.
+	Stale() bool
 	// Subscribe registers f to be called after each change of the table. f does not block.
 	Subscribe(f func())
 }

@@ -296,18 +296,6 @@ func (d *dispatcher) clockLoop(ctx context.Context) {
 	}
 }
 
-func (d *dispatcher) rerouteLoop(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-d.rerouted:
-		}
-		d.do(d.reroute)
-		pace.Wake(d.sized)
-	}
-}
-
 // reroute gives each queue its hop in the current routing table. The caller holds mu.
 func (d *dispatcher) reroute(now int64) {
 	if version := d.c.Reservations().Version; version != d.routedBy {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing/synctest"
 	"time"
 
@@ -22,6 +23,7 @@ type fakeRouter struct {
 	gone    string              // the name of a hop whose host is gone
 	bucket  func(origin mail.ID) uint8
 	changed func()
+	stale   atomic.Bool
 }
 
 func (r *fakeRouter) Hop(d mail.Destination, c mail.Class, _ []mail.GUID) mail.Hop {
@@ -62,6 +64,8 @@ func (r *fakeRouter) Gone(h mail.Hop) string {
 	}
 	return ""
 }
+
+func (r *fakeRouter) Stale() bool { return r.stale.Load() }
 
 func (r *fakeRouter) Subscribe(f func()) {
 	r.mu.Lock()

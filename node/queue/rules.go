@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -110,6 +111,10 @@ type ruleSet struct {
 	change     chan struct{}   // wakes rulesLoop
 	met        *[]mailrule.Met // nil except in a Rehearsal
 
+	// routeRules counts the lists that came with a rule that depends on routes. routeRulesReady is that count when the queues
+	// last got their hops from a table of the newest configuration.
+	routeRules, routeRulesReady atomic.Uint64
+
 	// mu is read-locked while a message is planned, so that no rule changes between choosing
 	// its queues and adding it to them.
 	mu    sync.RWMutex
@@ -147,8 +152,30 @@ func (rs *ruleSet) Rules() []Rule {
 func (rs *ruleSet) SetRules(list []Rule) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
+	if slices.ContainsFunc(list, dependsOnRoutes) {
+		rs.routeRules.Add(1)
+		pace.Wake(rs.dispatcher.rerouted)
+	}
 	rs.set(list)
 	rs.applyRules()
+}
+
+// dependsOnRoutes reports whether the routing table helps to decide which mail a rule acts on.
+func dependsOnRoutes(r Rule) bool {
+	ofRoute := func(c filter.Compare) bool {
+		return slices.Contains([]filter.Field{filter.Connector, filter.NextHop, filter.Kind, filter.State}, c.Field)
+	}
+	return !r.Action.To.Connector.IsZero() || slices.ContainsFunc(r.Filter.Comparisons(), ofRoute)
+}
+
+// decidable returns the rules that may act on queued mail now. The rules of a configuration arrive before its routing
+// table. Until then, the list ends before the first rule that depends on routes, because that rule precedes the rest.
+func (rs *ruleSet) decidable() []Rule {
+	list := rs.Rules()
+	if i := slices.IndexFunc(list, dependsOnRoutes); i >= 0 && rs.routeRulesReady.Load() != rs.routeRules.Load() {
+		return list[:i]
+	}
+	return list
 }
 
 // applyRules tells the scheduler which holds exist, and wakes rulesLoop. mu must be locked, so
@@ -236,7 +263,7 @@ func (r *Runner) rulesLoop(ctx context.Context) {
 			return
 		case <-r.ruleSet.change:
 		}
-		list := r.Rules()
+		list := r.ruleSet.decidable()
 		for i := range list {
 			r.applyRule(ctx, &list[i], list[:i])
 		}

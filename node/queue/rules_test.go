@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/ondisk"
 )
@@ -160,6 +161,50 @@ func TestRedirectedMailStaysWithItsRule(t *testing.T) {
 		pass(time.Minute)
 		equal(t, "returned", g.reporter.got(), nil)
 	})
+}
+
+// One change of the configuration may bring a rule together with its connector. The rules arrive before the routing table.
+func TestRulesWaitForTheTableOfTheirConfiguration(t *testing.T) {
+	partner := mail.GUID{7}
+	byConnector, err := filter.ParseStored(filter.Messages, "connector = partner")
+	if err != nil {
+		t.Fatal(err)
+	}
+	holdByRoute := rule("2", Action{Verb: VerbFreeze}, "b")
+	holdByRoute.Filter = byConnector
+	holdByRoute.Action.Match = func(it Item) bool { return it.Queue.Connector == "partner" }
+	toPartner := rule("2", Action{Verb: VerbRedirect, To: RouteOverride{Connector: partner, Name: "partner"}}, "b")
+	for event, second := range map[string]Rule{"REDIRECT": toPartner, "FREEZE": holdByRoute} {
+		t.Run(event, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newRig()
+				away(g)
+				defer g.start(noNotice).stop()
+				g.send(1, "a@y")
+				g.send(2, "b@x")
+				pass(time.Minute)
+
+				g.router.stale.Store(true)
+				g.SetRules([]Rule{rule("1", withReport, "a"), second, rule("3", withReport, "b")})
+				synctest.Wait()
+				g.router.set("SMTP:z", mail.Hop{Kind: mail.HopMX, Name: "z"}) // This table is still that of the old configuration.
+				synctest.Wait()
+				if g.seen("FAIL") != 1 || g.seen(event) != 0 {
+					t.Errorf("before the table, only the first rule may act: %q", g.events)
+				}
+
+				hop := mail.Hop{Kind: mail.HopSmartHost, Name: "host", Connector: partner, ConnectorName: "partner"}
+				g.router.set("SMTP:x@"+partner.String(), hop)
+				synctest.Wait()
+				g.router.stale.Store(false)
+				g.router.set("SMTP:x", hop)
+				synctest.Wait()
+				if g.seen("FAIL") != 1 || g.seen(event) != 1 {
+					t.Errorf("after the table, the second rule must precede the third: %q", g.events)
+				}
+			})
+		})
+	}
 }
 
 func TestChoosingARuleAllocatesNothing(t *testing.T) {

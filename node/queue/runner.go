@@ -157,6 +157,24 @@ func (r *Runner) Run(ctx context.Context) error {
 	return err
 }
 
+// rerouteLoop follows the routing table, and starts the rules that had to wait for it.
+func (r *Runner) rerouteLoop(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.rerouted:
+		}
+		lists := r.ruleSet.routeRules.Load()
+		stale := r.c.Router.Stale()
+		r.do(r.reroute)
+		pace.Wake(r.sized)
+		if !stale && r.ruleSet.routeRulesReady.Swap(lists) != lists {
+			pace.Wake(r.ruleSet.change)
+		}
+	}
+}
+
 // recover passes the spool's queues to the scheduler, and its unplanned messages to the intake. It reads only the messages
 // that have stored actions.
 func (r *Runner) recover() error {

@@ -277,17 +277,20 @@ func (t *Table) Router() Router { return Router{t.Route, t.catalog.Config} }
 // Router answers by the table of the instant.
 func (i Instant) Router() Router { return Router{i.Routes, i.Routes.Configuration} }
 
+// Stale implements queue.Router.
+func (r Router) Stale() bool { return r.config() != r.Configuration() }
+
 // Hop implements queue.Router. A table that is older than the configuration returns
 // nothing to its sender: mail that was taken because of what is new waits for the next
 // table, which is being built.
 func (r Router) Hop(dest mail.Destination, class mail.Class, visited []mail.GUID) mail.Hop {
 	for {
-		newest := r.config() == r.Configuration() // before the hop: a later table is as good
+		newest := !r.Stale() // before the hop: a later table is as good
 		h := r.Gated(dest, class, visited)
 		if newest || h.Kind != mail.HopFail {
 			return h
 		}
-		if r.config() != r.Configuration() {
+		if r.Stale() {
 			return mail.Hop{
 				Kind: mail.HopUnreachable, Name: "currently unreachable", TableVersion: h.TableVersion,
 				Reason: "the routing table of the newest configuration is being built",
