@@ -123,20 +123,38 @@ func (e *effects) excuseOwnDomains(applied []*directory.Object) {
 	}
 }
 
-// excuseHeaderRules allows a warning about a client whose message an undone rule had stopped by its subject. Nodes record
-// no headers, so the review assumes that the message passed.
-func (e *effects) excuseHeaderRules(undone []*directory.Object, clients []client, before, after observation) {
-	testsSubject := func(o *directory.Object) bool { return strings.Contains(o.GetMailRule().GetMatch(), urgentSubject) }
-	if !slices.ContainsFunc(undone, testsSubject) {
-		return
+// testsSubject reports whether one of the objects is a rule that singles out urgent mail. Nodes record no headers, so
+// the review assumes that such a rule lets a client's mail pass.
+func testsSubject(objects []*directory.Object) bool {
+	return slices.ContainsFunc(objects, func(o *directory.Object) bool {
+		return strings.Contains(o.GetMailRule().GetMatch(), urgentSubject)
+	})
+}
+
+// reachedContent reports whether a reply came late enough for a rule to have read the header.
+func reachedContent(reply string) bool { return accepted(reply) || strings.HasPrefix(reply, "DATA: ") }
+
+// excuseNewSubjectRule allows a warning of a loss that the new rule forestalls, because the client's message is urgent.
+func (e *effects) excuseNewSubjectRule(clients []client, after observation) {
+	for i, c := range clients {
+		if c.subject != urgent || !slices.ContainsFunc(slices.Collect(maps.Values(after.outcomes[i].replies)), reachedContent) {
+			continue
+		}
+		for _, loss := range []string{bounces, discards, holds} {
+			e.clients[loss].add(c.address, false, "%v", c)
+		}
 	}
+}
+
+// excuseOldSubjectRule allows a warning about a client whose urgent message the old rule had stopped already.
+func (e *effects) excuseOldSubjectRule(clients []client, before, after observation) {
 	for i, c := range clients {
 		if c.subject != urgent {
 			continue
 		}
 		passed := outcome{replies: maps.Clone(before.outcomes[i].replies)}
 		for to, reply := range passed.replies {
-			if strings.HasPrefix(reply, "DATA: ") {
+			if reachedContent(reply) {
 				passed.replies[to] = "250"
 			}
 		}

@@ -119,8 +119,13 @@ func (tr *trial) step(name string, c change, stdin string, args ...string) bool 
 		found = effectsOf(tr.clients, before, after)
 		if args[0] == "apply" {
 			found.excuseOwnDomains(c.applied)
-		} else {
-			found.excuseHeaderRules(c.applied, tr.clients, before, after)
+		}
+		switch {
+		case !testsSubject(c.applied):
+		case args[0] == "apply":
+			found.excuseNewSubjectRule(tr.clients, after)
+		default:
+			found.excuseOldSubjectRule(tr.clients, before, after)
 		}
 		faults = slices.Concat(found.check(warningsOf(dryRun), objects), found.check(warningsOf(made), objects))
 		if !slices.ContainsFunc(faults, isPending) || time.Now().After(deadline) {
