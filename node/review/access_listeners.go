@@ -221,9 +221,10 @@ func (s *survey) relayOpenings(was trust, after []trust) (found []accessNote) {
 		}
 		relay := gain{is.trusted, is.trusted.without(was.trusted)}
 		maps.Copy(relay.gained, is.relays.without(was.relays))
-		others := gain{relay.all.without(was.inboundScanners), relay.gained.without(was.inboundScanners)}
-		say(others, relayRight)
-		say(gain{relay.all.without(others.all), relay.gained.without(others.gained)}, "send trusted mail instead of inbound scanner mail")
+		// An inbound scanner could relay before, but its mail was not trusted.
+		others := relay.gained.without(was.inboundScanners)
+		say(gain{relay.all, others}, relayRight)
+		say(gain{relay.all, relay.gained.without(others)}, "send as a trusted client, whose mail may be signed with DKIM")
 		say(gain{is.proxies, is.proxies.without(was.proxies)}, "claim any address, including one that may relay")
 	}
 	return found

@@ -177,7 +177,7 @@ type grant struct {
 	sends bool
 	// trusted says that the client has the right to relay, and relays that no check or rule takes it away.
 	trusted, relays bool
-	// inboundScanner says that the client may relay too, although its mail is not trusted.
+	// inboundScanner says that the client is listed as an inbound scanner, whose mail is not trusted.
 	inboundScanner bool
 }
 
@@ -226,7 +226,9 @@ func (s *survey) findGrant(ctx context.Context, h *host, v visit) (g grant) {
 		}
 	}
 	if !g.trusted && !g.sends { // A rule may permit only senders that nobody could guess.
-		g.trusted, _ = vserver.Trusts(h.stage.lasting, g.by.VirtualServer, v.address, false)
+		listed, _ := vserver.Trusts(h.stage.lasting, g.by.VirtualServer, v.address, false)
+		g.inboundScanner = listed && g.by.Spec.GetRelay().GetScanner() == directoryv1.Scanner_SCANNER_INBOUND
+		g.trusted = listed && !g.inboundScanner
 	}
 	return g
 }
