@@ -111,8 +111,8 @@ type ruleSet struct {
 	change     chan struct{}   // wakes rulesLoop
 	met        *[]mailrule.Met // nil except in a Rehearsal
 
-	// routeRules counts the lists that came with a rule that depends on routes. routeRulesReady is that count when the queues
-	// last got their hops from a table of the newest configuration.
+	// routeRules counts the calls of SetRules whose list has a rule that depends on routes. routeRulesReady is that
+	// count when the queues last got their hops from a table of the newest configuration.
 	routeRules, routeRulesReady atomic.Uint64
 
 	// mu is read-locked while a message is planned, so that no rule changes between choosing
@@ -161,21 +161,17 @@ func (rs *ruleSet) SetRules(list []Rule) {
 }
 
 // dependsOnRoutes reports whether the routing table helps to decide which mail a rule acts on.
-func dependsOnRoutes(r Rule) bool {
-	ofRoute := func(c filter.Compare) bool {
+func dependsOnRoutes(r Rule) bool { return !r.Action.To.Connector.IsZero() || testsRoute(r) }
+
+func testsRoute(r Rule) bool {
+	return slices.ContainsFunc(r.Filter.Comparisons(), func(c filter.Compare) bool {
 		return slices.Contains([]filter.Field{filter.Connector, filter.NextHop, filter.Kind, filter.State}, c.Field)
-	}
-	return !r.Action.To.Connector.IsZero() || slices.ContainsFunc(r.Filter.Comparisons(), ofRoute)
+	})
 }
 
-// decidable returns the rules that may act on queued mail now. The rules of a configuration arrive before its routing
-// table. Until then, the list ends before the first rule that depends on routes, because that rule precedes the rest.
-func (rs *ruleSet) decidable() []Rule {
-	list := rs.Rules()
-	if i := slices.IndexFunc(list, dependsOnRoutes); i >= 0 && rs.routeRulesReady.Load() != rs.routeRules.Load() {
-		return list[:i]
-	}
-	return list
+// mayClaim reports whether a new routing table may let one of the rules act on a recipient.
+func mayClaim(undecided []Rule, it Item) bool {
+	return slices.ContainsFunc(undecided, func(r Rule) bool { return testsRoute(r) || r.judge(it) == filter.Yes })
 }
 
 // applyRules tells the scheduler which holds exist, and wakes rulesLoop. mu must be locked, so
@@ -255,7 +251,8 @@ func bounced(rule *Rule, hop mail.Hop) mail.Outcome {
 	return o
 }
 
-// rulesLoop applies the rules to queued messages after each change of the rules.
+// rulesLoop applies the rules to queued messages after each change of the rules. Rules arrive before the routing table
+// of their configuration. Those that depend on routes therefore act in a second pass, which [Runner.rerouteLoop] starts.
 func (r *Runner) rulesLoop(ctx context.Context) {
 	for {
 		select {
@@ -263,9 +260,15 @@ func (r *Runner) rulesLoop(ctx context.Context) {
 			return
 		case <-r.ruleSet.change:
 		}
-		list := r.ruleSet.decidable()
+		list := r.Rules()
+		early := r.routeRulesReady.Load() != r.routeRules.Load()
+		var undecided []Rule
 		for i := range list {
-			r.applyRule(ctx, &list[i], list[:i])
+			if early && dependsOnRoutes(list[i]) {
+				undecided = append(undecided, list[i])
+				continue
+			}
+			r.applyRule(ctx, &list[i], list[:i], undecided)
 		}
 	}
 }
@@ -317,15 +320,16 @@ func (rs *ruleSet) applyTo(s *settled) {
 	})
 }
 
-// applyRule applies a rule to the queued recipients for which none of the earlier rules is chosen.
-func (r *Runner) applyRule(ctx context.Context, rule *Rule, earlier []Rule) {
+// applyRule applies a rule to the queued recipients for which none of the earlier rules is chosen. It leaves
+// alone the recipients that one of the undecided rules may claim.
+func (r *Runner) applyRule(ctx context.Context, rule *Rule, earlier, undecided []Rule) {
 	if rule.Effect == mailrule.Journal || rule.Over(time.UnixMilli(r.c.now())) {
 		return
 	}
 	o := rule.Action
 	match := func(it Item) bool {
 		it = r.c.rematched(it)
-		return rule.waiting(it) && !r.preceded(earlier, it) && r.inForce(rule.Name)
+		return rule.waiting(it) && !mayClaim(undecided, it) && !r.preceded(earlier, it) && r.inForce(rule.Name)
 	}
 	tally, err := r.Act(ctx, Selection{ByRule: true, Match: match}, o, false)
 	if err != nil && ctx.Err() == nil {

@@ -207,6 +207,24 @@ func TestRulesWaitForTheTableOfTheirConfiguration(t *testing.T) {
 	}
 }
 
+// The new table may open a route, so a hold does not wait for it because of a redirect of other mail.
+func TestAHoldActsBeforeTheTable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig()
+		away(g)
+		defer g.start(noNotice).stop()
+		g.send(1, "b@x")
+		pass(time.Minute)
+		g.router.stale.Store(true)
+		toPartner := Action{Verb: VerbRedirect, To: RouteOverride{Connector: mail.GUID{7}, Name: "partner"}}
+		g.SetRules([]Rule{rule("1", toPartner, "a"), rule("2", Action{Verb: VerbFreeze}, "b")})
+		synctest.Wait()
+		if g.seen("FREEZE") != 1 {
+			t.Errorf("the message is not held: %q", g.events)
+		}
+	})
+}
+
 func TestChoosingARuleAllocatesNothing(t *testing.T) {
 	rs := &ruleSet{c: &Config{Now: time.Now}}
 	list := []Rule{rule("1", withReport, "a"), rule("2", withReport, "b")}
