@@ -46,22 +46,30 @@ func DeviceRanges(d *directoryv1.Device) (list []ClientRange) {
 	return list
 }
 
-// deviceIndex has the addresses of all devices, in ascending order. Validation keeps the ranges
-// apart. If two overlap all the same, a search can miss an address, but never finds a wrong one.
+// deviceIndex has the addresses of all devices, in ascending order. Validation keeps different
+// devices apart, but the ranges of one device may overlap.
 type deviceIndex []deviceRange
 
 type deviceRange struct {
 	ClientRange
 	device *Device
+	// furthest is the range that ends last, among this one and those before it.
+	furthest *deviceRange
 }
 
 func newDeviceIndex(devices []Device) (x deviceIndex) {
 	for i := range devices {
 		for _, r := range DeviceRanges(devices[i].Spec) {
-			x = append(x, deviceRange{r, &devices[i]})
+			x = append(x, deviceRange{ClientRange: r, device: &devices[i]})
 		}
 	}
 	slices.SortStableFunc(x, func(a, b deviceRange) int { return a.First.Compare(b.First) })
+	for i := range x {
+		x[i].furthest = &x[i]
+		if i > 0 && x[i].Last.Less(x[i-1].furthest.Last) {
+			x[i].furthest = x[i-1].furthest
+		}
+	}
 	return x
 }
 
@@ -78,8 +86,12 @@ func (x deviceIndex) upTo(ip netip.Addr) *deviceRange {
 
 func (x deviceIndex) at(ip netip.Addr) *deviceRange {
 	ip = ip.Unmap().WithZone("")
-	if r := x.upTo(ip); r != nil && r.Contains(ip) {
+	switch r := x.upTo(ip); {
+	case r == nil:
+	case r.Contains(ip):
 		return r
+	case r.furthest.Contains(ip):
+		return r.furthest
 	}
 	return nil
 }
