@@ -143,6 +143,22 @@ func (n *node) failuresSince(start time.Time) (all []failure) {
 			all = append(all, failure{entry{e.GetQueueId(), to}, e.GetMessageId(), loss})
 		}
 	}
+	return append(all, n.droppedSince(start)...)
+}
+
+// droppedSince finds the mail that a silent filter has dropped. It was never stored, so tracking lists it among the refusals.
+func (n *node) droppedSince(start time.Time) (all []failure) {
+	req := &trackingv1.SearchRequest{SinceUnixUs: start.UnixMicro(), Refused: true, Limit: 10000}
+	found, err := trackingv1.NewTrackingServiceClient(n.conn).Search(n.t.Context(), req)
+	harness.Must(n.t, err)
+	for _, e := range found.GetEvents() {
+		if !strings.Contains(e.GetDetail(), "the client was told 250") {
+			continue
+		}
+		for _, to := range e.GetRecipients() {
+			all = append(all, failure{entry{recipient: to}, e.GetMessageId(), discards})
+		}
+	}
 	return all
 }
 
