@@ -224,7 +224,7 @@ func (s *survey) relayOpenings(was trust, after []trust) (found []accessNote) {
 		// An inbound scanner could relay before, but its mail was not trusted.
 		others := relay.gained.without(was.inboundScanners)
 		say(gain{relay.all, others}, relayRight)
-		say(gain{relay.all, relay.gained.without(others)}, "send as a trusted client, whose mail may be signed with DKIM")
+		say(gain{relay.all, relay.gained.without(others)}, "send trusted mail, which may get a DKIM signature, without signing in")
 		say(gain{is.proxies, is.proxies.without(was.proxies)}, "claim any address, including one that may relay")
 	}
 	return found

@@ -226,9 +226,7 @@ func (s *survey) findGrant(ctx context.Context, h *host, v visit) (g grant) {
 		}
 	}
 	if !g.trusted && !g.sends { // A rule may permit only senders that nobody could guess.
-		listed, _ := vserver.Trusts(h.stage.lasting, g.by.VirtualServer, v.address, false)
-		g.inboundScanner = listed && g.by.Spec.GetRelay().GetScanner() == directoryv1.Scanner_SCANNER_INBOUND
-		g.trusted = listed && !g.inboundScanner
+		g.trusted, _ = vserver.Trusts(h.stage.lasting, g.by.VirtualServer, v.address, false)
 	}
 	return g
 }

@@ -84,7 +84,7 @@ func TestAccessOfClients(t *testing.T) {
 	const (
 		relays   = "relay: {networks: [10.0.0.0/8]}"
 		inbound  = "relay: {networks: [10.0.0.0/8], scanner: inbound}"
-		promoted = "mx lets 10.0.0.0/8 send as a trusted client, whose mail may be signed with DKIM (16,777,216 more addresses)"
+		promoted = "mx lets 10.0.0.0/8 send trusted mail, which may get a DKIM signature, without signing in (16,777,216 more addresses)"
 		lab      = "clients: [10.1.0.0/16]"
 		wide     = "mx lets 10.0.0.0/8 relay without signing in (16,777,216 more addresses)"
 	)
@@ -115,8 +115,8 @@ func TestAccessOfClients(t *testing.T) {
 		{mx(inbound), mx("relay: {networks: [10.0.0.0/8], scanner: outbound}"), promoted},
 		{mx(inbound), mx("relay: {networks: [10.0.0.0/8, 192.168.0.9]}"), promoted + " | mx lets 192.168.0.9 relay without signing in (1 more address)"},
 		{mx(relays), mx(inbound), ""},
-		{mx(inbound), mx(inbound) + refuse("not sender = a@example.test"), "mx refuses mail to example.test from untrusted clients, because of MailRule r"},
-		{mx(inbound) + refuse("not sender = a@example.test"), mx(relays) + refuse("not sender = a@example.test"), promoted},
+		{mx("") + refuse("not sender = a@example.test"), mx(inbound) + refuse("not sender = a@example.test"),
+			"mx lets 10.0.0.0/8 send mail to :25 without signing in | lets 10.0.0.0/8 at mx relay to any domain"},
 		{"", mx(relays), wide},
 		{mx(relays), mx(relays + ", bindings: [':25', ':26']"), "mx lets all clients connect to :26"},
 		{mx(""), mx("relay: {domains: [a.test]}"), "mx lets the hosts in a.test relay without signing in"},
