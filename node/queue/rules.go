@@ -252,7 +252,7 @@ func bounced(rule *Rule, hop mail.Hop) mail.Outcome {
 }
 
 // rulesLoop applies the rules to queued messages after each change of the rules. Rules arrive before the routing table
-// of their configuration. Those that depend on routes therefore act in a second pass, which [Runner.rerouteLoop] starts.
+// of their configuration. Rules that depend on routes therefore act in a second pass, which [Runner.rerouteLoop] starts.
 func (r *Runner) rulesLoop(ctx context.Context) {
 	for {
 		select {
