@@ -1,8 +1,10 @@
 package directory
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
+	"sort"
 	"strings"
 	"unicode"
 
@@ -53,8 +55,8 @@ type deviceIndex []deviceRange
 type deviceRange struct {
 	ClientRange
 	device *Device
-	// furthest is the range that ends last, among this one and those before it.
-	furthest *deviceRange
+	// outer is the nearest earlier range that ends later than this one, or nil.
+	outer *deviceRange
 }
 
 func newDeviceIndex(devices []Device) (x deviceIndex) {
@@ -63,37 +65,33 @@ func newDeviceIndex(devices []Device) (x deviceIndex) {
 			x = append(x, deviceRange{ClientRange: r, device: &devices[i]})
 		}
 	}
-	slices.SortStableFunc(x, func(a, b deviceRange) int { return a.First.Compare(b.First) })
-	for i := range x {
-		x[i].furthest = &x[i]
-		if i > 0 && x[i].Last.Less(x[i-1].furthest.Last) {
-			x[i].furthest = x[i-1].furthest
+	slices.SortStableFunc(x, func(a, b deviceRange) int { return cmp.Or(a.First.Compare(b.First), b.Last.Compare(a.Last)) })
+	for i := 1; i < len(x); i++ {
+		outer := &x[i-1]
+		for outer != nil && !x[i].Last.Less(outer.Last) {
+			outer = outer.outer
 		}
+		x[i].outer = outer
 	}
 	return x
 }
 
 // upTo returns the last range that begins at an address or before it, or nil.
 func (x deviceIndex) upTo(ip netip.Addr) *deviceRange {
-	i, exact := slices.BinarySearchFunc(x, ip, func(r deviceRange, ip netip.Addr) int { return r.First.Compare(ip) })
-	if exact {
-		return &x[i]
-	} else if i > 0 {
+	if i := sort.Search(len(x), func(i int) bool { return ip.Less(x[i].First) }); i > 0 {
 		return &x[i-1]
 	}
 	return nil
 }
 
+// at returns the innermost range that has an address, because the narrowest entry chooses the virtual server.
 func (x deviceIndex) at(ip netip.Addr) *deviceRange {
 	ip = ip.Unmap().WithZone("")
-	switch r := x.upTo(ip); {
-	case r == nil:
-	case r.Contains(ip):
-		return r
-	case r.furthest.Contains(ip):
-		return r.furthest
+	r := x.upTo(ip)
+	for r != nil && !r.Contains(ip) {
+		r = r.outer
 	}
-	return nil
+	return r
 }
 
 // DeviceSet has the devices that may relay at one virtual server. A nil set is empty.

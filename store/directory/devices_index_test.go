@@ -31,12 +31,18 @@ func TestTheIndexFindsEachListedAddress(t *testing.T) {
 		}
 		index := newDeviceIndex(devices)
 		for i, want := range owners {
-			found := index.at(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}))
+			ip := netip.AddrFrom4([4]byte{10, 0, 0, byte(i)})
+			found := index.at(ip)
 			if found == nil && len(want) > 0 {
 				r.Fatalf("10.0.0.%d of %q is not found", i, want)
 			}
 			if found != nil && !slices.Contains(want, found.device.Name) {
 				r.Fatalf("10.0.0.%d of %q is found at %s", i, want, found.device.Name)
+			}
+			for _, other := range index {
+				if other.Contains(ip) && other.ClientRange != found.ClientRange && found.Contains(other.First) && found.Contains(other.Last) {
+					r.Fatalf("%s is found in %v, and not in the narrower %v", ip, found.ClientRange, other.ClientRange)
+				}
 			}
 		}
 	})
