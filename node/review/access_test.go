@@ -115,6 +115,8 @@ func TestAccessOfClients(t *testing.T) {
 		{mx(inbound), mx("relay: {networks: [10.0.0.0/8], scanner: outbound}"), promoted},
 		{mx(inbound), mx("relay: {networks: [10.0.0.0/8, 192.168.0.9]}"), promoted + " | mx lets 192.168.0.9 relay without signing in (1 more address)"},
 		{mx(relays), mx(inbound), ""},
+		{mx(inbound), mx(inbound) + refuse("not sender = a@example.test"), "mx refuses mail to example.test from untrusted clients, because of MailRule r"},
+		{mx(inbound) + refuse("not sender = a@example.test"), mx(relays) + refuse("not sender = a@example.test"), promoted},
 		{mx("") + refuse("not sender = a@example.test"), mx(inbound) + refuse("not sender = a@example.test"),
 			"mx lets 10.0.0.0/8 send mail to :25 without signing in | lets 10.0.0.0/8 at mx relay to any domain"},
 		{"", mx(relays), wide},
