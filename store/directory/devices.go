@@ -84,7 +84,7 @@ func (x deviceIndex) upTo(ip netip.Addr) *deviceRange {
 	return nil
 }
 
-// at returns the innermost range that has an address, because the narrowest entry chooses the virtual server.
+// at returns a range that has an address, or nil.
 func (x deviceIndex) at(ip netip.Addr) *deviceRange {
 	ip = ip.Unmap().WithZone("")
 	r := x.upTo(ip)
@@ -161,14 +161,23 @@ func (s *DeviceSet) HasByItself(ip netip.Addr) bool {
 // entry of its clients.
 func (s *DeviceSet) Lists(ip netip.Addr) bool { return s.listed(ip) != nil }
 
+// listed returns the narrowest entry that has an address, because its width chooses the virtual server.
 func (s *DeviceSet) listed(ip netip.Addr) *deviceRange {
 	if s == nil {
 		return nil
 	}
-	if r := s.index.at(ip); r != nil && slices.Contains(r.device.Spec.GetVirtualServers(), s.virtualServer) {
-		return r
+	ip = ip.Unmap().WithZone("")
+	found := s.index.at(ip)
+	if found == nil || !slices.Contains(found.device.Spec.GetVirtualServers(), s.virtualServer) {
+		return nil
 	}
-	return nil
+	narrowest := found.ClientRange
+	for _, r := range DeviceRanges(found.device.Spec) {
+		if r.Contains(ip) && r.width().compare(narrowest.width()) < 0 {
+			narrowest = r
+		}
+	}
+	return &deviceRange{ClientRange: narrowest, device: found.device}
 }
 
 // Ranges lists the addresses of the devices, in ascending order.
