@@ -6,6 +6,9 @@ go 1.26.0
 // section 4.1.2.2 asks clients to cope with them.
 godebug x509negativeserial=1
 
+// `make -j` deletes folders in bin, and a pattern such as ./... fails if it walks through one at that moment.
+ignore ./bin
+
 require (
 	filippo.io/age v1.4.0
 	github.com/cockroachdb/pebble/v2 v2.1.7
