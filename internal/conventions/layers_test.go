@@ -131,7 +131,7 @@ var rules = []rule{
 	{pkg: "node/cluster/rollback", imports: []string{"proto/", "store/spool"}},
 	{pkg: "node/cluster/load", imports: []string{"proto/"}, not: impure},
 	{pkg: "node/cluster/mailports", imports: []string{"node/mail", "routing"}},
-	{pkg: "node/cluster/paths", imports: []string{"node/cluster/transport", "proto/"}},
+	{pkg: "node/cluster/paths", imports: []string{"internal/tcpline", "node/cluster/transport", "proto/"}},
 	{pkg: "node/cluster/reach", imports: []string{"internal/dialfault", "node/cluster/transport", "store/safefile"}},
 	{pkg: "node/cluster/topo", imports: []string{"linkstate", "node/mail", "proto/", "routing", "store/directory"}, not: impure},
 	{pkg: "node/cluster/topo/mailsim"},

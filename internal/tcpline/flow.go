@@ -24,6 +24,8 @@ type Flow struct {
 	Heard time.Time
 	// Octets counts what the peer has acknowledged or sent.
 	Octets uint64
+	// Retransmitted counts the packets that this side has sent again, the SYN included.
+	Retransmitted uint32
 	// Established says that the connection has opened, and that neither side has ended it.
 	Established bool
 }
@@ -59,11 +61,12 @@ func FlowOfSocket(fd int) (Flow, error) {
 	}
 	smoothed, variation := time.Duration(info.Rtt)*time.Microsecond, time.Duration(info.Rttvar)*time.Microsecond
 	return Flow{
-		Smoothed:    smoothed,
-		Variation:   variation,
-		RoundTrip:   min(smoothed+2*variation, SlowestRoundTrip),
-		Heard:       time.Now().Add(-time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond),
-		Octets:      info.Bytes_acked + info.Bytes_received,
-		Established: info.State == unix.BPF_TCP_ESTABLISHED,
+		Smoothed:      smoothed,
+		Variation:     variation,
+		RoundTrip:     min(smoothed+2*variation, SlowestRoundTrip),
+		Heard:         time.Now().Add(-time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond),
+		Octets:        info.Bytes_acked + info.Bytes_received,
+		Retransmitted: info.Total_retrans,
+		Established:   info.State == unix.BPF_TCP_ESTABLISHED,
 	}, nil
 }

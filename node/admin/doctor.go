@@ -202,6 +202,7 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 		}
 	}
 	c.HostOf = hostsOfSilent(lookups, c.Map, c.Members)
+	c.Lossy = probeEach(ctx, d.s, d.s.peers.among(c.LossSuspects()), d.s.peers.paths.Lossy)
 	for name, a := range answers {
 		c.Clocks[name] = a.clock
 	}

@@ -143,7 +143,9 @@ var clusterChecks = []Check{
 		Passed: "Every node answers.",
 		Impact: Hurts, Title: "the node does not answer",
 		Explanation: "A node does not answer on its admin port, so its own checks did not run. The fix is to start the node only if its host " +
-			"refuses the connection. If the node does not start, run `postroad doctor` on its host."},
+			"refuses the connection. If the node does not start, run `postroad doctor` on its host. If the host accepts " +
+			"connections but the node times out, the check probes for packet loss with 16 simultaneous connections. " +
+			"A firewall that limits the connection rate can be mistaken for packet loss."},
 	nodeNotReachedCheck,
 	nodeNotJoinedCheck,
 	{Code: NodeUnchecked, Area: Cluster, OfCluster: true, Limit: LongestLimit, Causes: []string{DiskSlow},

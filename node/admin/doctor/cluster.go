@@ -32,7 +32,9 @@ type ClusterFacts struct {
 	// Traffic has what the nodes know of their neighbours. Unless [ClusterFacts.NeedsTraffic], only [ClusterFacts.Witnesses] are asked.
 	Traffic []*topologyv1.TrafficResponse
 	// Paths has, for each other node, what a new connection to its admin port met. It may be empty if all nodes and members have answered.
-	Paths   map[string]phrase.Fault
+	Paths map[string]phrase.Fault
+	// Lossy is true for those of [ClusterFacts.LossSuspects] whose path loses packets.
+	Lossy   map[string]bool
 	Clocks  map[string]Offset
 	Members []*directoryv1.Member
 	// Beside has, for each node that is silent or cut off, the members that run on its host.

@@ -70,6 +70,9 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 		case c.isLate(m):
 			f.Text = fmt.Sprintf("The member at %s does not answer in time: %s", m.GetAddress(), sentence(m.GetError()))
 			f.Cure = c.lateCure(m)
+			if !c.diskStallsBeside(m) { // A slow disk that the node has measured remains the cause.
+				f = c.withLoss(f, c.HostOf[m], m.GetError())
+			}
 			f.DependsOn = append(f.DependsOn, server(c.HostOf[m]))
 		case fault.OfCertificate():
 			f.Cure = instruction(verify.CertificateAdvice(fault))

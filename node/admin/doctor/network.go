@@ -18,6 +18,10 @@ func (c ClusterFacts) network() (found []Finding) {
 	running := slices.Concat(c.Hidden, c.notReached(), slices.Collect(maps.Keys(c.behindStopped())))
 	for _, name := range slices.Sorted(maps.Keys(c.Paths)) {
 		switch _, silent := c.Silent[name]; {
+		case c.Paths[name] == phrase.FaultStalls && c.Lossy[name]:
+			f := Undecided(PathMTU, c.lossText(name)+" It is unknown whether large packets pass.")
+			f.Nodes = []string{name}
+			found = append(found, f)
 		case c.Paths[name] == phrase.FaultStalls: // short answers may still arrive over an old connection
 			stalled = append(stalled, name)
 		case c.Paths[name] == phrase.FaultSilent && silent && !slices.Contains(running, name):
@@ -83,13 +87,13 @@ func (c ClusterFacts) silent() (found []Finding) {
 	}
 	heard, behind := c.heard(), c.behindStopped()
 	for _, name := range slices.Sorted(maps.Keys(c.Unchecked)) {
-		if c.Paths[name] == phrase.FaultStalls { // its status was small enough, and its findings were not
+		if c.dropsLargePackets(name) { // its status was small enough, and its findings were not
 			silent[name] = c.Unchecked[name]
 			continue
 		}
-		found = append(found, Finding{Code: NodeUnchecked, Result: Warn, Nodes: []string{name}, Object: server(name),
+		found = append(found, c.withLoss(Finding{Code: NodeUnchecked, Result: Warn, Nodes: []string{name}, Object: server(name),
 			Text: "The node did not run its checks at " + sentence(c.Unchecked[name]),
-			Cure: "Upgrade the node if it is too old. Otherwise run this command on its host:", Paste: "postroadctl doctor --one"})
+			Cure: "Upgrade the node if it is too old. Otherwise run this command on its host:", Paste: "postroadctl doctor --one"}, name, c.Unchecked[name]))
 	}
 	for _, name := range slices.Sorted(maps.Keys(silent)) {
 		why := silent[name]
@@ -124,7 +128,7 @@ func (c ClusterFacts) silent() (found []Finding) {
 			f.InImage = advise("Check that its container runs, and start it if it does not.", inItsLog,
 				"If the node runs, publish its admin port, or correct adminAddress of its Server.")
 		}
-		found = append(found, f)
+		found = append(found, c.withLoss(f, name, why))
 	}
 	return found
 }

@@ -82,7 +82,7 @@ func (r *Record) LastCall(server string) (arrived, recent bool) {
 func (r *Record) Via(server string) string { return r.cfg.Via(server) }
 
 // Mail returns the present state of a server's SMTP port. Readers that ask at the same time share a probe, so
-// a server never has more than one connection from the record.
+// that port never has more than one connection from the record.
 func (r *Record) Mail(ctx context.Context, to Server) MailPort {
 	asked := time.Now()
 	r.mu.Lock()

@@ -55,6 +55,7 @@ func TestNetworkIsNamedFirst(t *testing.T) {
 	s.subtest("a path drops large packets", s.smallMTU)
 	s.subtest("a partition", s.partition)
 	s.subtest("one host joins all sites", s.singleHub)
+	s.subtest("a path loses packets", s.packetLoss) // It comes last, because connections stay in backoff long after the loss.
 }
 
 // ofTheNetwork are the checks that a fault between the hosts can fail.
@@ -153,6 +154,16 @@ func (s *site) nodeHangs() {
 	harness.Must(s.t, syscall.Kill(s.run["oslo-1"].PID, syscall.SIGSTOP))
 	s.later(func() { harness.Must(s.t, syscall.Kill(s.run["oslo-1"].PID, syscall.SIGCONT)) })
 	harness.Has(s.t, s.blames("node-silent").Cure, "hangs")
+}
+
+// packetLoss stops a process, because packet loss alone silences a node only now and then.
+func (s *site) packetLoss() {
+	s.firewall("paris-1", "oslo-1", wan.Path{Loss: 0.3})
+	harness.Must(s.t, syscall.Kill(s.run["oslo-1"].PID, syscall.SIGSTOP))
+	s.later(func() { harness.Must(s.t, syscall.Kill(s.run["oslo-1"].PID, syscall.SIGCONT)) })
+	s.eventually(func() error {
+		return harness.Contains(fmt.Sprint(s.doctor("--check", "node-silent")), "The network loses packets between paris-1 and oslo-1.")
+	})
 }
 
 // workstation runs a command that must fail, with a new context of these endpoints, on a host without a node.

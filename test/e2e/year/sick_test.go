@@ -55,6 +55,8 @@ var sickLine = action{name: "sick-line", weight: 2, mixed: true, firewalls: neve
 		f := &fault{hits: []string{"etcd"}, hidden: true}
 		harm := m.harmLines(f, wan.Path{Loss: 0.3, Delay: 20 * time.Millisecond}, args[0], args[1])
 		f.causes = append(f.causes, "link-one-way", "mail-stalled")
+		// These checks are true causes only if they name the loss.
+		f.causes = append(f.causes, pairs([]string{"node-silent", "node-unchecked", "etcd-member-down"}, "loses packets")...)
 		return harm
 	}}
 
