@@ -23,12 +23,13 @@ type entry struct {
 	state entryState
 	// at is when the entry may be sent (Unix ms). It can differ from Due, because not every change is written to disk.
 	at            int64
-	ownAt         int64 // the same without a restraint on its client; see reserve.go
-	quietUntil    int64 // no delay notice or expiration before (Unix ms)
-	sparedUntil   int64 // it does not expire by age before this time (Unix ms); see late.go
-	lastTurn      bool  // sparedUntil only lets it wait for one more attempt
-	agesFrom      int64 // replaces Created if that lay in the future (Unix ms), or 0
-	broken        int   // connections that broke while it was in flight on them
+	ownAt         int64  // the same without a restraint on its client; see reserve.go
+	quietUntil    int64  // no delay notice or expiration before (Unix ms)
+	sparedUntil   int64  // it does not expire by age before this time (Unix ms); see late.go
+	lastTurn      bool   // sparedUntil only lets it wait for one more attempt
+	agesFrom      int64  // replaces Created if that lay in the future (Unix ms), or 0
+	broken        int    // connections that broke while it was in flight on them
+	suspectAfter  ConnID // the newest connection at the time of its last break, or 0
 	conn          ConnID
 	hop           int   // queue.hops when a connection took it
 	orphanedSince int64 // when the watchdog first saw it in flight without a connection (Unix ms)

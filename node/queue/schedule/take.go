@@ -268,11 +268,14 @@ func (s *Scheduler) Return(name string, id mail.ID, broke bool, now int64) bool 
 	if e == nil {
 		return true
 	}
+	blamed := broke && e.mayHaveCausedBreak()
+	if blamed {
+		e.broken++
+		e.suspectAfter = s.nextID
+	}
 	s.land(e, now)
-	if broke && e.hop == e.queue.hops { // a host that the queue has left says nothing about the message
-		if e.broken++; e.broken >= s.limits.ProblemAfter {
-			return false
-		}
+	if blamed && e.broken >= s.limits.ProblemAfter {
+		return false
 	}
 	at := s.ready(e.queue, e.Ref, now)
 	if e.conn != 0 {
@@ -287,6 +290,13 @@ func (s *Scheduler) Return(name string, id mail.ID, broke bool, now int64) bool 
 	}
 	s.refresh(e.queue, now)
 	return true
+}
+
+// mayHaveCausedBreak reports whether the break of its connection counts against an entry. A host that the queue has left says nothing
+// about the message. A node's crash ends all its connections at once, so only one that was dialled after the last break is new evidence.
+func (e *entry) mayHaveCausedBreak() bool {
+	sameCrash := e.queue.hop.Kind == mail.HopNode && e.conn <= e.suspectAfter
+	return e.hop == e.queue.hops && !sameCrash
 }
 
 // Postpone puts an entry in flight back until a time (Unix ms), because it cannot be handled now. Nothing changes on disk.
