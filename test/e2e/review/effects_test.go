@@ -78,6 +78,11 @@ func effectsOf(clients []client, before, after observation) effects {
 	return e
 }
 
+var (
+	temporary = regexp.MustCompile(`^\w+: 4\d\d `)
+	permanent = regexp.MustCompile(`^\w+: 5\d\d `)
+)
+
 // compareClient asks for no warning about a host of the Internet, of which no node keeps a record.
 func (e *effects) compareClient(c client, was, is outcome) {
 	wasAccepted, allAccepted := false, true
@@ -88,6 +93,10 @@ func (e *effects) compareClient(c client, was, is outcome) {
 			// Mail that was lost anyway is no worse off.
 			certain := was.recent && len(was.losses[bounces])+len(was.losses[discards]) == 0
 			e.clients[refuses].add(c.address, certain, "%v gets %q", c, is.replies[to])
+		}
+		// A client keeps mail that is deferred, as by a milter that is down. It loses that mail to a refusal.
+		if temporary.MatchString(was.replies[to]) && permanent.MatchString(is.replies[to]) {
+			e.clients[refuses].add(c.address, false, "%v gets %q", c, is.replies[to])
 		}
 	}
 	for loss, recipients := range is.losses {
