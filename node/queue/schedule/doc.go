@@ -55,8 +55,8 @@
 // adds earlier attempts (recheck.go).
 //
 // A message that fails outside the cluster goes on to its next exit (failover.go). One whose connection to a node breaks returns to its
-// old position. After [Limits].ProblemAfter breaks it is deferred, so that it cannot block other mail. The connections that
-// existed at one break count as one.
+// old position. After [Limits].ProblemAfter breaks it is deferred, so that it cannot block other mail. One crash must not count twice,
+// so connections that are older than its last counted break are left out. The price is that a bad message can break each of those once.
 // A host that hangs leaves its connections open, so [Scheduler.Doubt] breaks silent connections to a
 // host that link state reports as down. [Scheduler.Watch] is the watchdog for mail that is stuck for other reasons.
 //

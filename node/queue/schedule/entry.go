@@ -28,8 +28,8 @@ type entry struct {
 	sparedUntil   int64  // it does not expire by age before this time (Unix ms); see late.go
 	lastTurn      bool   // sparedUntil only lets it wait for one more attempt
 	agesFrom      int64  // replaces Created if that lay in the future (Unix ms), or 0
-	broken        int    // connections that broke while it was in flight on them
-	suspectAfter  ConnID // the newest connection at the time of its last break, or 0
+	broken        int    // broken connections that count against it
+	suspectAfter  ConnID // the newest connection at its last counted break, or 0
 	conn          ConnID
 	hop           int   // queue.hops when a connection took it
 	orphanedSince int64 // when the watchdog first saw it in flight without a connection (Unix ms)

@@ -241,7 +241,7 @@ func (s *Scheduler) Requeued(name string, ref Ref, why string, now int64) {
 	attempted := ref.Attempts > e.Attempts || e.Attempts > 0 && e.Failed == 0 && ref.Failed != 0
 	ref.Client, ref.Size = e.Client, e.Size
 	if attempted {
-		e.broken = 0
+		e.broken, e.suspectAfter = 0, 0
 		ref.followed = e.followed || e.Troubled && e.Failed <= q.link.ailment.tookAt
 	} else {
 		ref.Troubled, ref.followed = e.Troubled, e.followed
@@ -261,7 +261,7 @@ func (s *Scheduler) Requeued(name string, ref Ref, why string, now int64) {
 	s.refresh(q, now)
 }
 
-// Return puts an entry in flight back unchanged. broke counts a broken connection against it. After Limits.ProblemAfter of
+// Return puts an entry in flight back unchanged. broke may count a broken connection against it. After Limits.ProblemAfter of
 // those, Return leaves the entry in flight and returns false, and the caller must defer it.
 func (s *Scheduler) Return(name string, id mail.ID, broke bool, now int64) bool {
 	e := s.queues.inFlight(name, id)
@@ -293,7 +293,7 @@ func (s *Scheduler) Return(name string, id mail.ID, broke bool, now int64) bool 
 }
 
 // mayHaveCausedBreak reports whether the break of its connection counts against an entry. A host that the queue has left says nothing
-// about the message. A node's crash ends all its connections at once, so only one that was dialled after the last break is new evidence.
+// about the message. A node's crash ends all its connections, so only a connection that was dialled after the last counted break is new evidence.
 func (e *entry) mayHaveCausedBreak() bool {
 	sameCrash := e.queue.hop.Kind == mail.HopNode && e.conn <= e.suspectAfter
 	return e.hop == e.queue.hops && !sameCrash
