@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/essential"
 )
@@ -54,7 +52,7 @@ func (d *Directory) essentialFacts(ctx context.Context) (c essential.Cluster, er
 	c.Issuer = d.issuerIn(record)
 	ctx, cancel := d.line.within(ctx, d.requestTimeout)
 	defer cancel()
-	list, err := d.client.MemberList(ctx, clientv3.WithSerializable())
+	list, err := d.memberList(ctx)
 	if err != nil {
 		return c, classify(err)
 	}

@@ -6,8 +6,6 @@ import (
 	"crypto/x509"
 	"slices"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/postroad/postroad/store/etcd/protocol"
 )
 
@@ -18,7 +16,7 @@ func (d *Directory) MemberCertificates(ctx context.Context) (chains map[string][
 	defer cancel()
 	chains = map[string][]*x509.Certificate{}
 	missing = map[string]string{}
-	list, err := d.client.MemberList(ctx, clientv3.WithSerializable())
+	list, err := d.memberList(ctx)
 	if err != nil {
 		for _, e := range d.client.Endpoints() {
 			missing[protocol.HostPort(e)] = d.why(err)

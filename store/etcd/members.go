@@ -45,8 +45,7 @@ func (d *Directory) Members(ctx context.Context) []*directoryv1.Member {
 	endpoints := d.client.Endpoints()
 	configured := make(chan map[string]answer, 1)
 	go func() { configured <- d.statuses(ctx, endpoints) }()
-	// Serializable: without a majority nobody else could tell which members are missing.
-	list, err := d.client.MemberList(ctx, clientv3.WithSerializable())
+	list, err := d.memberList(ctx)
 	if err != nil {
 		var members []*directoryv1.Member
 		answers := <-configured

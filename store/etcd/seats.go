@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 // Seat is a member's entry in etcd's own list.
@@ -21,7 +19,7 @@ type Seat struct {
 func (d *Directory) Seats(ctx context.Context) ([]Seat, error) {
 	listing, cancel := d.line.within(ctx, membersWithin)
 	defer cancel()
-	list, err := d.client.MemberList(listing, clientv3.WithSerializable())
+	list, err := d.memberList(listing)
 	if err != nil {
 		return nil, classify(err)
 	}
