@@ -110,9 +110,23 @@ func (n *node) queued() (all map[entry]place) {
 		if int(status.GetQueued()) != len(messages) {
 			return fmt.Errorf("the spool has %d messages, and the queues list %d", status.GetQueued(), len(messages))
 		}
-		return nil
+		return n.committed(page.GetMessages())
 	})
 	return all
+}
+
+// committed checks that no queue has mail that the listing lacks. A bounced message leaves the listing before the sync, but leaves
+// its queue and gets its tracking event only after the sync.
+func (n *node) committed(listed []*queuev1.Message) error {
+	list, err := queuev1.NewQueueServiceClient(n.conn).List(n.t.Context(), &queuev1.ListRequest{})
+	harness.Must(n.t, err)
+	for _, q := range list.GetQueues() {
+		isListed := slices.ContainsFunc(listed, func(m *queuev1.Message) bool { return m.GetQueue() == q.GetId() })
+		if q.GetNextHop() != "" && q.GetMessages() > 0 && !isListed {
+			return fmt.Errorf("a result is still being committed: %v", q)
+		}
+	}
+	return nil
 }
 
 // A loss is what happens to mail that was accepted. The values are the verbs of the warnings.
