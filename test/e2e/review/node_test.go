@@ -120,9 +120,12 @@ func (n *node) queued() (all map[entry]place) {
 func (n *node) committed(listed []*queuev1.Message) error {
 	list, err := queuev1.NewQueueServiceClient(n.conn).List(n.t.Context(), &queuev1.ListRequest{})
 	harness.Must(n.t, err)
+	rows := map[string]int64{}
+	for _, m := range listed {
+		rows[m.GetQueue()]++
+	}
 	for _, q := range list.GetQueues() {
-		isListed := slices.ContainsFunc(listed, func(m *queuev1.Message) bool { return m.GetQueue() == q.GetId() })
-		if q.GetNextHop() != "" && q.GetMessages() > 0 && !isListed {
+		if q.GetNextHop() != "" && q.GetMessages() > rows[q.GetId()] {
 			return fmt.Errorf("a result is still being committed: %v", q)
 		}
 	}
