@@ -55,8 +55,9 @@
 // adds earlier attempts (recheck.go).
 //
 // A message that fails outside the cluster goes on to its next exit (failover.go). One whose connection to a node breaks returns to its
-// old position. After [Limits].ProblemAfter breaks it is deferred, so that it cannot block other mail. One crash must not count twice,
-// so connections that are older than its last counted break are left out. The price is that a bad message can break each of those once.
+// old position. After [Limits].ProblemAfter breaks it is deferred, so that it cannot block other mail. A break counts only if its
+// connection was dialled after the last counted break, because one crash ends all connections to a node. A bad message can therefore
+// break each open connection once.
 // A host that hangs leaves its connections open, so [Scheduler.Doubt] breaks silent connections to a
 // host that link state reports as down. [Scheduler.Watch] is the watchdog for mail that is stuck for other reasons.
 //

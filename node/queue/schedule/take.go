@@ -261,8 +261,8 @@ func (s *Scheduler) Requeued(name string, ref Ref, why string, now int64) {
 	s.refresh(q, now)
 }
 
-// Return puts an entry in flight back unchanged. broke may count a broken connection against it. After Limits.ProblemAfter of
-// those, Return leaves the entry in flight and returns false, and the caller must defer it.
+// Return puts an entry in flight back unchanged. broke says that its connection has broken. Once Limits.ProblemAfter breaks
+// count against the entry, Return leaves it in flight and returns false, and the caller must defer it.
 func (s *Scheduler) Return(name string, id mail.ID, broke bool, now int64) bool {
 	e := s.queues.inFlight(name, id)
 	if e == nil {
