@@ -67,12 +67,14 @@ var clusterChecks = []Check{
 			"but the configuration cannot be changed.",
 		Explanation: "The node that you are connected to does not reach a quorum of etcd's members. Mail still flows, because each " +
 			"node has its own copy of the configuration, but the configuration cannot be changed. If the members that would make a " +
-			"quorum are only late, for example because of a slow disk, the result is unknown and the check is skipped."},
+			"quorum are only late, for example because of a slow disk, the result is unknown and the check is skipped. " +
+			"If packet loss on a WAN link keeps the members from electing a leader, the finding can name the link's connector."},
 	{Code: EtcdMemberDown, Area: Cluster, OfCluster: true, Limit: LongestLimit,
 		Causes: []string{HostHidden, CertExpired, NetworkPartition, PathMTU, DiskSlow, NodeSilent},
 		Passed: "Every member of etcd answers.",
 		Impact: Endangers, Title: "a member of etcd does not work",
-		Explanation: "A member of etcd does not answer, or cannot accept changes. The other members still have a quorum."},
+		Explanation: "A member of etcd does not answer, or cannot accept changes. The other members still have a quorum. " +
+			"If the member has no leader and the WAN link to the leader's routing group loses packets, the finding can name the link's connector."},
 	{Code: EtcdNoSpareVote, Area: Cluster, OfCluster: true, Limit: LongestLimit, Causes: []string{EtcdMemberDown, EtcdForeignMember},
 		Passed: "etcd can lose a member.",
 		Impact: Endangers, OfWarning: Advice, Title: "etcd cannot afford to lose a member",

@@ -80,6 +80,8 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 		case fault == phrase.FaultRefused || m.GetName() == "" && m.GetId() != "": // etcd has no name for a member that never ran
 			f = f.withStart()
 			stopped = true
+		default:
+			f = c.withLossBetweenMembers(f, m)
 		}
 		down = append(down, f)
 		reasons = append(reasons, m.GetAddress()+": "+m.GetError())
@@ -119,13 +121,14 @@ func (c ClusterFacts) noMajority(reasons []string, stopped bool) Finding {
 		Cure: "The cause is unknown, and the members may be running. Check their hosts, their disks, their certificates and the connections to them.",
 		InPod: advise("Check that the first three pods run.", inPodLogs,
 			"If the volumes of most of them are lost for good, delete their claims and pods; the first pod then restores the newest backup.")}
-	if stopped {
-		const keepData = "Do not move a member's data away while etcd has no quorum. If most members are lost for good, "
-		f.Cure = "Start the members on their hosts, or open their ports. " + keepData + "run `postroad recover` on the host with the newest data."
-		f.Paste = startMember
-		f.InImage = advise("Start the containers of the members, or publish their ports.",
-			keepData+"follow \"Recover in a container\" in "+manualInImage+"backup.md.")
+	if !stopped {
+		return c.withLossBetweenMembers(f, c.runningVoters()...)
 	}
+	const keepData = "Do not move a member's data away while etcd has no quorum. If most members are lost for good, "
+	f.Cure = "Start the members on their hosts, or open their ports. " + keepData + "run `postroad recover` on the host with the newest data."
+	f.Paste = startMember
+	f.InImage = advise("Start the containers of the members, or publish their ports.",
+		keepData+"follow \"Recover in a container\" in "+manualInImage+"backup.md.")
 	return f
 }
 

@@ -43,9 +43,15 @@ func (c ClusterFacts) lossText(node string) string {
 // withLoss replaces the guess at the cause of a timeout, if the path to the node loses packets. why is the error of the failed call.
 func (c ClusterFacts) withLoss(f Finding, node, why string) Finding {
 	if c.Lossy[node] && timedOut(why) {
-		f.Text += " " + c.lossText(node)
-		f.Cure = "Find the hop that loses packets, for example with mtr. The host may also have a fault, so run `postroadctl doctor` on that host."
-		f.Paste, f.InImage, f.InPod = "", nil, nil
+		return f.blamingLoss(c.lossText(node), "The host may also have a fault, so run `postroadctl doctor` on that host.")
 	}
+	return f
+}
+
+// blamingLoss adds the evidence of packet loss to a finding, and replaces its fix.
+func (f Finding) blamingLoss(evidence, otherChecks string) Finding {
+	f.Text += " " + evidence
+	f.Cure = "Find the hop that loses packets, for example with mtr. " + otherChecks
+	f.Paste, f.InImage, f.InPod = "", nil, nil
 	return f
 }
