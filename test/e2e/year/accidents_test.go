@@ -26,6 +26,8 @@ type fault struct {
 	hidden, planned bool
 	// off says that a host is switched off, and unaided that the repair alone must be enough behind firewalls.
 	off, unaided bool
+	// lossy are the connectors whose WAN link loses many packets.
+	lossy []string
 	// degrades is a connector that link state must call degraded or down.
 	degrades string
 	// repair does the part of the cure that is no command, such as mending a cable. It may be nil.

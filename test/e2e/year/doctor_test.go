@@ -45,19 +45,25 @@ func (w *world) acceptedWarnings() []string {
 
 // doctor returns the failures, and the warnings that are not accepted.
 func (w *world) doctor() ([]finding, error) {
-	accepted := w.acceptedWarnings()
+	all, err := w.allFindings()
+	return where(all, w.isTrouble), err
+}
+
+func (w *world) isTrouble(f finding) bool {
+	return f.Result == "RESULT_FAIL" || f.Result == "RESULT_WARN" && !slices.Contains(w.acceptedWarnings(), f.Code)
+}
+
+func (w *world) allFindings() ([]finding, error) {
 	var report struct{ Findings []finding }
 	err := w.ask("doctor", &report)
-	found := where(report.Findings, func(f finding) bool {
-		return f.Result == "RESULT_FAIL" || f.Result == "RESULT_WARN" && !slices.Contains(accepted, f.Code)
-	})
+	found := where(report.Findings, w.isTrouble)
 	if len(found) > 0 {
 		w.note("doctor on %s: %.300s", w.asked, harness.OneLine(found[0].String()))
 	}
 	if err == nil && len(report.Findings) == 0 {
 		err = errors.New("doctor has made no check")
 	}
-	return found, err
+	return report.Findings, err
 }
 
 func (w *world) checkHealth() {
@@ -75,8 +81,11 @@ func (w *world) checkHealth() {
 func (w *world) checkDiagnosis() {
 	visible := where(w.faults, func(f *fault) bool { return !f.hidden })
 	w.eventually(func() error {
-		found, err := w.doctor()
-		if err == nil && (len(found) == 0 && len(visible) > 0 || len(found) > 0 && len(explained(w.faults, found[0])) == 0) {
+		all, err := w.allFindings()
+		found := where(all, w.isTrouble)
+		missed := len(found) == 0 && len(visible) > 0
+		misled := len(found) > 0 && len(explained(w.faults, found[0])) == 0 && !w.leadsWithPacketLoss(all)
+		if err == nil && (missed || misled) {
 			return fmt.Errorf("the first finding of doctor on %s is no true cause:\n%v", w.asked, found)
 		}
 		return err

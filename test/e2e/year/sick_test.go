@@ -4,7 +4,9 @@ package year
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/postroad/postroad/test/e2e/sickhost"
@@ -52,13 +54,35 @@ func (w *world) sicken(how string) (cure func()) {
 var sickLine = action{name: "sick-line", weight: 2, mixed: true, firewalls: never,
 	choices: func(m *model) []string { return when(m.calm() && !m.hit("etcd"), m.lines()...) },
 	begin: func(m *model, args ...string) work {
-		f := &fault{hits: []string{"etcd"}, hidden: true}
+		f := &fault{hits: []string{"etcd"}, hidden: true, lossy: []string{args[0] + "-" + args[1], args[1] + "-" + args[0]}}
 		harm := m.harmLines(f, wan.Path{Loss: 0.3, Delay: 20 * time.Millisecond}, args[0], args[1])
 		f.causes = append(f.causes, "link-one-way", "mail-stalled")
 		// These checks are true causes only if they name the loss.
-		f.causes = append(f.causes, pairs([]string{"node-silent", "node-unchecked", "etcd-member-down"}, "loses packets")...)
+		f.causes = append(f.causes, pairs([]string{"node-silent", "node-unchecked", "etcd-member-down", "etcd-down"}, "loses packets")...)
 		return harm
 	}}
+
+// leadsWithPacketLoss reports whether doctor's report begins with the WAN link that is losing packets. Elsewhere that warning
+// is accepted, but here it is the true cause.
+func (w *world) leadsWithPacketLoss(all []finding) bool {
+	at := slices.IndexFunc(all, w.namesLossyLink)
+	if at < 0 {
+		return false
+	}
+	before := where(all[:at], w.isTrouble)
+	// 0.8.0 cannot trace these symptoms to the loss, so it only has to list the link.
+	if slices.Contains(w.old, w.asked) && filepath.Base(*previous) == "4b5a7be0.deb" {
+		symptoms := []string{"node-silent", "node-unchecked", "nodes-disagree", "etcd-member-down", "etcd-down"}
+		return len(before) == 0 || slices.Contains(symptoms, before[0].Code)
+	}
+	return len(before) == 0
+}
+
+func (w *world) namesLossyLink(found finding) bool {
+	measured := found.Code == "link-degraded" && found.Result == "RESULT_WARN" && strings.Contains(found.Text, "% of packets")
+	name := strings.TrimPrefix(found.Object, "RoutingGroupConnector/")
+	return measured && slices.ContainsFunc(w.faults, func(f *fault) bool { return slices.Contains(f.lossy, name) })
+}
 
 type linkEntry struct {
 	Connector, Reason, Degraded string
