@@ -8,10 +8,11 @@ import (
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // withLossBetweenMembers replaces the guess at why the suspects have no leader, if link state has measured packet loss on
-// their path to it. A probe from the asked node takes another path, so it would miss the loss.
+// their path to it. A probe from the asked node may take another path and miss the loss.
 func (c ClusterFacts) withLossBetweenMembers(f Finding, suspects ...*directoryv1.Member) Finding {
 	leaderless := slices.DeleteFunc(slices.Clone(suspects), func(m *directoryv1.Member) bool { return m.GetRole() == "" || works(m) })
 	near, far := c.groupsOf(leaderless), c.groupsOf(c.possibleLeaders())
@@ -19,9 +20,9 @@ func (c ClusterFacts) withLossBetweenMembers(f Finding, suspects ...*directoryv1
 	for _, k := range c.Map.GetConnectors() {
 		from, to := k.GetSourceGroup(), k.GetTargetGroup()
 		needed := !c.couldElectWithout(from) && !c.couldElectWithout(to)
-		if needed && c.losesPackets(k) && (joins(from, to) || joins(to, from)) {
+		if needed && losesPackets(k) && (joins(from, to) || joins(to, from)) {
 			return f.blamingLoss(fmt.Sprintf("The WAN link of the connector %s loses packets, and members of etcd run at both ends.", k.GetName()),
-				"If the problem continues after the packet loss ends, check the members' hosts, disks, certificates and peer ports.")
+				"Also check the members' hosts, disks, certificates and peer ports.")
 		}
 	}
 	return f
@@ -71,13 +72,10 @@ func (c ClusterFacts) groupsOf(members []*directoryv1.Member) (names []string) {
 	return names
 }
 
-// losesPackets reports whether the link to a connector's target group is known to lose packets. The map repeats the state of
-// a connector for each of its target groups, so with several it is unknown which link that is.
-func (c ClusterFacts) losesPackets(k *topologyv1.Connector) bool {
-	severalTargets := slices.ContainsFunc(c.Map.GetConnectors(), func(other *topologyv1.Connector) bool {
-		return connector(other) == connector(k) && other.GetTargetGroup() != k.GetTargetGroup()
-	})
-	return !severalTargets && slices.ContainsFunc(k.GetBridgeheads(), func(b *topologyv1.Bridgehead) bool {
+// losesPackets reports whether the link between two routing groups is known to lose packets. Other kinds of connector
+// measure the path to a gateway, which etcd does not use.
+func losesPackets(k *topologyv1.Connector) bool {
+	return k.GetKind() == directory.KindRoutingGroupConnector && slices.ContainsFunc(k.GetBridgeheads(), func(b *topologyv1.Bridgehead) bool {
 		return b.GetDegraded() == linkstatev1.Degradation_DEGRADATION_LOSSY
 	})
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // lossBetween has the nodes a to f, each in its own routing group, and a connector that loses packets between two of them.
-// Each letter of states is the member of etcd beside one node. It is the Leader, a follower, has no leader, is a learner (e) without one,
-// or is late, silent or down.
+// Each letter of states is the member of etcd beside one node: L leader, f follower, n no leader, e learner with no leader,
+// l late, s silent, d down.
 func lossBetween(from, to, states string) ClusterFacts {
 	facts := ClusterFacts{Asked: "c", Members: etcdOf(states), Map: new(topologyv1.ShowResponse), HostOf: map[*directoryv1.Member]string{}}
 	for _, name := range strings.Split("abcdef", "") {
@@ -81,10 +81,16 @@ func TestPacketLossElsewhereExplainsNoLostLeader(t *testing.T) {
 	refusing.Map.Connectors[0].Bridgeheads[0].Degraded = linkstatev1.Degradation_DEGRADATION_REFUSING
 	unknownHost := lossBetween("a", "b", "Lnf")
 	unknownHost.Members[1].Name = "other"
+	toGateway := lossBetween("b", "a", "Lnf")
+	toGateway.Map.Connectors[0].Kind = "SMTPConnector"
 	toInternet := lossBetween("b", "a", "Lnf")
-	toInternet.Members[0].Name, toInternet.Map.Connectors[0].TargetGroup = "other", ""
+	toInternet.Members[0].Name, toInternet.Map.Connectors[0].Kind = "other", "SMTPConnector"
+	toInternet.Map.Connectors[0].TargetGroup = ""
 	twoTargets := lossBetween("b", "a", "Lnf")
 	twoTargets.Map.Connectors = append(twoTargets.Map.Connectors, lossBetween("b", "d", "Lnf").Map.Connectors...)
+	for _, k := range twoTargets.Map.Connectors {
+		k.Kind = "SMTPConnector"
+	}
 	slowDisk := lossBetween("a", "b", "lnfff")
 	slowDisk.Map.Groups[0].Servers[0].SlowDisk = true
 	for name, facts := range map[string]ClusterFacts{
@@ -104,6 +110,7 @@ func TestPacketLossElsewhereExplainsNoLostLeader(t *testing.T) {
 		"the leader's disk is slow":   slowDisk,
 		"a mail service that refuses": refusing,
 		"a member on an unknown host": unknownHost,
+		"a link to a gateway":         toGateway,
 		"a link to the Internet":      toInternet,
 		"one of two links":            twoTargets,
 	} {
