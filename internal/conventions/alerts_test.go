@@ -10,6 +10,7 @@ import (
 
 // Each alert rule names a cure and a section of the manual.
 func TestAlertsLeadToTheManual(t *testing.T) {
+	atTop(t)
 	file, err := os.ReadFile("deploy/monitoring/alerts.yml")
 	if err != nil {
 		t.Fatal(err)

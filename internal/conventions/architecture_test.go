@@ -9,6 +9,7 @@ import (
 
 // A newcomer finds a folder by this page, and a package by its comment. Packages that serve only tests are left out.
 func TestEveryPackageCanBeFound(t *testing.T) {
+	atTop(t)
 	const page = "docs/contributing/architecture.md"
 	text, err := os.ReadFile(page)
 	if err != nil {

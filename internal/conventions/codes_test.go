@@ -54,6 +54,7 @@ var provokedBy = map[string][]string{
 }
 
 func TestEachStatusCodeOfExchangeHasATest(t *testing.T) {
+	atTop(t)
 	for _, c := range codes.All() {
 		if c.InExchange && len(provokedBy[c.Status.String()]) == 0 {
 			t.Errorf("no test is named for %s", c.Status)
@@ -72,6 +73,7 @@ func TestEachStatusCodeOfExchangeHasATest(t *testing.T) {
 // Postroad gives each status code of Exchange 2000 somewhere, except those that the page attributes
 // to other hosts.
 func TestCodesAreGiven(t *testing.T) {
+	atTop(t)
 	declared := regexp.MustCompile(`(Status\w+)\s*= Status\{(\d), (\d), (\d+)\}`)
 	text, err := os.ReadFile("node/mail/status.go")
 	if err != nil {

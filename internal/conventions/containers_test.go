@@ -43,6 +43,7 @@ func containerCommands(t *testing.T, pattern string) map[string][]string {
 
 // Docker's default log grows without a limit. The driver must be named, because journald refuses max-size.
 func TestLastingContainersRotateTheirLog(t *testing.T) {
+	atTop(t)
 	rotates := regexp.MustCompile(`--log-driver json-file +--log-opt max-size=\d+m +--log-opt max-file=\d`)
 	for file, lines := range containerCommands(t, `(docker|podman) run( [^\n'`+"`"+`]*)? (-d|--detach|--restart)\b.*`) {
 		for _, line := range lines {
@@ -54,6 +55,7 @@ func TestLastingContainersRotateTheirLog(t *testing.T) {
 }
 
 func TestLastingComposeServicesRotateTheirLog(t *testing.T) {
+	atTop(t)
 	files, _ := filepath.Glob("deploy/docker/*.yaml") // the pattern is valid
 	lasting := 0
 	for _, file := range files {
@@ -90,6 +92,7 @@ func TestLastingComposeServicesRotateTheirLog(t *testing.T) {
 
 // Without -i, a command in a container reads nothing.
 func TestCommandsInContainersGetTheirInput(t *testing.T) {
+	atTop(t)
 	reads := regexp.MustCompile(` -f -|=-( |$)|<| sendmail | user password | recover\b| recovery (show|check)|before each`)
 	interactive := regexp.MustCompile(`exec -it? `)
 	for file, lines := range containerCommands(t, `(docker|podman|kubectl)\b[^\n|]* exec [^\n|]*postroad.*`) {

@@ -26,6 +26,7 @@ var proven = map[string]int{
 
 // Every row has a name in each of these columns, unless its State is "no".
 func TestTablesNameWhatExists(t *testing.T) {
+	atTop(t)
 	tests := testSources(t)
 	code := goFiles(t)
 	for page, least := range proven {
@@ -54,6 +55,7 @@ func TestTablesNameWhatExists(t *testing.T) {
 
 // A renamed test must not leave a page without its evidence.
 func TestPagesNameTestsThatExist(t *testing.T) {
+	atTop(t)
 	tests := testSources(t)
 	for page, text := range pagesIn(t, "docs/contributing") {
 		for _, name := range quoted.FindAllStringSubmatch(fence.ReplaceAllString(text, ""), -1) {
@@ -108,6 +110,7 @@ func provenRows(t *testing.T, page string) (rows []row) {
 
 // Each kind of mistake is found; otherwise the tests above prove nothing.
 func TestWrongNamesAreFound(t *testing.T) {
+	atTop(t)
 	tests := testSources(t)
 	code := goFiles(t)
 	for _, c := range []struct {

@@ -11,6 +11,7 @@ import (
 
 // A wrong expression would panic at its first use, which may be long after the start of a node.
 func TestLazyExpressionsCompile(t *testing.T) {
+	atTop(t)
 	found := 0
 	inspectSource(t, func(n ast.Node, at token.Position) {
 		call, ok := n.(*ast.CallExpr)

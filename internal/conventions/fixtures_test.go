@@ -13,6 +13,7 @@ import (
 // A new rule for objects can outdate the files from which end-to-end tests make their organisations.
 // This test says so before those tests start.
 func TestOrganisationsOfTheEndToEndTestsAreValid(t *testing.T) {
+	atTop(t)
 	files, err := filepath.Glob("test/e2e/*/testdata/*.yaml")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("the files have moved: %v", err)

@@ -17,6 +17,7 @@ var notIsolated = map[string]string{
 
 // Tests in the machine's own network compete for its ports, ask its name server, and can leave processes behind.
 func TestFoldersThatUseTheHarnessAreIsolated(t *testing.T) {
+	atTop(t)
 	uses, isolated := map[string]bool{}, map[string]bool{}
 	inspectSource(t, func(n ast.Node, at token.Position) {
 		folder := filepath.Dir(at.Filename)

@@ -46,7 +46,7 @@ var layers = [][]string{
 	{"node/mail/"},
 	{"linkstate/", "routing", "filter"},
 	{"internal/clientauth", "internal/intake/", "internal/secret"},
-	{"internal/syntax", "internal/budget", "internal/container", "internal/dialfault", "internal/envproxy", "internal/journald", "internal/lazyregexp", "internal/nameless", "internal/pace", "internal/phrase", "internal/tcpline", "internal/testport", "proto/", "deploy/scenarios"},
+	{"internal/syntax", "internal/budget", "internal/container", "internal/dialfault", "internal/envproxy", "internal/journald", "internal/lazyregexp", "internal/nameless", "internal/pace", "internal/phrase", "internal/tcpline", "internal/testport", "internal/testsize", "proto/", "deploy/scenarios"},
 }
 
 // rules is the whole import graph. A new edge needs a new entry here, and a reason in the commit.
@@ -234,6 +234,7 @@ var rules = []rule{
 	{pkg: "internal/container"},
 	{pkg: "internal/journald"},
 	{pkg: "internal/testport"},
+	{pkg: "internal/testsize"},
 	{pkg: "proto/", imports: []string{"proto/"}},
 
 	// The programs. postroad imports the spool, the queue and pickup because `postroad spool` and
@@ -270,6 +271,7 @@ var owners = map[string][]string{
 }
 
 func TestLayers(t *testing.T) {
+	atTop(t)
 	for _, p := range packages(t) {
 		name := strings.TrimPrefix(p.ImportPath, module)
 		i := slices.IndexFunc(rules, func(r rule) bool { return within(name, r.pkg) })
@@ -287,6 +289,7 @@ func TestLayers(t *testing.T) {
 
 // No entry in rules can allow an import that goes up or sideways.
 func TestImportsGoDown(t *testing.T) {
+	atTop(t)
 	for _, c := range [][2]string{
 		{"node/pipeline", "node/admin/verify"},
 		{"node/admin/verify", "node/admin/view"},
@@ -305,6 +308,7 @@ func TestImportsGoDown(t *testing.T) {
 
 // The command-line client is installed where no node is: it must not bring a server.
 func TestClientHasNoServer(t *testing.T) {
+	atTop(t)
 	out, err := exec.Command("go", "list", "-deps", "./cmd/postroadctl").Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)

@@ -72,6 +72,7 @@ func anchors(text string) []string {
 }
 
 func TestLinksLeadSomewhere(t *testing.T) {
+	atTop(t)
 	all := pages(t)
 	maps.Copy(all, pagesIn(t, "deploy", "test"))
 	checkLinks(t, all)
@@ -79,6 +80,7 @@ func TestLinksLeadSomewhere(t *testing.T) {
 
 // The Debian package has only the pages for users, in another layout than the repository.
 func TestLinksOfThePackageLeadSomewhere(t *testing.T) {
+	atTop(t)
 	doc := t.TempDir()
 	if out, err := exec.Command("deploy/package/manual.sh", doc).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -99,6 +101,10 @@ func TestLinksOfThePackageLeadSomewhere(t *testing.T) {
 
 func checkLinks(t *testing.T, all map[string]string) {
 	t.Helper()
+	anchorsOf := map[string][]string{}
+	for page, text := range all {
+		anchorsOf[page] = anchors(text)
+	}
 	for page, text := range all {
 		for _, l := range link.FindAllStringSubmatch(fence.ReplaceAllString(text, ""), -1) {
 			path, anchor, _ := strings.Cut(l[1], "#")
@@ -111,7 +117,7 @@ func checkLinks(t *testing.T, all map[string]string) {
 			}
 			if _, err := os.Stat(target); err != nil {
 				t.Errorf("%s: link to %s: no such file", page, l[1])
-			} else if anchor != "" && !slices.Contains(anchors(all[target]), anchor) {
+			} else if anchor != "" && !slices.Contains(anchorsOf[target], anchor) {
 				t.Errorf("%s: link to %s: no such heading", page, l[1])
 			}
 		}
@@ -122,6 +128,7 @@ var hereDocument = regexp.MustCompile(`(?s)apply -f - <<'?EOF'?\n(.*?\n)EOF\n`)
 
 // The file that init leaves is out of date after the first change, so applying it would undo that change.
 func TestNoPageAppliesTheFileOfInit(t *testing.T) {
+	atTop(t)
 	stale := regexp.MustCompile(`(apply|diff) +-f /etc/postroad/organization.yaml|your\s+organisation\s+file`)
 	for page, text := range pages(t) {
 		if found := stale.FindString(text); found != "" {
@@ -132,6 +139,7 @@ func TestNoPageAppliesTheFileOfInit(t *testing.T) {
 
 // Objects in examples have fields that there are.
 func TestExamplesAreObjects(t *testing.T) {
+	atTop(t)
 	n := 0
 	for page, text := range pages(t) {
 		for _, block := range fence.FindAllStringSubmatch(text, -1) {
@@ -222,6 +230,7 @@ func begins(flags map[string][]string, name string) bool {
 }
 
 func TestCommandsExist(t *testing.T) {
+	atTop(t)
 	all := pages(t)
 	flags := commands(all["docs/reference/commands.md"])
 	n := 0

@@ -21,6 +21,7 @@ var (
 
 // Messages, comments, schemas, alert rules, units and the chart send their readers to the manual.
 func TestMentionedPagesExist(t *testing.T) {
+	atTop(t)
 	all := pages(t)
 	all["docs/deploy.md"] = all["docs/install.md"] // a symbolic link in the package
 	// The first of these files makes links under former names. Generated code repeats the schemas.
@@ -55,6 +56,7 @@ func TestMentionedPagesExist(t *testing.T) {
 }
 
 func TestDeadMentionsAreFound(t *testing.T) {
+	atTop(t)
 	all := map[string]string{"docs/guide.md": "## First steps\n", "docs/reference/fields.md": ""}
 	for text, exists := range map[string]bool{
 		"see guide.md.":                true,

@@ -58,6 +58,7 @@ func wrongPatch(line string) (err error) {
 
 // Each `postroadctl patch` of the manual and of the programs' messages has fields and values that exist.
 func TestPatchCommandsFitTheSchema(t *testing.T) {
+	atTop(t)
 	texts := pages(t)
 	for _, root := range []string{"cmd", "movein", "node", "store"} {
 		err := filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {

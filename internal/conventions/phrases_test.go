@@ -40,6 +40,7 @@ var matchesWords = regexp.MustCompile("(lazyregexp\\.New|regexp\\.MustCompile)\\
 
 // A verdict that depends on a sentence changes when somebody rewords the sentence.
 func TestCausesAreNotReadFromSentences(t *testing.T) {
+	atTop(t)
 	exempt := append(slices.Collect(maps.Keys(foreignReaders)), "internal/phrase/")
 	eachProgramFile(t, func(path, text string) {
 		if slices.ContainsFunc(exempt, func(prefix string) bool { return strings.HasPrefix(path, prefix) }) {
@@ -73,6 +74,7 @@ func eachProgramFile(t *testing.T, visit func(path, text string)) {
 
 // A phrase that has lost its reader or its writer only keeps a sentence from being improved.
 func TestPhrasesOfNodesHaveAWriterAndAReader(t *testing.T) {
+	atTop(t)
 	source, err := os.ReadFile("internal/phrase/phrase.go")
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 )
 
 func TestOnlyEnvproxyReadsTheProxyVariables(t *testing.T) {
+	atTop(t)
 	unchecked := regexp.MustCompile(`\bhttp\.(ProxyFromEnvironment|DefaultClient|DefaultTransport|Get|Head|Post|PostForm)\b`)
 	for _, p := range packages(t) {
 		files, _ := filepath.Glob(filepath.Join(strings.TrimPrefix(p.ImportPath, module), "*.go"))

@@ -87,6 +87,7 @@ var (
 
 // The schema and `postroadctl check` take every YAML example of the manual.
 func TestExamplesFitTheSchema(t *testing.T) {
+	atTop(t)
 	objects, node := schemas(t)
 	examples := map[string][]string{}
 	for page, text := range pages(t) {
@@ -135,6 +136,7 @@ func TestExamplesFitTheSchema(t *testing.T) {
 
 // The schema and `postroadctl check` agree on typical spellings and mistakes.
 func TestSchemaFindsMistakes(t *testing.T) {
+	atTop(t)
 	objects, _ := schemas(t)
 	const listener = "kind: VirtualServer\nname: a\nspec:\n  server: a\n  bindings: [':25']\n  "
 	const recipient = "kind: Recipient\nname: a\nspec:\n  addresses: [a@example.test]\n  "
@@ -178,6 +180,7 @@ func TestSchemaFindsMistakes(t *testing.T) {
 }
 
 func TestSchemaOfNodeYAML(t *testing.T) {
+	atTop(t)
 	_, node := schemas(t)
 	const base = "name: a\norganization: example\ndata: /data\ntls: {ca: a, cert: b, key: c}\n"
 	for text, valid := range map[string]bool{

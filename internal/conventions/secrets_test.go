@@ -11,6 +11,7 @@ import (
 
 // A second reader would judge some file otherwise than the node or doctor does.
 func TestOnlySecretfileParsesTheSecretsOfANode(t *testing.T) {
+	atTop(t)
 	parses := regexp.MustCompile(`\b(X509KeyPair|LoadX509KeyPair|AppendCertsFromPEM|textfile\.Password)\(`)
 	// These read only what Postroad has issued itself.
 	ownFiles := []string{"node/authority/trust/", "node/authority/member/", "node/border/acme/certificate.go", "node/inbound/vserver/olddevices.go"}

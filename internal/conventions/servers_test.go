@@ -23,6 +23,7 @@ var bounded = map[string]string{
 }
 
 func TestEveryServerHasATestOfItsBounds(t *testing.T) {
+	atTop(t)
 	makesServer := regexp.MustCompile(`\b(grpc|intake)\.NewServer\(|\bhttp\.(Server\{|Server\n|Serve\(|ServeTLS\(|ListenAndServe)|new\(http\.Server\)`)
 	var tests strings.Builder
 	servers := map[string]bool{}

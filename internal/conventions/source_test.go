@@ -7,12 +7,35 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 )
+
+// atTop lets a test name files from the top of the repository. A TestMain must not do this: the cache of `go test` would then
+// look for the files in this folder, and miss their changes.
+func atTop(t *testing.T) { t.Chdir("../..") }
 
 // inspectSource calls visit with each node of the Go files that people have written, tests included.
 func inspectSource(t *testing.T, visit func(n ast.Node, at token.Position)) {
 	t.Helper()
+	source, err := parsedSource()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range source.files {
+		for n := range ast.Preorder(file) {
+			visit(n, source.positions.Position(n.Pos()))
+		}
+	}
+}
+
+type syntaxTrees struct {
+	positions *token.FileSet
+	files     []*ast.File
+}
+
+var parsedSource = sync.OnceValues(func() (syntaxTrees, error) {
+	source := syntaxTrees{positions: token.NewFileSet()}
 	err := filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -23,17 +46,11 @@ func inspectSource(t *testing.T, visit func(n ast.Node, at token.Position)) {
 		if !strings.HasSuffix(path, ".go") {
 			return nil
 		}
-		positions := token.NewFileSet()
-		file, err := parser.ParseFile(positions, path, nil, parser.ParseComments|parser.SkipObjectResolution)
-		if err != nil || ast.IsGenerated(file) {
-			return err
+		file, err := parser.ParseFile(source.positions, path, nil, parser.ParseComments|parser.SkipObjectResolution)
+		if err == nil && !ast.IsGenerated(file) {
+			source.files = append(source.files, file)
 		}
-		for n := range ast.Preorder(file) {
-			visit(n, positions.Position(n.Pos()))
-		}
-		return nil
+		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+	return source, err
+})

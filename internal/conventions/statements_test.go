@@ -14,9 +14,11 @@ import (
 const maxTerms = 4
 
 // A reader takes the first part of an if or a switch for a part of its question, and overlooks any other work there.
+// Tests are left out, because they often act and check in one line.
 func TestNoStatementHidesInACondition(t *testing.T) {
+	atTop(t)
 	inspectSource(t, func(n ast.Node, at token.Position) {
-		if hidesStatement(n) {
+		if !strings.HasSuffix(at.Filename, "_test.go") && hidesStatement(n) {
 			t.Errorf("%s: the condition does not use all that stands before it; give that a line of its own", at)
 		}
 	})
@@ -24,6 +26,7 @@ func TestNoStatementHidesInACondition(t *testing.T) {
 
 // Tests are left out, because they compare many results in one condition and print them all.
 func TestLongConditionsHaveNames(t *testing.T) {
+	atTop(t)
 	inspectSource(t, func(n ast.Node, at token.Position) {
 		if strings.HasSuffix(at.Filename, "_test.go") {
 			return

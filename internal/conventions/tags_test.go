@@ -9,21 +9,23 @@ import (
 )
 
 // The tag "integration" only adds tests. All other code then compiles once for both kinds of tests, and `make lint`
-// and `make race`, which set the tag, miss no file.
+// and `make test-all`, which set the tag, miss no file.
 func TestIntegrationTagOnlyAddsTests(t *testing.T) {
+	atTop(t)
 	for file, line := range buildConstraints(t) {
 		switch {
 		case !strings.Contains(line, "integration"):
 		case !strings.HasSuffix(file, "_test.go"):
 			t.Errorf("%s has the build tag integration, which is only for _test.go files", file)
 		case !needsIntegrationTag(line):
-			t.Errorf("%s has %q; `make integration` finds only files that begin with %q", file, line, integrationTag)
+			t.Errorf("%s has %q, and must begin with %q", file, line, integrationTag)
 		}
 	}
 }
 
 // These tests need root, so `go test ./...` must leave them out.
 func TestEndToEndTestsAreTagged(t *testing.T) {
+	atTop(t)
 	for file, line := range buildConstraints(t) {
 		endToEnd := strings.HasPrefix(file, "test/e2e/") || strings.HasPrefix(file, "test/bench/")
 		tagged := needsIntegrationTag(line) || line == "//go:build cluster"

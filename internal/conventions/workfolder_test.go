@@ -9,6 +9,7 @@ import (
 // `make clean` deletes bin, and `make release` deletes bin/release. A reader whom a page has led there would save
 // values, keys and backups there too.
 func TestNoPageLeadsIntoBin(t *testing.T) {
+	atTop(t)
 	leads := regexp.MustCompile("(?i)\\b(cd|pushd) +(\\S*/)?bin\\b|\\bbin(/\\w+)?`[.,] +(in|from) (that|this) folder")
 	for page, text := range pages(t) {
 		if found := leads.FindString(strings.ReplaceAll(text, "\n", " ")); found != "" {
@@ -19,6 +20,7 @@ func TestNoPageLeadsIntoBin(t *testing.T) {
 
 // These quick starts begin with make, and then have the reader save secrets.
 func TestQuickStartsLeaveTheCheckout(t *testing.T) {
+	atTop(t)
 	all := pages(t)
 	leaves := regexp.MustCompile(`(?m)^cd ~/\S+$`)
 	for _, page := range []string{"docs/containers.md", "docs/kubernetes.md"} {

@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"math/rand/v2"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -80,9 +79,7 @@ func TestGroupsOf(t *testing.T) {
 // A catalog of release 0.1.0 gets the index when it is opened.
 func TestMembersOfRelease010(t *testing.T) {
 	dir := t.TempDir()
-	if out, err := exec.Command("tar", "-xzf", filepath.Join("testdata", "release-0.1.0.tar.gz"), "-C", dir).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	unpack(t, "testdata/release-0.1.0.tar.gz", dir, "catalog")
 	c := open(t, filepath.Join(dir, "catalog"), Options{})
 	defer c.Close()
 	all, err := c.Objects(directory.KindRecipient, "")

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -18,9 +19,7 @@ func TestCatalogsOfReleases(t *testing.T) {
 	} {
 		t.Run(k.name, func(t *testing.T) {
 			dir := t.TempDir()
-			if out, err := exec.Command("tar", "-xzf", k.archive, "-C", dir, k.folder).CombinedOutput(); err != nil {
-				t.Fatalf("%v: %s", err, out)
-			}
+			unpack(t, k.archive, dir, k.folder)
 			c := open(t, filepath.Join(dir, k.folder), Options{})
 			defer c.Close()
 			conf := c.Config()
@@ -45,5 +44,18 @@ func TestCatalogsOfReleases(t *testing.T) {
 func TestTheFormatOnDiskIsThatOfTheLastRelease(t *testing.T) {
 	if got := opened(t, Options{}).db.FormatMajorVersion(); got != 24 {
 		t.Errorf("the store has format %d", got)
+	}
+}
+
+// unpack opens the archive itself, because the cache of `go test` does not see the files that tar opens.
+func unpack(t *testing.T, archive, dir, folder string) {
+	t.Helper()
+	file, err := os.Open(archive)
+	must(t, err)
+	defer file.Close()
+	tar := exec.Command("tar", "-xzf", "-", "-C", dir, folder)
+	tar.Stdin = file
+	if out, err := tar.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
 }
