@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/postroad/postroad/internal/testsize"
 )
 
 const pipedFile = "testdata/piped.txt"
@@ -80,7 +82,7 @@ func (p *pipedOutput) unexpected(stdout string, headings []*regexp.Regexp, seen 
 }
 
 func (p *pipedOutput) check(t *testing.T, node *randomNode, fixedNode, format string) {
-	const seeds = 20
+	seeds := testsize.Cases[int64](20)
 	var headings []*regexp.Regexp
 	for _, h := range p.headings {
 		columns, wide, _ := strings.Cut(h, " + ")
@@ -90,7 +92,7 @@ func (p *pipedOutput) check(t *testing.T, node *randomNode, fixedNode, format st
 		headings = append(headings, regexp.MustCompile("^"+columns+"$"))
 	}
 	seen := make([]bool, len(headings))
-	for seed := range int64(seeds + 1) {
+	for seed := range seeds + 1 {
 		node.seed.Store(seed)
 		args := append(strings.Fields(p.command), "-o", format)
 		if seed == seeds { // some faults depend on words that no random answer has

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/postroad/postroad/internal/testsize"
 	"github.com/postroad/postroad/linkstate"
 )
 
@@ -87,7 +88,7 @@ func each(t *testing.T, seeds int, simulate func(seed uint64) error) {
 	for worker := range uint64(workers) {
 		t.Run(fmt.Sprint(worker), func(t *testing.T) {
 			t.Parallel()
-			for i := worker; i < uint64(seeds); i += workers {
+			for i := worker; i < uint64(testsize.Cases(seeds)); i += workers {
 				if err := simulate(*first + i); err != nil {
 					t.Errorf("%v\nagain: go test ./linkstate/sim -run %s -seeds 1 -first-seed %d", err, name, *first+i)
 					return

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/internal/testsize"
 	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
@@ -332,7 +333,8 @@ func (c costCase) cost(t *testing.T, shape backlogShape, n int) (work map[string
 
 // Eight times the mail costs about eight times the work. Quadratic work would cost 64 times as much.
 func TestActionsAreLinear(t *testing.T) {
-	const n, most = 30, 16
+	const most = 16
+	n := testsize.Of(30, 10)
 	for _, shape := range backlogShapes() {
 		for _, c := range costCases() {
 			t.Run(shape.name+"/"+c.name, func(t *testing.T) {

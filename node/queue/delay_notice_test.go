@@ -13,6 +13,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/postroad/postroad/internal/testsize"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
 	"github.com/postroad/postroad/node/queue/ondisk"
@@ -221,7 +222,8 @@ func TestAfterAnOutageOnlyTrueDelayNoticesAreSent(t *testing.T) {
 // The notices use none of the account's rate, and wait however long the backlog takes.
 func TestDelayNoticesOfALongQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const messages, perMinute = 5000, 30
+		const perMinute = 30
+		messages := testsize.Of(5000, 1250)
 		o := newOutage("office")
 		o.terms = o.limit(quota.Account{Connections: 3, MessagesPerMinute: perMinute, RecipientsPerMessage: 100})
 		o.run()
@@ -238,7 +240,7 @@ func TestDelayNoticesOfALongQueue(t *testing.T) {
 			t.Fatalf("only %d notices were written", written)
 		}
 		o.over.Store(true)
-		pass(messages/perMinute*time.Minute + 15*time.Minute)
+		pass(time.Duration(messages/perMinute)*time.Minute + 15*time.Minute)
 		if n := len(o.agent.got()); n != messages {
 			t.Errorf("%d of %d messages were delivered", n, messages)
 		}
@@ -249,7 +251,7 @@ func TestDelayNoticesOfALongQueue(t *testing.T) {
 
 // A host that defers each message accepts connections throughout, so any attempt may be the first after the recovery.
 func TestDelayNoticesBehindAHostThatDefersAllMail(t *testing.T) {
-	for round := range 20 {
+	for round := range testsize.Cases(20) {
 		synctest.Test(t, func(t *testing.T) {
 			domain, rest := []string{"x", "z"}[round%2], round/2 // only a smart host has an alarm
 			o := newOutage(domain)

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/postroad/postroad/internal/testsize"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/outbound/deliver"
 	"github.com/postroad/postroad/node/queue/quota"
@@ -331,7 +332,7 @@ func TestTheBusiestClientLeavesTheReserveOfAMailbox(t *testing.T) {
 
 // The oracle sees only what Graph sees, and when each message was submitted.
 func TestRandomMailKeepsThePausesAndLimitsOfEachMailbox(t *testing.T) {
-	for seed := range uint64(25) {
+	for seed := range testsize.Cases[uint64](25) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { runMailboxTrial(t, rand.New(rand.NewPCG(seed, 0))) })
 		})

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/postroad/postroad/internal/testsize"
 	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/test/standin"
 )
@@ -64,7 +65,7 @@ func TestMailOfAPausedMailboxUsesNoTurnsOfTheConnector(t *testing.T) {
 
 func TestAClientGetsOneTurnForAllItsSenders(t *testing.T) {
 	var senders []string
-	for n := range 100 {
+	for n := range testsize.Of(100, 40) {
 		senders = append(senders, fmt.Sprintf("sender%d@example.com", n))
 	}
 	for name, c := range map[string]struct {
@@ -97,7 +98,7 @@ func TestAClientGetsOneTurnForAllItsSenders(t *testing.T) {
 				}
 			}
 			time.Sleep(time.Hour)
-			if len(tn.Accepted()) != 310 {
+			if len(tn.Accepted()) != 3*len(senders)+10 {
 				t.Errorf("%s: %d messages have left", name, len(tn.Accepted()))
 			}
 		}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/postroad/postroad/internal/testsize"
 )
 
 var scenarios = flag.Int("scenarios", 200, "how many random scenarios to compare with the model of failover")
@@ -15,7 +17,7 @@ var scenarios = flag.Int("scenarios", 200, "how many random scenarios to compare
 func TestMailTriesItsExitsInOrder(t *testing.T) {
 	// These seeds have found faults that the first few hundred miss.
 	all := []int{715, 832, 1099, 1141, 1701, 2291, 2312, 2352, 2992, 3382}
-	for seed := range *scenarios {
+	for seed := range testsize.Cases(*scenarios) {
 		all = append(all, seed)
 	}
 	for _, seed := range slices.Compact(slices.Sorted(slices.Values(all))) {
@@ -105,7 +107,7 @@ func TestABacklogOutlastsTheFailureOfAllExits(t *testing.T) {
 			continue
 		}
 		does := strings.Replace(f.does, "%", "", 1)
-		outage := []string{"host gw " + does, "host backup " + does, "mail 100 every 30s"}
+		outage := []string{"host gw " + does, "host backup " + does, testsize.Of("mail 100 every 30s", "mail 20 every 150s")}
 		quiet := []string{outage[0], outage[1], "mail 30 every 15m", "host gw recovers", "host backup recovers"}
 		recovery := "host backup recovers"
 		if strings.Contains(does, "RCPT") && !f.hangs { // One domain suspends nothing, and after three trips only link state moves mail.
@@ -121,7 +123,7 @@ func TestABacklogOutlastsTheFailureOfAllExits(t *testing.T) {
 		for name, story := range stories {
 			t.Run(name+"/"+does, func(t *testing.T) {
 				simulate(t, func(t *testing.T) {
-					got := strings.Join(play(t, append(story, "mail 30 every 1m")), "\n")
+					got := strings.Join(play(t, append(story, testsize.Of("mail 30 every 1m", "mail 6 every 5m"))), "\n")
 					if regexp.MustCompile(`BOUNCE|DUPLICATE|still queued|5\.4\.6`).MatchString(got) {
 						t.Error(got)
 					}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/postroad/postroad/internal/testsize"
 )
 
 var (
@@ -18,7 +20,7 @@ var (
 
 // A host that accepts mail is healthy, however slow or odd it is.
 func TestHealthyHostsKeepTheirMail(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range testsize.Cases(*seeds) {
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
 				s := newSimulation(t, seed)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/postroad/postroad/internal/testsize"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -233,7 +234,7 @@ func (m *mailing) play(t *testing.T) (_ *postbag, kept []string) {
 }
 
 func TestReportsTellEachSenderTheTruth(t *testing.T) {
-	for seed := range *mailings {
+	for seed := range testsize.Cases(*mailings) {
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
 			m := drawMailing(rand.New(rand.NewPCG(uint64(seed), 2)), seed%20 == 0)
 			simulate(t, func(t *testing.T) {

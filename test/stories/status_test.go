@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/postroad/postroad/internal/testsize"
 )
 
 var (
@@ -21,7 +23,7 @@ func TestStatusAndAlertsAgreeWithTheMail(t *testing.T) {
 	if *firstIncident > 0 {
 		all = nil
 	}
-	for n := range *incidents {
+	for n := range testsize.Cases(*incidents) {
 		all = append(all, *firstIncident+n)
 	}
 	for _, seed := range slices.Compact(slices.Sorted(slices.Values(all))) {

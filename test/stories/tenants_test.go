@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/postroad/postroad/internal/testsize"
 	"github.com/postroad/postroad/node/admin/operator"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/queue/ondisk"
@@ -84,7 +85,7 @@ func (w *tenants) deliveries() map[string]string {
 // However senders changes, a message is sent only through the connector that a new message would take, and it never waits for
 // the host of another tenant.
 func TestQueuedMailStaysInItsTenant(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range testsize.Cases(*seeds) {
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
 			simulate(t, func(t *testing.T) { changeTenantsAtRandom(newTenants(t), rand.New(rand.NewPCG(uint64(seed), 1))) })
 		})

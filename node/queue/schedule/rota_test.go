@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/postroad/postroad/internal/testsize"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/quota"
@@ -454,7 +455,7 @@ func TestAClientsMailboxesShareOneReservedSlot(t *testing.T) {
 }
 
 func TestTurnsNeedLittleMemory(t *testing.T) {
-	const waiting = 100_000
+	waiting := testsize.Of(100_000, 30_000)
 	for _, row := range []struct{ clients, mostHeld int }{{1, 1100}, {3000, 20_000}} {
 		c := newLimitedConnector(t, kindsOfLimit()["minute"], false, Limits{})
 		for i := range waiting {

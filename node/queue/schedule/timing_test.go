@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/postroad/postroad/internal/testsize"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -285,7 +286,7 @@ func drawPath(rnd *rand.Rand) *path {
 func TestNoMessageWaitsLongerThanWithAConnectionOfItsOwn(t *testing.T) {
 	var ours, theirs int64
 	var small, behindSlow, late, ourDials, theirDials int
-	for seed := range *timingSeeds {
+	for seed := range testsize.Cases(*timingSeeds) {
 		p := drawPath(rand.New(rand.NewPCG(uint64(seed), 72)))
 		got, want := schedulerOver(t, p), naive(p)
 		what := fmt.Sprintf("seed %d (%d ms, work %d ms, %d B/s, chunking %v, %d connections)", seed, p.trip, p.work, p.rate, p.chunking, p.most)

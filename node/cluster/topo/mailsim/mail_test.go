@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/postroad/postroad/internal/testsize"
 	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/linkstate/sim"
 	"github.com/postroad/postroad/routing"
@@ -158,7 +159,7 @@ func some(t *testing.T, seeds int, simulate func(seed uint64) error) {
 	for worker := range uint64(workers) {
 		t.Run(fmt.Sprint(worker), func(t *testing.T) {
 			t.Parallel()
-			for i := worker; i < uint64(seeds); i += workers {
+			for i := worker; i < uint64(testsize.Cases(seeds)); i += workers {
 				if err := simulate(*first + i); err != nil {
 					t.Errorf("%v\nagain: go test ./node/cluster/topo/mailsim -run %s -seeds 1 -first-seed %d", err, name, *first+i)
 					return
