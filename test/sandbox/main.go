@@ -1,6 +1,6 @@
 // Sandbox runs a test program as it would run for an ordinary user on a machine that has only Go.
 //
-//	go test -exec $PWD/bin/tools/sandbox ./...
+//	make test SANDBOX=yes
 //
 // `.ci/run` uses it for the tests of `make test`, so a test that lacks the build tag "integration" also fails on
 // a machine where root has installed all peers. In the sandbox:
@@ -20,7 +20,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"path/filepath"
 	"runtime"
 	"syscall"
 
@@ -78,19 +77,10 @@ func runInside(command []string) error {
 	if err := unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0); err != nil {
 		return fmt.Errorf("dropping capabilities: %w", err)
 	}
-	if err := run(exec.Command(command[0], withTestLog(command)...), syscall.SysProcAttr{}); err != nil {
+	if err := run(exec.Command(command[0], command[1:]...), syscall.SysProcAttr{}); err != nil {
 		return err
 	}
 	return checkOnlyLoopbackUsed()
-}
-
-// withTestLog returns the arguments of a command. `go test` caches a result only if the test has logged the files that it has read,
-// and does not ask for that log under -exec, which might run the test on another machine. If Go moves the log, nothing is cached.
-func withTestLog(command []string) []string {
-	if filepath.Ext(command[0]) != ".test" {
-		return command[1:]
-	}
-	return append([]string{"-test.testlogfile=" + filepath.Join(filepath.Dir(command[0]), "testlog.txt")}, command[1:]...)
 }
 
 // run waits for a child that ends with this process. It passes on SIGQUIT, with which `go test` asks for the stacks

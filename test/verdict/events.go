@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -17,12 +18,13 @@ type event struct {
 	Elapsed                       float64 // seconds
 }
 
-// reader follows the output of one make target. It prints what `go test` prints without -v, and notes the results.
+// reader follows the output of one part. It prints what `go test` would print without -json, and notes the results.
 type reader struct {
 	out      io.Writer
-	target   string
+	choice   choice
+	part     string
 	summary  *summary
-	earlier  int // is the number of failures before this target.
+	verbose  bool
 	packages map[string]*packageRun
 	times    []packageTime
 }
@@ -35,8 +37,33 @@ type packageRun struct {
 	failed []string
 }
 
-func newReader(out io.Writer, target string, s *summary) *reader {
-	return &reader{out: out, target: target, summary: s, earlier: len(s.failures), packages: map[string]*packageRun{}}
+func newReader(out io.Writer, c choice, part string, s *summary) *reader {
+	return &reader{out: out, choice: c, part: part, summary: s, verbose: slices.Contains(c.flags, "-v"), packages: map[string]*packageRun{}}
+}
+
+// follow runs a command to its end. A failure that no test explains, such as a missing tool, counts for the whole part.
+func (r *reader) follow(cmd *exec.Cmd) {
+	earlier := len(r.summary.failures)
+	output, input := io.Pipe()
+	cmd.Stdout, cmd.Stderr = input, input
+	cmd.WaitDelay = time.Minute // A process that a test has left behind may hold the output open.
+	ended := make(chan error, 1)
+	go func() {
+		ended <- cmd.Run()
+		input.Close()
+	}()
+	r.read(output)
+	for _, name := range slices.Sorted(maps.Keys(r.packages)) {
+		r.endPackage(name, true)
+	}
+	if err := <-ended; err != nil && len(r.summary.failures) == earlier {
+		fmt.Fprintf(r.out, "%s: %v\n", strings.Join(cmd.Args, " "), err)
+		r.fail("", "")
+	}
+}
+
+func (r *reader) fail(folder, test string) {
+	r.summary.failures = append(r.summary.failures, r.choice.repeat(r.part, folder, test))
 }
 
 func (r *reader) read(input io.Reader) {
@@ -66,6 +93,9 @@ func (r *reader) take(e event) {
 	}
 	top, _, isSubtest := strings.Cut(e.Test, "/")
 	if e.Action == "output" {
+		if r.verbose {
+			fmt.Fprint(r.out, e.Output)
+		}
 		p.output[top] = append(p.output[top], e)
 		return
 	}
@@ -109,27 +139,16 @@ func (r *reader) endPackage(name string, failed bool) {
 	}
 	r.print(own)
 	for _, test := range p.failed {
-		r.summary.failures = append(r.summary.failures, failure{r.target, folderOf(name), test})
+		r.fail(folderOf(name), test)
 	}
 	if len(p.failed) == 0 || len(unfinished) > 0 {
-		r.summary.failures = append(r.summary.failures, failure{r.target, folderOf(name), ""})
-	}
-}
-
-// end takes the result of make. A failure that no test explains, such as a finding of lint, counts for the whole target.
-func (r *reader) end(err error) {
-	for _, name := range slices.Sorted(maps.Keys(r.packages)) {
-		r.endPackage(name, true)
-	}
-	if err != nil && len(r.summary.failures) == r.earlier {
-		fmt.Fprintf(r.out, "make %s: %v\n", r.target, err)
-		r.summary.failures = append(r.summary.failures, failure{target: r.target})
+		r.fail(folderOf(name), "")
 	}
 }
 
 func (r *reader) print(lines []event) {
 	for _, line := range lines {
-		if !strings.HasPrefix(line.Output, "=== ") {
+		if !r.verbose && !strings.HasPrefix(line.Output, "=== ") {
 			fmt.Fprint(r.out, line.Output)
 		}
 	}
@@ -148,5 +167,5 @@ func reasonToSkip(lines []event, test string) string {
 
 // folderOf names a package as the go command takes it in the project's top folder.
 func folderOf(importPath string) string {
-	return "." + strings.TrimPrefix(importPath, "github.com/postroad/postroad")
+	return strings.Replace(importPath, "github.com/postroad/postroad", ".", 1)
 }

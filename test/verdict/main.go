@@ -1,15 +1,18 @@
-// Verdict runs the checks of `make test`, `make test-all` and `.ci/run`, and sums them up.
+// Verdict runs the tests of `make test` and `make test-all`, and sums them up.
 //
-//	verdict 'lint unit fixtures' 'end-to-end race'
+//	verdict -short           the tests that need only Go, at a small size
+//	verdict core slice-2     these parts of test/parts.txt
+//	verdict                  each part that has not passed yet
 //
-// Each argument is a round of make targets. All targets of a round run, one after the other, even if one of them
-// fails. The next round begins only if nothing has failed, so a plain mistake shows before the long tests start.
-// The run ends by listing the time of each target, what it has left out, and each failure with the command that repeats it.
+// The parts run one after the other, even if one of them fails. The run ends by listing the time of each part,
+// the skipped tests, and each failure with the command that repeats it.
 //
 // The program uses only the standard library, so it still runs when the product does not compile.
 package main
 
 import (
+	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -19,47 +22,82 @@ import (
 )
 
 func main() {
-	if len(os.Args) < 2 {
-		fmt.Fprintln(os.Stderr, "usage: verdict 'TARGET...' ['TARGET...' ...]")
+	passed, err := run(os.Stdout, os.Args[1:])
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "verdict:", err)
 		os.Exit(2)
 	}
-	if !run(os.Stdout, ".", os.Args[1:]) {
+	if !passed {
 		os.Exit(1)
 	}
 }
 
-// run makes the rounds of targets in a folder, and reports whether all of them passed.
-func run(out io.Writer, folder string, rounds []string) bool {
+// run works in the project's top folder, and reports whether all tests have passed.
+func run(out io.Writer, arguments []string) (bool, error) {
+	c, err := parseChoice(arguments)
+	if err != nil {
+		return false, err
+	}
+	parts, err := c.parts()
+	if err != nil {
+		return false, err
+	}
 	var s summary
-	for _, round := range rounds {
-		if len(s.failures) > 0 {
-			s.notStarted = append(s.notStarted, strings.Fields(round)...)
+	for _, p := range parts {
+		if stamp := readStamp(p.name); stamp != "" && c.resumes() {
+			s.earlier = append(s.earlier, p.name+": "+stamp)
 			continue
 		}
-		for target := range strings.FieldsSeq(round) {
-			fmt.Fprintf(out, "==> make %s\n", target)
-			began, busy := time.Now(), machineCPU()
-			r := newReader(out, target, &s)
-			r.end(makeTarget(folder, target, r.read))
-			s.made = append(s.made, made{target, time.Since(began), machineCPU() - busy, r.times})
+		stamp := newStamp() // The checkout may change while the part runs.
+		switch passed := runPart(out, p, c, &s); {
+		case passed && c.wholeParts():
+			err = errors.Join(err, writeStamp(p.name, stamp))
+		case !passed && !c.short:
+			err = errors.Join(err, removeStamp(p.name))
 		}
 	}
+	if len(s.failures) == 0 && c.resumes() {
+		fmt.Fprintln(out, "\nEvery part has passed. The next `make test-all` starts again with the first.")
+		err = errors.Join(err, os.RemoveAll(stampFolder))
+	}
+	if c.narrows() && s.passed+len(s.failures) == 0 {
+		err = errors.Join(err, errors.New("no test ran; check the spelling of ONLY and RUN, and the skipped tests above"))
+	}
 	s.print(out)
-	return len(s.failures) == 0
+	return len(s.failures) == 0, err
 }
 
-// makeTarget hands all output of make to read. JSON has `go test` print events.
-func makeTarget(folder, target string, read func(io.Reader)) error {
-	cmd := exec.Command("make", "--keep-going", "--no-print-directory", target, "JSON=-json")
-	cmd.Dir = folder
-	output, input := io.Pipe()
-	cmd.Stdout, cmd.Stderr = input, input
-	cmd.WaitDelay = time.Minute // A process that a test has left behind may hold the output open.
-	ended := make(chan error, 1)
-	go func() {
-		ended <- cmd.Run()
-		input.Close()
-	}()
-	read(output)
-	return <-ended
+// runPart builds what a part needs, and then runs all its commands.
+func runPart(out io.Writer, p part, c choice, s *summary) (passed bool) {
+	fmt.Fprintf(out, "==> %s\n", p.name)
+	began, busy := time.Now(), machineCPU()
+	failures := len(s.failures)
+	r := newReader(out, c, p.name, s)
+	if len(p.needs) > 0 {
+		// With two jobs the compiler works while dpkg, which uses only one core, installs the peers.
+		r.follow(exec.Command("make", append([]string{"--no-print-directory", "--jobs=2"}, p.needs...)...))
+	}
+	built := time.Since(began)
+	if len(s.failures) == failures {
+		for _, command := range p.commands {
+			r.follow(c.goTest(p, command))
+		}
+	}
+	s.ran = append(s.ran, partTime{p.name, time.Since(began), built, machineCPU() - busy, r.times})
+	return len(s.failures) == failures
+}
+
+// parseChoice reads the flags into which the Makefile turns its variables.
+func parseChoice(arguments []string) (choice, error) {
+	var c choice
+	flags := flag.NewFlagSet("verdict", flag.ContinueOnError)
+	flags.BoolVar(&c.short, "short", false, "run the tests of `make test`")
+	flags.StringVar(&c.sandbox, "sandbox", "", "the program of test/sandbox, which then starts the tests")
+	only := flags.String("only", "", "run only these folders, such as './node/queue ./store/...'")
+	flags.StringVar(&c.test, "run", "", "run only the test with this name")
+	flags.StringVar(&c.count, "count", "", "run each test so many times")
+	more := flags.String("args", "", "more flags for go test")
+	err := flags.Parse(arguments)
+	c.names, c.only, c.flags = flags.Args(), strings.Fields(*only), strings.Fields(*more)
+	return c, err
 }

@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// made is a target that has run.
-type made struct {
-	target    string
-	wall, cpu time.Duration
-	packages  []packageTime
+// partTime says how long a part took. The time for its prerequisites is included in the others.
+type partTime struct {
+	name                     string
+	wall, prerequisites, cpu time.Duration
+	packages                 []packageTime
 }
 
 type packageTime struct {
@@ -23,11 +23,14 @@ type packageTime struct {
 
 const slowestShown = 5
 
-func (m made) print(out io.Writer) {
-	fmt.Fprintf(out, "  %s: %v, with %v of CPU time\n", m.target, m.wall.Round(time.Second), m.cpu.Round(time.Second))
-	slices.SortFunc(m.packages, func(a, b packageTime) int { return cmp.Compare(b.wall, a.wall) })
-	for _, p := range m.packages[:min(len(m.packages), slowestShown)] {
-		fmt.Fprintf(out, "      %s took %v\n", p.folder, p.wall.Round(time.Second))
+func (p partTime) print(out io.Writer) {
+	fmt.Fprintf(out, "  %s: %v, with %v of CPU time\n", p.name, p.wall.Round(time.Second), p.cpu.Round(time.Second))
+	if p.prerequisites >= time.Second {
+		fmt.Fprintf(out, "      its prerequisites took %v\n", p.prerequisites.Round(time.Second))
+	}
+	slices.SortFunc(p.packages, func(a, b packageTime) int { return cmp.Compare(b.wall, a.wall) })
+	for _, slow := range p.packages[:min(len(p.packages), slowestShown)] {
+		fmt.Fprintf(out, "      %s took %v\n", slow.folder, slow.wall.Round(time.Second))
 	}
 }
 

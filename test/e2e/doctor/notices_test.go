@@ -19,7 +19,7 @@ var noticeSpeed = flag.Int("notice-speed", 0, "run TestNotices, with the waiting
 // Each accident of TestDoctor gives one notice that names its cause, and one that ends it.
 func TestNotices(t *testing.T) {
 	if *noticeSpeed == 0 {
-		t.Skip("`make nightly-notices` runs this test")
+		t.Skip("`make test-all PART=notices` runs this test")
 	}
 	t.Setenv("POSTROAD_TEST_NOTICE_SPEED", fmt.Sprint(*noticeSpeed))
 	for name, list := range map[string][]breakage{

@@ -80,7 +80,7 @@ func (o *organization) signal(name string, s syscall.Signal) {
 
 func TestExpiredHostRenewsThroughBridgeheads(t *testing.T) {
 	if !*long {
-		t.Skip("it waits for a certificate to expire; run it with -long, as make nightly does")
+		t.Skip("it waits for a certificate to expire; `make test-all PART=firewalls` runs it")
 	}
 	t.Parallel()
 	o := newBridgeheadSites(t)

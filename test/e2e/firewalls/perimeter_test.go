@@ -49,7 +49,7 @@ func TestPerimeterHasOnlyPort25(t *testing.T) {
 
 func TestExpiredPerimeterRenewsOverPort25(t *testing.T) {
 	if !*long {
-		t.Skip("it waits for a certificate to expire; run it with -long, as make nightly does")
+		t.Skip("it waits for a certificate to expire; `make test-all PART=firewalls` runs it")
 	}
 	t.Parallel()
 	o := newPerimeter(t)

@@ -18,7 +18,7 @@ import (
 	"github.com/postroad/postroad/test/e2e/wan"
 )
 
-// longCertificates is set by make nightly.
+// longCertificates is set by `make test-all PART=certificates`.
 var longCertificates = flag.Bool("certificates", false,
 	"wait until mail ports count as closed, and change the authority of three members of etcd instead of one")
 

@@ -15,7 +15,7 @@ import (
 	"github.com/postroad/postroad/test/e2e/wan"
 )
 
-// accidents is how often each accident happens; see make nightly.
+// accidents is how often each accident happens; see test/parts.txt.
 var accidents = flag.Int("accidents", 1, "how often the mail port is cut off and a bridgehead killed")
 
 // triangle: between paris and berlin there is a way over oslo, and only they need it.

@@ -18,7 +18,7 @@ import (
 	"github.com/postroad/postroad/test/e2e/wan"
 )
 
-// moves is how often a host changes its address; see make nightly.
+// moves is how often a host changes its address; see test/parts.txt.
 var moves = flag.Int("moves", 1, "how often a host changes its address")
 
 // named is an organisation in which nothing is known by its address. Each host runs a node and a

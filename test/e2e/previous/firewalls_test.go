@@ -21,7 +21,7 @@ import (
 // The branches reach etcd, the issuer and the administrator only by forwarding, so that must work between the releases too.
 func TestUpgradeUnderLoadBehindFirewalls(t *testing.T) {
 	if !*slowLines {
-		t.Skip("`make nightly-upgrade` runs this test")
+		t.Skip("`make test-all PART=upgrade` runs this test")
 	}
 	o := hubAndBranches(t)
 	founder := o.hosts[0]

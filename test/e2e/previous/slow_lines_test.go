@@ -33,7 +33,7 @@ const (
 // Five hosts in three sites are upgraded one after the other. Mail flows all the time, and a scan is sent to and from each host just before it stops.
 func TestUpgradeUnderLoadOverSlowLines(t *testing.T) {
 	if !*slowLines {
-		t.Skip("`make nightly-upgrade` runs this test")
+		t.Skip("`make test-all PART=upgrade` runs this test")
 	}
 	o := threeSites(t)
 	founder, oslo := o.hosts[0], o.hosts[4]

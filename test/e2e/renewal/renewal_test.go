@@ -99,7 +99,7 @@ func (s *site) accepts(host, port string, key *ecdsa.PrivateKey, chain ...[]byte
 
 func TestShortLifetimes(t *testing.T) {
 	if !*long {
-		t.Skip("it waits for certificates to expire; run it with -long, as make nightly does")
+		t.Skip("it waits for certificates to expire; `make test-all PART=renewal` runs it")
 	}
 	const life = time.Minute
 	s := install(t, "paris", "berlin", "oslo")

@@ -45,7 +45,7 @@ func TestKeeperIsLostThenOwner(t *testing.T) {
 }
 
 func TestKeeperNeverReturns(t *testing.T) {
-	nightly(t)
+	needsLong(t)
 	s := up(t, "mode: require", three())
 	waiting := s.prime()
 	s.destroy("b")
@@ -152,7 +152,7 @@ spec:
 }
 
 func TestKeeperIsOldThenUpgraded(t *testing.T) {
-	nightly(t)
+	needsLong(t)
 	s := up(t, "mode: require", two())
 	s.destroy("b")
 	s.startWith(harness.Binary(t, "first/postroad"), "b")

@@ -18,7 +18,7 @@ import (
 	"github.com/postroad/postroad/test/e2e/harness"
 )
 
-var long = flag.Bool("long", false, "also the drills that wait for long, or need the first release, which `make nightly-secondcopy` builds")
+var long = flag.Bool("long", false, "also the drills that wait for long, or need the first release, which `make bin/first/postroad` builds")
 
 // The drills mostly wait, so more of them run at a time than a small machine has processors.
 func TestMain(m *testing.M) {
@@ -26,9 +26,9 @@ func TestMain(m *testing.M) {
 	harness.Isolate(m, harness.LocalResolver)
 }
 
-func nightly(t *testing.T) {
+func needsLong(t *testing.T) {
 	if !*long {
-		t.Skip("needs -long, as in `make nightly`")
+		t.Skip("needs -long, as in `make test-all PART=secondcopy`")
 	}
 }
 

@@ -36,7 +36,7 @@ func composeProgram(t *testing.T) []string {
 // The Compose file makes three sites, and starts the same organisation again from its volumes.
 func TestCompose(t *testing.T) {
 	if *image == "" {
-		t.Skip("needs Docker and -image; `make test-docker` runs it")
+		t.Skip("needs Docker and -image; `make test-all PART=compose` runs it")
 	}
 	t.Setenv("POSTROAD_IMAGE", *image)
 	override := harness.TempFile(t, enclosed)

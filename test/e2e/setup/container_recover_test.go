@@ -22,7 +22,7 @@ type fleet struct {
 
 func newFleet(t *testing.T) *fleet {
 	if *image == "" {
-		t.Skip("needs Docker and -image; `make test-docker` runs it")
+		t.Skip("needs Docker and -image; `make test-all PART=compose` runs it")
 	}
 	t.Parallel()
 	f := &fleet{t: t, name: fmt.Sprintf("postroad-test-%d-%s", os.Getpid(), t.Name()), folder: t.TempDir()}

@@ -33,7 +33,7 @@ type engine struct {
 
 func newEngine(t *testing.T, number int) *engine {
 	if *image == "" {
-		t.Skip("needs Docker and -image; `make test-docker` runs it")
+		t.Skip("needs Docker and -image; `make test-all PART=compose` runs it")
 	}
 	t.Parallel()
 	e := &engine{t: t, name: fmt.Sprintf("postroad-test-%d-%d", os.Getpid(), number), subnet: fmt.Sprint("10.1.", 200+number), folder: t.TempDir(),

@@ -188,7 +188,7 @@ func TestCutAtEachWrite(t *testing.T) {
 
 func TestCutAtEachWriteOfARecovery(t *testing.T) {
 	if !*powerCuts {
-		t.Skip("takes minutes, and needs -power-cuts; `make nightly` runs it")
+		t.Skip("takes minutes, and needs -power-cuts; `make test-all PART=setup-cuts` runs it")
 	}
 	t.Parallel()
 	a := newAccident(t)

@@ -24,7 +24,7 @@ var fullLines = flag.Bool("full-lines", false, "follow the guide for three sites
 // both ends, no node takes another for silent, and no notice goes out.
 func TestWellWhileAScanFillsTheLine(t *testing.T) {
 	if !*fullLines {
-		t.Skip("takes minutes; make nightly-full-lines runs it")
+		t.Skip("takes minutes; `make test-all PART=full-lines` runs it")
 	}
 	t.Parallel()
 	for name, delay := range map[string]time.Duration{"satellite": 300 * time.Millisecond, "mobile": 40 * time.Millisecond} {

@@ -33,7 +33,7 @@ postroadctl() {
 // The steps for git in docs/configuration.md run as they are printed, against a host that `init` has made.
 func TestGitPage(t *testing.T) {
 	if *image == "" {
-		t.Skip("needs Docker and -image; `make test-docker` runs it")
+		t.Skip("needs Docker and -image; `make test-all PART=compose` runs it")
 	}
 	page := harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/configuration.md"))
 	_, section, _ := strings.Cut(page, "## Keep the configuration in git\n")
