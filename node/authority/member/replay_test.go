@@ -159,6 +159,7 @@ type collision struct {
 type gate struct {
 	pb.UnimplementedClusterServer
 	member pb.ClusterClient
+	keys   pb.KVClient
 	meet   *collision
 	first  sync.Once
 }
@@ -168,8 +169,8 @@ func (c *collision) gateTo(t *testing.T, member *clientv3.Client) (url string) {
 	succeeds(t, err)
 	c.arrived.Add(1)
 	c.answered.Add(1)
-	server := grpc.NewServer()
-	pb.RegisterClusterServer(server, &gate{member: pb.NewClusterClient(member.ActiveConnection()), meet: c})
+	server, conn := grpc.NewServer(), member.ActiveConnection()
+	pb.RegisterClusterServer(server, &gate{member: pb.NewClusterClient(conn), keys: pb.NewKVClient(conn), meet: c})
 	go server.Serve(l)
 	t.Cleanup(server.Stop)
 	return "http://" + l.Addr().String()
@@ -191,7 +192,7 @@ func (g *gate) MemberAdd(ctx context.Context, r *pb.MemberAddRequest) (added *pb
 	met := false
 	g.first.Do(func() {
 		met = true
-		added, err = g.meet.add(context.WithoutCancel(ctx), g.member, r)
+		added, err = g.meet.add(context.WithoutCancel(ctx), g, r)
 	})
 	if met {
 		return added, err
@@ -199,7 +200,7 @@ func (g *gate) MemberAdd(ctx context.Context, r *pb.MemberAddRequest) (added *pb
 	return g.member.MemberAdd(ctx, r)
 }
 
-func (c *collision) add(ctx context.Context, member pb.ClusterClient, r *pb.MemberAddRequest) (added *pb.MemberAddResponse, err error) {
+func (c *collision) add(ctx context.Context, g *gate, r *pb.MemberAddRequest) (added *pb.MemberAddResponse, err error) {
 	c.arrived.Done()
 	c.arrived.Wait()
 	defer c.answered.Wait()
@@ -208,7 +209,7 @@ func (c *collision) add(ctx context.Context, member pb.ClusterClient, r *pb.Memb
 	defer c.turn.Unlock()
 	// A member proposes no addition in its first seconds with a new peer.
 	_ = Config{}.persist(ctx, func(ctx context.Context) error {
-		added, err = member.MemberAdd(ctx, r)
+		added, err = g.member.MemberAdd(ctx, r)
 		if errors.Is(rpctypes.Error(err), rpctypes.ErrUnhealthy) || ctx.Err() != nil {
 			return errSoon
 		}
@@ -216,6 +217,11 @@ func (c *collision) add(ctx context.Context, member pb.ClusterClient, r *pb.Memb
 	})
 	if errors.Is(rpctypes.Error(err), rpctypes.ErrTooManyLearners) {
 		c.refused++
+	}
+	// A follower can answer before the leader has applied the addition, and until then the leader drops the next one without
+	// an answer. A later write commits only after that.
+	if err == nil {
+		_, err = g.keys.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte("no key")})
 	}
 	return added, err
 }
