@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/postroad/postroad/internal/testsize"
 )
 
 const pipedFile = "testdata/piped.txt"
@@ -82,7 +80,7 @@ func (p *pipedOutput) unexpected(stdout string, headings []*regexp.Regexp, seen 
 }
 
 func (p *pipedOutput) check(t *testing.T, node *randomNode, fixedNode, format string) {
-	seeds := testsize.Cases[int64](20)
+	const seeds = 20
 	var headings []*regexp.Regexp
 	for _, h := range p.headings {
 		columns, wide, _ := strings.Cut(h, " + ")
@@ -92,7 +90,7 @@ func (p *pipedOutput) check(t *testing.T, node *randomNode, fixedNode, format st
 		headings = append(headings, regexp.MustCompile("^"+columns+"$"))
 	}
 	seen := make([]bool, len(headings))
-	for seed := range seeds + 1 {
+	for seed := range int64(seeds + 1) {
 		node.seed.Store(seed)
 		args := append(strings.Fields(p.command), "-o", format)
 		if seed == seeds { // some faults depend on words that no random answer has

@@ -251,7 +251,7 @@ func TestDelayNoticesOfALongQueue(t *testing.T) {
 
 // A host that defers each message accepts connections throughout, so any attempt may be the first after the recovery.
 func TestDelayNoticesBehindAHostThatDefersAllMail(t *testing.T) {
-	for round := range testsize.Cases(20) {
+	for round := 0; round < 20; round += testsize.Of(1, 5) {
 		synctest.Test(t, func(t *testing.T) {
 			domain, rest := []string{"x", "z"}[round%2], round/2 // only a smart host has an alarm
 			o := newOutage(domain)

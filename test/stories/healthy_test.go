@@ -20,7 +20,8 @@ var (
 
 // A host that accepts mail is healthy, however slow or odd it is.
 func TestHealthyHostsKeepTheirMail(t *testing.T) {
-	for seed := range testsize.Cases(*seeds) {
+	// The first seeds have one habit each, and only the others are mixtures.
+	for seed := range min(*seeds, len(habits)+testsize.Cases(*seeds-len(habits))) {
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
 				s := newSimulation(t, seed)
