@@ -163,7 +163,7 @@ ARCHITECTURES := amd64 arm64
 release: build man packers $(TOOLS)/cyclonedx-gomod ## bin/release: Debian and RPM packages, archives, images and SBOMs for amd64 and arm64, the chart, and checksums
 	rm -rf $(BIN)/release
 	for arch in $(ARCHITECTURES); do \
-		GOOS=linux GOARCH=$$arch $(GO) build -buildvcs=false -ldflags "$(LDFLAGS)" -o $(BIN)/linux-$$arch/ ./cmd/postroad ./cmd/postroadctl && \
+		GOOS=linux GOARCH=$$arch $(GO) build -trimpath -buildvcs=false -ldflags "$(LDFLAGS)" -o $(BIN)/linux-$$arch/ ./cmd/postroad ./cmd/postroadctl && \
 		ARCH=$$arch PROGRAMS=$(BIN)/linux-$$arch deploy/package/build.sh $(VERSION) $(BIN)/release deb rpm tar image sbom || exit 1; \
 	done
 	deploy/package/build.sh $(VERSION) $(BIN)/release chart

@@ -23,7 +23,7 @@ type choice struct {
 
 // wholeParts reports whether parts run as the table has them, so that a pass counts for `make test-all`.
 func (c choice) wholeParts() bool {
-	return !c.short && !c.narrows() && c.count == "" && len(c.flags) == 0
+	return !c.short && !c.narrows() && c.count == "" && len(c.flags) == 0 && !drawsOtherCases()
 }
 
 func (c choice) narrows() bool { return len(c.only) > 0 || c.test != "" }
@@ -130,8 +130,11 @@ func (c choice) goTest(p part, command command) *exec.Cmd {
 // start, or the variables of the property tests, which are read before the tests begin. A single test may rely on others in its
 // package to read the files that its child processes use.
 func (c choice) mayUseCache() bool {
-	drawsOtherCases := slices.ContainsFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "RAPID_") })
-	return c.short && c.sandbox == "" && c.test == "" && !drawsOtherCases
+	return c.short && c.sandbox == "" && c.test == "" && len(c.flags) == 0 && !drawsOtherCases()
+}
+
+func drawsOtherCases() bool {
+	return slices.ContainsFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "RAPID_") })
 }
 
 // repeat is the command that runs a part, one of its folders, or one test of that folder again. Empty names stand for all.

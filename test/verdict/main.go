@@ -42,6 +42,11 @@ func run(out io.Writer, arguments []string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	if c.resumes() {
+		if err := beginStamps(); err != nil {
+			return false, err
+		}
+	}
 	var s summary
 	for _, p := range parts {
 		if stamp := readStamp(p.name); stamp != "" && c.resumes() {
@@ -56,12 +61,10 @@ func run(out io.Writer, arguments []string) (bool, error) {
 			err = errors.Join(err, removeStamp(p.name))
 		}
 	}
-	if len(s.failures) == 0 && c.resumes() {
-		fmt.Fprintln(out, "\nEvery part has passed. The next `make test-all` starts again with the first.")
-		err = errors.Join(err, os.RemoveAll(stampFolder))
-	}
-	if c.narrows() && s.passed+len(s.failures) == 0 {
-		err = errors.Join(err, errors.New("no test ran; check the spelling of ONLY and RUN, and the skipped tests above"))
+	if c.wholeParts() {
+		err = errors.Join(err, endStamps(out))
+	} else if s.passed+len(s.failures) == 0 {
+		err = errors.Join(err, errors.New("no test ran; check ONLY, RUN and ARGS, and the skipped tests above"))
 	}
 	s.print(out)
 	return len(s.failures) == 0, err

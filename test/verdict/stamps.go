@@ -2,18 +2,22 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
 
 const (
-	// stampFolder has a file for each part that has passed.
+	// stampFolder exists from the start of `make test-all` until every part has passed. It has a file for each part that has.
 	stampFolder = "bin/passed"
-	// A stamp outlives a commit, so that a late fix does not repeat every part. It must not vouch for the next release.
+	// A stamp outlives a commit, so that a late fix does not repeat every part. The stamps of an abandoned run expire.
 	stampLifetime = 7 * 24 * time.Hour
 )
 
@@ -35,9 +39,22 @@ func readStamp(partName string) string {
 
 func removeStamp(partName string) error { return os.RemoveAll(filepath.Join(stampFolder, partName)) }
 
-func writeStamp(partName, stamp string) error {
-	if err := os.MkdirAll(stampFolder, 0o755); err != nil {
+func beginStamps() error { return os.MkdirAll(stampFolder, 0o755) }
+
+// endStamps removes the stamps once every part has one, so that the next run tests something.
+func endStamps(out io.Writer) error {
+	table, err := readTable()
+	if err != nil || slices.ContainsFunc(table, func(p part) bool { return readStamp(p.name) == "" }) {
 		return err
+	}
+	fmt.Fprintln(out, "\nEvery part has passed. The next `make test-all` starts again with the first.")
+	return os.RemoveAll(stampFolder)
+}
+
+// writeStamp does nothing unless `make test-all` has begun. A part that CI has run must not vouch for a later release.
+func writeStamp(partName, stamp string) error {
+	if _, err := os.Stat(stampFolder); errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
 	return os.WriteFile(filepath.Join(stampFolder, partName), []byte(stamp+"\n"), 0o644)
 }

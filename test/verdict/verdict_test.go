@@ -21,8 +21,10 @@ missing:
 // project changes to a new module with this table. Its packages fare in different ways under the real make and go test.
 func project(t *testing.T, table string, packages ...string) {
 	t.Setenv("MAKEFLAGS", "")
-	t.Setenv("RAPID_SEED", "") // This restores the variable afterwards.
-	must(t, os.Unsetenv("RAPID_SEED"))
+	for _, name := range []string{"RAPID_SEED", "RAPID_CHECKS"} {
+		t.Setenv(name, "") // This restores the variable afterwards.
+		must(t, os.Unsetenv(name))
+	}
 	t.Chdir(t.TempDir())
 	write(t, "Makefile", makefile)
 	write(t, "go.mod", "module github.com/postroad/postroad\n\ngo 1.26\n")
@@ -122,10 +124,20 @@ func TestARunResumes(t *testing.T) {
 	expect(t, "", true, "==> a", "==> b", "!Passed earlier")
 }
 
-func TestAStampEndsWithAFailureOrWithAge(t *testing.T) {
+func TestStampsBelongToOneRun(t *testing.T) {
 	project(t, "a:\n\t./good\nb:\n\t./fixable", "good", "fixable")
+	expect(t, "a", true)
+	expect(t, "", false, "==> a")
 	write(t, "fix", "")
-	expect(t, "a b", true)
+	expect(t, "b", true, "Every part has passed")
+	expect(t, "", true, "==> a", "==> b")
+}
+
+func TestAStampEndsWithAFailureOrWithAge(t *testing.T) {
+	project(t, "a:\n\t./good\nb:\n\t./fixable\nc: missing", "good", "fixable")
+	write(t, "fix", "")
+	expect(t, "", false)
+	expect(t, "", false, "!==> a", "!==> b")
 	must(t, os.Remove("fix"))
 	expect(t, "-only ./fixable -run TestFixed b", false)
 	expect(t, "", false, "!==> a", "==> b")
@@ -144,6 +156,7 @@ func TestChoices(t *testing.T) {
 	expect(t, "nothing", false, `there is no part "nothing"; test/parts.txt has core, slice-0, long`)
 	expect(t, "-only ./tells core", false, "no chosen part has ./tells")
 	expect(t, "-only ./good -run TestMistyped", false, "no test ran")
+	expect(t, "-args -run=Mistyped core", false, "no test ran")
 	expect(t, "-run TestQuiet", false, "name the folder")
 	expect(t, "-short core", false, "has no parts")
 }
@@ -154,6 +167,7 @@ func TestOnlyMakeTestUsesTheCache(t *testing.T) {
 	expect(t, "-short", true, "(cached)", "2 passed")
 	for range 2 {
 		expect(t, "core", true, "!(cached)")
+		expect(t, "-short -args -run=Quiet", true, "!(cached)")
 		expect(t, "-short -sandbox env", true, "!(cached)")
 		expect(t, "-short -only ./good -run TestQuiet", true, "!(cached)")
 	}
