@@ -102,12 +102,14 @@ func (p prediction) check(name string, events []event) error {
 // Exits at two nodes take turns on trial, and each trip of the backlog between them adds a hop.
 func TestABacklogOutlastsTheFailureOfAllExits(t *testing.T) {
 	const primary, backup = "connector primary smartHosts: [gw.example]", "connector backup smartHosts: [backup.example]"
+	// The cost lies in the simulated hours, so the small size has fewer kinds of failure, and the same backlog.
+	inSmallSize := []string{"stops", "at RCPT % hangs", "at dot % replies 451 4.3.0 Queue file write error"}
 	for _, f := range failures {
-		if f.effect != passesOn {
+		if f.effect != passesOn || testing.Short() && !slices.Contains(inSmallSize, f.does) {
 			continue
 		}
 		does := strings.Replace(f.does, "%", "", 1)
-		outage := []string{"host gw " + does, "host backup " + does, testsize.Of("mail 100 every 30s", "mail 20 every 150s")}
+		outage := []string{"host gw " + does, "host backup " + does, "mail 100 every 30s"}
 		quiet := []string{outage[0], outage[1], "mail 30 every 15m", "host gw recovers", "host backup recovers"}
 		recovery := "host backup recovers"
 		if strings.Contains(does, "RCPT") && !f.hangs { // One domain suspends nothing, and after three trips only link state moves mail.
@@ -123,7 +125,7 @@ func TestABacklogOutlastsTheFailureOfAllExits(t *testing.T) {
 		for name, story := range stories {
 			t.Run(name+"/"+does, func(t *testing.T) {
 				simulate(t, func(t *testing.T) {
-					got := strings.Join(play(t, append(story, testsize.Of("mail 30 every 1m", "mail 6 every 5m"))), "\n")
+					got := strings.Join(play(t, append(story, "mail 30 every 1m")), "\n")
 					if regexp.MustCompile(`BOUNCE|DUPLICATE|still queued|5\.4\.6`).MatchString(got) {
 						t.Error(got)
 					}
