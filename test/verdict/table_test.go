@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -22,15 +23,23 @@ type folder struct {
 	concurrent bool
 }
 
-// realProject reads the table and the source. The tests with the tag "cluster" are left to `make test-kubernetes`.
 func realProject(t *testing.T) ([]part, map[string]folder) {
 	t.Chdir("../..")
 	table, err := readTable()
 	if err != nil {
 		t.Fatal(err)
 	}
+	folders, err := realFolders()
+	if err != nil || len(folders["./test/e2e/crash"].tests) == 0 {
+		t.Fatalf("found no end-to-end tests: %v", err)
+	}
+	return table, folders
+}
+
+// realFolders leaves the tests with the tag "cluster" to `make test-kubernetes`.
+var realFolders = sync.OnceValues(func() (map[string]folder, error) {
 	folders := map[string]folder{}
-	err = filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {
+	err := filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || path == "." {
 			return err
 		}
@@ -57,11 +66,8 @@ func realProject(t *testing.T) ([]part, map[string]folder) {
 		folders[name] = f
 		return err
 	})
-	if err != nil || len(folders["./test/e2e/crash"].tests) == 0 {
-		t.Fatalf("found no end-to-end tests: %v", err)
-	}
-	return table, folders
-}
+	return folders, err
+})
 
 // partsInCI names the parts of CI that run a test, with or without the race detector.
 func partsInCI(table []part, folder, test string, race bool) (names []string) {
