@@ -54,21 +54,22 @@ COUNT   =
 ARGS    =
 SANDBOX =
 VERDICT = $(GO) run ./test/verdict -only '$(ONLY)' -run '$(RUN)' -count '$(COUNT)' -args '$(ARGS)'
+SANDBOX_PROGRAM = $(if $(filter yes,$(SANDBOX)),$(TOOLS)/sandbox)
 
-test: $(if $(SANDBOX),$(TOOLS)/sandbox) ## the tests that need only Go, at a small size; installs nothing
-	@$(VERDICT) -short -sandbox '$(abspath $^)' $(PART)
+test: $(SANDBOX_PROGRAM) ## the tests that need only Go, at a small size; installs nothing
+	@$(VERDICT) -short -sandbox '$(abspath $(SANDBOX_PROGRAM))' $(PART)
 
 test-all: ## each part of test/parts.txt, or PART=NAME; needs root, and installs about 60 Debian packages
 	@$(VERDICT) $(PART)
 
-# RUNS divides the random steps among namespaces. docs/contributing/testing.md#kubernetes says what the cluster needs.
+# RUNS divides the random steps among namespaces. docs/contributing/testing.md#kubernetes explains ADDRESS and KUBERNETES.
 RUNS ?= 2
 test-kubernetes: $(TOOLS)/helm $(PREVIOUS_SOURCE)/go.mod ## the chart in the cluster that KUBECONFIG names
 	$(TEST) -tags cluster -count 1 -timeout 0 ./test/e2e/kubernetes -v -parallel $(RUNS) -image '$(IMAGE)' -address '$(ADDRESS)' \
 		-previous-image '$(PREVIOUS_IMAGE)' -previous-chart '$(abspath $(PREVIOUS_SOURCE))/deploy/helm/postroad' \
 		-seeds $(RUNS) -steps $$(((200 + $(RUNS) - 1) / $(RUNS))) $(KUBERNETES)
 
-bench: build peers ## Postroad beside Postfix; about an hour and a half, see docs/benchmarks.md
+bench: build peers previous ## Postroad beside Postfix; about an hour and a half, see docs/benchmarks.md
 	$(TEST) -tags integration -run '^$$' -bench . -benchtime 1x -timeout 120m ./test/bench
 
 FUZZTIME ?= 20s
@@ -113,7 +114,7 @@ packages-check: $(TOOLS)/apidiff ## Go packages for others: compatible with the 
 
 # The check has a module of its own, whose tests `make test` does not reach.
 licence-check: $(TOOLS)/notices ## each module in the programs has a known and allowed licence
-	cd deploy/package/tools && $(TEST) ./notices
+	cd deploy/package/tools && $(TEST) -count 1 ./notices
 	$(TOOLS)/notices check $(ARCHITECTURES)
 
 module-check: ## what is committed is a valid Go module
@@ -125,7 +126,7 @@ module-check: ## what is committed is a valid Go module
 proto: $(TOOLS)/buf $(TOOLS)/protoc-gen-go $(TOOLS)/protoc-gen-go-grpc ## regenerate the code of the schemas
 	PATH=$(CURDIR)/$(TOOLS):$$PATH $(TOOLS)/buf generate
 
-REFERENCE = $(TEST) ./docs/reference ./cmd/postroad ./cmd/postroadctl -run '^TestReference'
+REFERENCE = $(TEST) -count 1 ./docs/reference ./cmd/postroad ./cmd/postroadctl -run '^TestReference'
 reference: ## the parts of docs/reference that are made from the source
 	$(REFERENCE) -update
 
@@ -159,6 +160,7 @@ image: build $(TOOLS)/notices ## a container image of the static binary; needs a
 	install -m 644 $(ROOTS) $(BIN)/image/ca-certificates.crt
 	docker build -f deploy/docker/Dockerfile -t $(IMAGE) $(BIN)/image
 
+# A release names -trimpath itself, because a caller can override GOFLAGS.
 ARCHITECTURES := amd64 arm64
 release: build man packers $(TOOLS)/cyclonedx-gomod ## bin/release: Debian and RPM packages, archives, images and SBOMs for amd64 and arm64, the chart, and checksums
 	rm -rf $(BIN)/release
@@ -212,7 +214,7 @@ $(BIN)/first/postroad: $(BIN)/_source/398f8f6/go.mod
 
 # Tools. Their modules are separate, so that the product does not depend on them.
 
-# Let's Encrypt's test authority; it is no kin of the spool's database.
+# This is Let's Encrypt's test authority. It is unrelated to the Pebble database of the spool.
 $(TOOLS)/pebble: test/e2e/tools/go.mod test/e2e/tools/go.sum
 	cd test/e2e/tools && $(GO) build -o $(CURDIR)/$(TOOLS)/ tool
 

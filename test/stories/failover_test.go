@@ -103,9 +103,8 @@ func (p prediction) check(name string, events []event) error {
 func TestABacklogOutlastsTheFailureOfAllExits(t *testing.T) {
 	const primary, backup = "connector primary smartHosts: [gw.example]", "connector backup smartHosts: [backup.example]"
 	// The cost lies in the simulated hours, so the small size has fewer kinds of failure, and the same backlog.
-	inSmallSize := []string{"stops", "at RCPT % hangs", "at dot % replies 451 4.3.0 Queue file write error"}
 	for _, f := range failures {
-		if f.effect != passesOn || testing.Short() && !slices.Contains(inSmallSize, f.does) {
+		if f.effect != passesOn || testing.Short() && !f.inShortRun {
 			continue
 		}
 		does := strings.Replace(f.does, "%", "", 1)

@@ -26,6 +26,8 @@ type failure struct {
 	takes  time.Duration
 	// ofConnection says that it strikes before a transaction, and hangs that the message finds out by a timeout.
 	ofConnection, hangs bool
+	// inShortRun keeps the failure in the stories of a backlog under -short.
+	inShortRun bool
 }
 
 const (

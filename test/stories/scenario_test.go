@@ -31,7 +31,7 @@ const (
 )
 
 var failures = []failure{
-	{does: "stops", effect: passesOn, takes: quickly, ofConnection: true},
+	{does: "stops", effect: passesOn, takes: quickly, ofConnection: true, inShortRun: true},
 	{does: "at connect hangs", effect: passesOn, takes: unreached, ofConnection: true, hangs: true},
 	{does: "at greeting % replies 421 4.3.2 Service not available", effect: passesOn, takes: quickly, ofConnection: true},
 	{does: "at greeting replies 554 5.3.2 No service here", effect: passesOn, takes: quickly, ofConnection: true},
@@ -40,11 +40,11 @@ var failures = []failure{
 	{does: "at AUTH replies 535 5.7.8 Authentication failed", effect: locksOut, takes: quickly, ofConnection: true},
 	{does: "at MAIL replies 452 4.3.1 Insufficient system storage", effect: passesOn, takes: quickly},
 	{does: "at MAIL replies 421 4.3.2 Service not available", effect: passesOn, takes: quickly},
-	{does: "at RCPT % replies 451 4.3.0 Temporary lookup failure", effect: passesOn, takes: quickly},
+	{does: "at RCPT % replies 451 4.3.0 Temporary lookup failure", effect: passesOn, takes: quickly, inShortRun: true},
 	{does: "at RCPT replies 450 4.1.8 Sender address rejected: Domain not found", effect: passesOn, takes: quickly},
 	{does: "at RCPT % replies 450 4.2.0 Greylisted", effect: asksToWait},
-	{does: "at RCPT % hangs", effect: passesOn, takes: patience, hangs: true},
-	{does: "at dot % replies 451 4.3.0 Queue file write error", effect: passesOn, takes: quickly},
+	{does: "at RCPT % hangs", effect: passesOn, takes: patience, hangs: true, inShortRun: true},
+	{does: "at dot % replies 451 4.3.0 Queue file write error", effect: passesOn, takes: quickly, inShortRun: true},
 	{does: "at dot % replies 451 4.7.0 Temporary server error", effect: passesOn, takes: quickly},
 	{does: "at dot % replies 421 4.3.0 Filter crashed", effect: passesOn, takes: quickly},
 	{does: "at dot % accepts and disconnects", effect: losesReply, takes: quickly},

@@ -106,7 +106,7 @@ func (c choice) goTest(p part, command command) *exec.Cmd {
 	if c.short {
 		args = append(args, "-short")
 	} else {
-		args = append(args, "-tags=integration")
+		args = append(args, "-tags=integration", "-short=false") // GOFLAGS may have -short.
 	}
 	if !c.mayUseCache() {
 		args = append(args, "-count=1")

@@ -17,6 +17,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 )
@@ -63,7 +64,7 @@ func run(out io.Writer, arguments []string) (bool, error) {
 	}
 	if c.wholeParts() {
 		err = errors.Join(err, endStamps(out))
-	} else if s.passed+len(s.failures) == 0 {
+	} else if s.passed+len(s.failures) == 0 && slices.ContainsFunc(parts, part.hasTests) {
 		err = errors.Join(err, errors.New("no test ran; check ONLY, RUN and ARGS, and the skipped tests above"))
 	}
 	s.print(out)
@@ -74,7 +75,7 @@ func run(out io.Writer, arguments []string) (bool, error) {
 func runPart(out io.Writer, p part, c choice, s *summary) (passed bool) {
 	fmt.Fprintf(out, "==> %s\n", p.name)
 	began, busy := time.Now(), machineCPU()
-	failures := len(s.failures)
+	failures, passes := len(s.failures), s.passed
 	r := newReader(out, c, p.name, s)
 	if len(p.needs) > 0 {
 		// With two jobs the compiler works while dpkg, which uses only one core, installs the peers.
@@ -85,6 +86,10 @@ func runPart(out io.Writer, p part, c choice, s *summary) (passed bool) {
 		for _, command := range p.commands {
 			r.follow(c.goTest(p, command))
 		}
+	}
+	if c.wholeParts() && p.hasTests() && s.passed == passes && len(s.failures) == failures {
+		fmt.Fprintf(out, "%s ran no test; check GOFLAGS, and the skipped tests below\n", p.name)
+		r.fail("", "")
 	}
 	s.ran = append(s.ran, partTime{p.name, time.Since(began), built, machineCPU() - busy, r.times})
 	return len(s.failures) == failures

@@ -26,6 +26,9 @@ type command struct {
 // inCI reports whether .ci/run can choose the part. The other parts are the long runs.
 func (p part) inCI() bool { return p.name == "core" || strings.HasPrefix(p.name, "slice-") }
 
+// hasTests is false for a part whose make targets do the checking.
+func (p part) hasTests() bool { return len(p.commands) > 0 }
+
 var (
 	partLine = regexp.MustCompile(`^([a-z0-9-]+):(.*)$`)
 	variable = regexp.MustCompile(`^[A-Z_]+=`)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,9 +16,16 @@ import (
 const (
 	// stampFolder exists from the start of `make test-all` until every part has passed. It has a file for each part that has.
 	stampFolder = "bin/passed"
-	// A stamp outlives a commit, so that a late fix does not repeat every part. The stamps of an abandoned run expire.
-	stampLifetime = 7 * 24 * time.Hour
+	// beginMark is a file whose time says when that run began.
+	beginMark = stampFolder + "/.begun"
+	// A run outlives a commit, so that a late fix does not repeat every part. After this time it counts as abandoned.
+	runLifetime = 7 * 24 * time.Hour
 )
+
+func runIsOpen() bool {
+	info, err := os.Stat(beginMark)
+	return err == nil && time.Since(info.ModTime()) < runLifetime
+}
 
 // newStamp says which code is tested, and when.
 func newStamp() string {
@@ -29,17 +35,19 @@ func newStamp() string {
 
 // readStamp returns "" for a part that has to run.
 func readStamp(partName string) string {
-	path := filepath.Join(stampFolder, partName)
-	if info, err := os.Stat(path); err != nil || time.Since(info.ModTime()) > stampLifetime {
-		return ""
-	}
-	stamp, _ := os.ReadFile(path)
+	stamp, _ := os.ReadFile(filepath.Join(stampFolder, partName))
 	return strings.TrimSpace(string(stamp))
 }
 
 func removeStamp(partName string) error { return os.RemoveAll(filepath.Join(stampFolder, partName)) }
 
-func beginStamps() error { return os.MkdirAll(stampFolder, 0o755) }
+// beginStamps continues an open run, or begins a new one.
+func beginStamps() error {
+	if runIsOpen() {
+		return nil
+	}
+	return errors.Join(os.RemoveAll(stampFolder), os.MkdirAll(stampFolder, 0o755), os.WriteFile(beginMark, nil, 0o644))
+}
 
 // endStamps removes the stamps once every part has one, so that the next run tests something.
 func endStamps(out io.Writer) error {
@@ -53,7 +61,7 @@ func endStamps(out io.Writer) error {
 
 // writeStamp does nothing unless `make test-all` has begun. A part that CI has run must not vouch for a later release.
 func writeStamp(partName, stamp string) error {
-	if _, err := os.Stat(stampFolder); errors.Is(err, fs.ErrNotExist) {
+	if !runIsOpen() {
 		return nil
 	}
 	return os.WriteFile(filepath.Join(stampFolder, partName), []byte(stamp+"\n"), 0o644)

@@ -141,8 +141,19 @@ func TestAStampEndsWithAFailureOrWithAge(t *testing.T) {
 	must(t, os.Remove("fix"))
 	expect(t, "-only ./fixable -run TestFixed b", false)
 	expect(t, "", false, "!==> a", "==> b")
-	must(t, os.Chtimes(stampFolder+"/a", time.Time{}, time.Now().Add(-stampLifetime-time.Hour)))
+	must(t, os.Chtimes(beginMark, time.Time{}, time.Now().Add(-runLifetime-time.Hour)))
+	expect(t, "a", true)
 	expect(t, "", false, "==> a")
+}
+
+func TestAPartMustRunItsTests(t *testing.T) {
+	project(t, "a:\n\t./tells\nb: tool", "tells")
+	expect(t, "b", true)
+	expect(t, "-args -v b", true)
+	t.Setenv("GOFLAGS", "-short")
+	expect(t, "-args -v a", true, "short false")
+	t.Setenv("GOFLAGS", "-run=Nothing")
+	expect(t, "a", false, "a ran no test", "  make test-all PART=a\n")
 }
 
 func TestChoices(t *testing.T) {
