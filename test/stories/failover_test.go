@@ -134,7 +134,7 @@ func TestABacklogOutlastsTheFailureOfAllExits(t *testing.T) {
 	}
 }
 
-func TestABrokenConnectionDoublesLittleOfABacklog(t *testing.T) {
+func TestABrokenConnectionDoublesOneMessageOfABacklog(t *testing.T) {
 	for _, before := range []int{30, 450} {
 		simulate(t, func(t *testing.T) {
 			w := newWorld(t)
@@ -145,7 +145,7 @@ func TestABrokenConnectionDoublesLittleOfABacklog(t *testing.T) {
 				w.do(line)
 			}
 			doubled := len(slices.DeleteFunc(w.news(), func(e event) bool { return e.kind != duplicate }))
-			if left := w.journal.pending(); doubled == 0 || doubled > 1+before/100 || len(left) > 0 {
+			if left := w.journal.pending(); doubled != 1 || len(left) > 0 {
 				t.Errorf("after %d messages, %d arrive twice and %v not at all", before, doubled, left)
 			}
 		})

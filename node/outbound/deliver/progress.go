@@ -146,18 +146,13 @@ func (s *session) noteTimes(f *flight) {
 	t.RoundTrip, t.Depth, t.Node = s.peer.roundTrip, s.depth(), s.peer.node
 }
 
-// A connection to an outside host may pipeline one more message for every messagesPerDepth that it has finished. A break can
-// duplicate every unanswered message, but one at a time would cost bulk mail more than a tenth of its rate.
-const messagesPerDepth = 100
-
-// depth is how many flights the session may have under way. mu is held.
+// depth is how many flights the session may have under way. A break can duplicate each message whose final reply is outstanding, and
+// only a node recognises a repeat. Without BDAT, a second flight gets no further than DATA before that reply. mu is held.
 func (s *session) depth() int {
 	switch ext := &s.peer.ext; {
 	case ext.pipelining && ext.chunking && s.peer.node:
 		return s.agent.opts.Window
-	case ext.pipelining && ext.chunking:
-		return min(1+s.finished/messagesPerDepth, s.agent.opts.Window)
-	case ext.pipelining:
+	case ext.pipelining && !ext.chunking:
 		return min(2, s.agent.opts.Window)
 	}
 	return 1
