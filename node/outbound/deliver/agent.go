@@ -256,14 +256,14 @@ func (a *Agent) serveDialog(ctx context.Context, hop mail.Hop, feed mail.Feed) e
 				t.Reconnecting += time.Since(began)
 			}
 		}
-		switch {
-		case err == nil:
-			carry, err = a.runSession(ctx, p, feed, carry)
-		case len(carry) > 0 && carry[len(carry)-1].t.Redial: // the hop has answered, so this failure is not that of the link
-			a.giveBack(feed, carry, temporary(err))
-			return nil
-		}
 		if err != nil {
+			a.giveBack(feed, carry, temporary(err)) // a reply to the greeting or the login is none to the mail
+
+			// After a redial the hop has answered, so this failure is not that of the link.
+			if len(carry) > 0 && carry[len(carry)-1].t.Redial {
+				return nil
+			}
+		} else if carry, err = a.runSession(ctx, p, feed, carry); err != nil {
 			a.giveBack(feed, carry, err)
 		}
 		if c, ok := err.(*ConnectError); ok && isUnproven(c) && ctx.Err() == nil {
