@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/health"
 	"github.com/postroad/postroad/node/queue/quota"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
@@ -285,13 +286,13 @@ func TestDeferredMailIsTriedAtOnceAtANewNextHop(t *testing.T) {
 	changedSettings := relayHost
 	changedSettings.Options.Settings = 1
 	for name, c := range map[string]struct {
-		ways     []mail.Hop
-		attempts int
+		ways    []mail.Hop
+		retried int
 	}{
-		"another host":                {[]mail.Hop{other}, 2},
-		"another host, after no path": {[]mail.Hop{{Kind: mail.HopUnreachable}, other}, 2},
-		"the same host again":         {[]mail.Hop{{Kind: mail.HopUnreachable}, relayHost}, 1},
-		"other settings":              {[]mail.Hop{changedSettings}, 1},
+		"another host":                {[]mail.Hop{other}, health.MostTokens},
+		"another host, after no path": {[]mail.Hop{{Kind: mail.HopUnreachable}, other}, health.MostTokens},
+		"the same host again":         {[]mail.Hop{{Kind: mail.HopUnreachable}, relayHost}, 0},
+		"other settings":              {[]mail.Hop{changedSettings}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -305,8 +306,8 @@ func TestDeferredMailIsTriedAtOnceAtANewNextHop(t *testing.T) {
 					g.router.set("SMTP:x", hop)
 				}
 				pass(time.Second)
-				if got := len(g.attempts("b")); got != 50*c.attempts {
-					t.Errorf("%d attempts, want %d for each of 50 messages", got, c.attempts)
+				if got := len(g.attempts("b")); got != 50+c.retried {
+					t.Errorf("%d attempts for 50 messages, want %d retries at a host that defers them too", got, c.retried)
 				}
 			})
 		})

@@ -41,6 +41,8 @@ type Record struct {
 	FailedAt, MovedAt int64
 	// TookAt is when it last accepted a message, and TookBegan when the latest accepted transaction began.
 	TookAt, TookBegan int64
+	// Logins pays for the sessions that it ends without accepting a message.
+	Logins Tokens
 
 	failed []string // has an entry for each message in a row, which is its domain if it has failed at RCPT
 	// failingSince sets the pause between probes. dueAt is the next probe or the end of the trial, and 0 for a healthy address.
@@ -62,6 +64,7 @@ func (r *Record) Answered(accepted bool, began, now int64) {
 	r.MovedAt = now
 	if accepted {
 		r.TookAt, r.TookBegan = now, max(r.TookBegan, began)
+		r.Logins.Earn()
 	}
 	if r.Cause != mail.Lossy && (r.Cause != mail.Forbidden || accepted && began >= r.triedAt) {
 		r.Restore()
@@ -206,5 +209,5 @@ func (r *Record) packets() *line {
 // Shift moves all times when the clock steps.
 func (r *Record) Shift(by int64) {
 	shift(by, &r.FailedAt, &r.MovedAt, &r.TookAt, &r.TookBegan, &r.failingSince, &r.triedAt, &r.dueAt)
-	r.line = nil
+	r.line, r.Logins = nil, 0
 }

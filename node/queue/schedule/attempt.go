@@ -80,6 +80,7 @@ func (s *Scheduler) learnFrom(c *conn, a *Attempt, fates []Fate, lost bool, now 
 	bystander := lost && c.hasAddress() && c.replaced // an earlier message has ended the connection
 	if !bystander {
 		s.judge(c, a, faults, now)
+		s.settleTokens(c, a, now)
 	}
 	for n, p := range a.Parts {
 		e := s.queues.inFlight(p.Queue, p.Ref.ID)
@@ -93,9 +94,12 @@ func (s *Scheduler) learnFrom(c *conn, a *Attempt, fates []Fate, lost bool, now 
 	}
 	s.holdRefused(c, a, faults, fates, now)
 	s.pauseMailbox(c, a, faults, fates, now)
-	c.reused = true
+	c.session.used = true
 	if lost {
 		return
+	}
+	if !fates[0].follows {
+		c.leaveIfWasteful(now)
 	}
 	if allDeferred(a.Outcomes) {
 		c.slowed(faults[0], now)
@@ -144,11 +148,11 @@ func (s *Scheduler) decide(c *conn, a *Attempt, p Part, e *entry, faults []fault
 		return
 	}
 	o, f := &a.Outcomes[furthest], faults[furthest]
-	if Broken(*o) && !f.declined && f.step != stays && !c.replaced {
-		c.replaced = true
-		l.breaks++
-	}
+	c.replaced = c.replaced || Broken(*o) && !f.declined && f.step != stays
 	s.failOver(c, e, o, f, a.Envelope.Returns, fate, now)
+	if fate.LeavesHost != nil && Broken(*o) {
+		l.budget().noteFailover(e)
+	}
 	fate.decided = true
 	if stored := fate.unanswered && fate.MovesTo != nil; lost && e.tour.resumeAt != 0 && !stored {
 		fate.Returned, e.queue.lastErr = true, o.Text

@@ -77,7 +77,7 @@ func (s *Scheduler) takesMail(h *mail.Hop, now int64) bool {
 		return false
 	case h.Kind == mail.HopNode:
 		return true
-	case limits != nil && limits.account.hindrance(now) >= askedToWait, j != nil && j.told.Avoided():
+	case limits != nil && limits.account.hindrance(now) >= askedToWait, j != nil && (j.told.Avoided() || j.budget.refusesLogins(now)):
 		return false
 	}
 	return l == nil || l.nextTry <= now+firstRetry
@@ -192,7 +192,7 @@ func (fate *Fate) weighBackup(l *link, q *queue, i int, o *mail.Outcome, f *faul
 		if o.Result == mail.Failed {
 			fate.keep(i, o, f)
 		}
-		*f = fault{early: earlyAttempts, step: f.step, declined: true, overruledOfMessage: f.ofMessage()}
+		*f = fault{early: anyNumber, step: f.step, declined: true, overruledOfMessage: f.ofMessage()}
 	case !refused:
 	case ToBackup(&l.hop) && !q.hop.AroundIsDown:
 		fate.refused = true
@@ -201,7 +201,7 @@ func (fate *Fate) weighBackup(l *link, q *queue, i int, o *mail.Outcome, f *faul
 	case f.culprit != codes.TheRecipient:
 		fate.keep(i, o, f)
 		if o.Backup != mail.NoBackup { // the first host may be back in a moment
-			f.early = earlyAttempts
+			f.early = anyNumber
 		}
 	}
 }

@@ -103,6 +103,7 @@ func (s *Scheduler) ClockStep(by, now int64) {
 			shift(at)
 		}
 		l.backoff.shift(by)
+		s.timers.refill(l.budget(), now)
 		if l.judged == nil {
 			l.addresses = newHosts()
 		}
@@ -120,6 +121,7 @@ func (s *Scheduler) ClockStep(by, now int64) {
 	s.records = memory[health.Record]{}
 	for _, j := range s.judges {
 		j.Shift(by)
+		s.timers.refill(&j.budget, now)
 		for _, at := range []*int64{&j.muteAt, &j.askedAt, &j.demandAt, &j.tookAt, &j.deferring.at} {
 			shift(at)
 		}
@@ -147,6 +149,9 @@ func (s *Scheduler) stepQueue(q *queue, by, now int64) {
 	}
 	if q.retriedAt != 0 {
 		q.retriedAt += by
+	}
+	if q.forcedAt != 0 {
+		q.forcedAt += by
 	}
 	if q.recheckAt != 0 {
 		q.recheckAt += by

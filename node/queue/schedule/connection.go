@@ -57,10 +57,11 @@ type conn struct {
 	at        address
 	addresses []address
 	passed    []bool
-	reused    bool // a transaction has ended at this address
-	timedOut  bool // it was given up because its host is mute
-	lastExit  bool // see [Scheduler.isLastExit]
-	parked    bool // see link.parked
+	session   session
+	meantFor  *entry // see [conn.claimFailover]
+	timedOut  bool   // it was given up because its host is mute
+	lastExit  bool   // see [Scheduler.isLastExit]
+	parked    bool   // see link.parked
 
 	lookup     bool  // it is only a DNS lookup; see EffectLookUp
 	paid       bool  // its next message is already counted in its site's rate
@@ -95,7 +96,7 @@ func (c *conn) answered(now int64) {
 	l := c.link
 	if l.verdict == nil {
 		l.backoff.succeed()
-		l.replacedAt, l.replacedAfter, l.breaks = 0, 0, 0
+		l.replacedAt, l.replacedAfter = 0, 0
 		l.lastErr = ""
 		l.forgetProbeError()
 	}
@@ -178,6 +179,9 @@ func (s *Scheduler) Closed(id ConnID, end Ending, now int64) {
 			l.lastErr = end.Err
 		}
 	} else {
+		if c.wasEndedByHost(end) {
+			c.loseSession(now)
+		}
 		s.checkLateFailure(c, end, f, now)
 		s.conclude(c, end, f, now)
 		s.publish(l.judged)

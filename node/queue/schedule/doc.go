@@ -34,7 +34,7 @@
 //
 // Only the window of a queue is in memory: the entries with the smallest (due, ID). It has at most [Limits].Window entries, and
 // fewer when all queues together approach the limit for entries in memory, [Limits].Held. Every entry up to the queue's cursor
-// is in memory. Entries beyond the cursor are only on disk, and queue.more is set if there are any. A fill reads more when the
+// is in memory. Entries beyond the cursor are only on disk, except for a few of the newest (reconnect.go), and queue.more is set if there are any. A fill reads more when the
 // window runs low. The caller announces a new entry with Reserve before writing it to the spool, and confirms it with Commit
 // afterwards, so that a concurrent fill cannot load it twice. On a limited link the window has the first entries of each
 // lane instead; see lane.go.
@@ -52,7 +52,8 @@
 // follows the virtual server's retry intervals. A routing change that moves a queue to the link ends its wait. A message that
 // the peer defers is retried at the same intervals on a timer of its own, while the link sends other mail. An entry stores when
 // it was deferred, so changed intervals and forced retries also apply to entries on disk. A trouble of the host's own
-// adds earlier attempts (recheck.go).
+// adds earlier attempts (recheck.go). Whatever makes mail due early, the retry budget of its next hop must allow the attempt
+// (retry_budget.go). The same budget paces the logins at a host that ends its sessions (reconnect.go).
 //
 // A message that fails outside the cluster goes on to its next exit (failover.go). One whose connection to a node breaks returns to its
 // old position. After [Limits].ProblemAfter breaks it is deferred, so that it cannot block other mail. A break counts only if its

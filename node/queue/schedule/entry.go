@@ -23,7 +23,7 @@ type entry struct {
 	state entryState
 	// at is when the entry may be sent (Unix ms). It can differ from Due, because not every change is written to disk.
 	at            int64
-	ownAt         int64  // the same without a restraint on its client; see reserve.go
+	ownAt         int64  // the same without a restraint on its client (reserve.go) and without the retry budget
 	quietUntil    int64  // no delay notice or expiration before (Unix ms)
 	sparedUntil   int64  // it does not expire by age before this time (Unix ms); see late.go
 	lastTurn      bool   // sparedUntil only lets it wait for one more attempt
@@ -31,13 +31,14 @@ type entry struct {
 	broken        int    // broken connections that count against it
 	suspectAfter  ConnID // the newest connection at its last counted break, or 0
 	conn          ConnID
-	hop           int   // queue.hops when a connection took it
-	orphanedSince int64 // when the watchdog first saw it in flight without a connection (Unix ms)
-	onDisk        *Ref  // what a fill found on disk while it was reserved
-	collected     bool  // it is in flight, and waits for a report; see round.go
-	probesUplink  bool  // it may pass a full pool; see uplink_trickle.go
-	sibling       int32 // its index in entries.multi plus one, or 0
-	tour          *tour // nil until it fails outside the cluster
+	hop           int          // queue.hops when a connection took it
+	orphanedSince int64        // when the watchdog first saw it in flight without a connection (Unix ms)
+	onDisk        *Ref         // what a fill found on disk while it was reserved
+	collected     bool         // it is in flight, and waits for a report; see round.go
+	probesUplink  bool         // it may pass a full pool; see uplink_trickle.go
+	sibling       int32        // its index in entries.multi plus one, or 0
+	tour          *tour        // nil until it fails outside the cluster
+	withheld      *withholding // nil unless it waits for the retry budget
 	// actions wait here while the entry is in flight or being written.
 	actions []Action
 }
@@ -259,17 +260,29 @@ func (s *Scheduler) admit(e *entry, now int64) {
 		q.more = true
 		q.cursor = q.lastPosition()
 	}
-	if q.more && e.Position().Compare(q.cursor) > 0 {
-		if q.filling {
-			q.addedBehind = append(q.addedBehind, e.Ref)
-			if q.goneBehind[e.ID] == e.Due {
-				delete(q.goneBehind, e.ID) // the entry is back at its old position
-			}
-		}
-		s.drop(e)
-		return
+	switch {
+	case !e.liesBeyondCursor():
+		s.place(e, s.ready(q, e.Ref, now), now)
+	case e.isUntried() && q.link.budget().turnsFor > 0:
+		s.keepNewest(e, now)
+	default:
+		s.leaveOnDisk(e)
 	}
-	s.place(e, s.ready(q, e.Ref, now), now)
+}
+
+func (e *entry) liesBeyondCursor() bool {
+	return e.queue.more && e.Position().Compare(e.queue.cursor) > 0
+}
+
+// leaveOnDisk forgets an entry beyond the cursor, which a later fill will read.
+func (m *entries) leaveOnDisk(e *entry) {
+	if q := e.queue; q.filling {
+		q.addedBehind = append(q.addedBehind, e.Ref)
+		if q.goneBehind[e.ID] == e.Due {
+			delete(q.goneBehind, e.ID) // the entry is back at its old position
+		}
+	}
+	m.drop(e)
 }
 
 // ready returns when an entry may be sent (Unix ms).
@@ -320,6 +333,7 @@ func (m *entries) join(e *entry) {
 
 // drop forgets an entry that is not in the window.
 func (m *entries) drop(e *entry) {
+	e.endWithholding()
 	delete(e.queue.refs, e.ID)
 	m.held--
 	if e.Created == e.queue.oldest {
@@ -361,6 +375,7 @@ func (m *entries) leaveWindow(e *entry) {
 	if e.queue.lanes != nil {
 		m.leaveLane(e)
 	}
+	e.endWithholding()
 }
 
 // withdraw takes an entry out of the window and marks it as in flight.
@@ -391,8 +406,13 @@ func (q *queue) retryElsewhere(now int64) {
 	}
 }
 
-// reset moves an entry within the window to another time.
+// reset moves an entry within the window to another time, at which the retry budget is asked anew.
 func (e *entry) reset(at int64) {
+	e.endWithholding()
+	e.move(at)
+}
+
+func (e *entry) move(at int64) {
 	e.queue.window.remove(e)
 	if ls := e.queue.lanes; ls == nil {
 		e.setTime(at)

@@ -103,23 +103,24 @@ func TestOneMessageMayEndAConnection(t *testing.T) {
 		g.endWith(end)
 		g.wantVerdict(want)
 	}
-	redials := func(g *gateway, r Ref, o mail.Outcome) bool {
+	redials := func(g *gateway, r Ref, o mail.Outcome, wait int64) bool {
 		g.start(r)
 		g.answer(o)
 		g.endWith(o)
 		g.add(Ref{})
+		g.pass(wait)
 		return len(g.conns) > 0
 	}
 	gatewayCases{
-		"a break after its end":    func(g *gateway) { ends(g, afterTheEnd(hangsUp), hangsUp, mail.Sound) },
-		"421 at RCPT":              func(g *gateway) { ends(g, atRcpt(saysClosing), saysClosing, mail.Sound) },
-		"not 421 of a node":        func(g *gateway) { g.toNode(); ends(g, saysClosing, saysClosing, mail.Refusing) },
-		"throttling never counts":  func(g *gateway) { ends(g, hangsUp, saysSlowDown, mail.Sound) },
-		"an earlier break":         func(g *gateway) { ends(g, hangsUp, hangsUp, mail.Sound) },
-		"not at a node":            func(g *gateway) { g.toNode(); ends(g, hangsUp, hangsUp, mail.Refusing) },
-		"other mail does not wait": func(g *gateway) { g.want(redials(g, Ref{}, saysClosing), true) },
-		"nor after a retry":        func(g *gateway) { g.want(redials(g, Ref{Attempts: 1}, saysClosing), true) },
-		"but after throttling":     func(g *gateway) { g.want(redials(g, Ref{}, said("421 4.7.0 Rate limit exceeded")), false) },
+		"a break after its end":   func(g *gateway) { ends(g, afterTheEnd(hangsUp), hangsUp, mail.Sound) },
+		"421 at RCPT":             func(g *gateway) { ends(g, atRcpt(saysClosing), saysClosing, mail.Sound) },
+		"not 421 of a node":       func(g *gateway) { g.toNode(); ends(g, saysClosing, saysClosing, mail.Refusing) },
+		"throttling never counts": func(g *gateway) { ends(g, hangsUp, saysSlowDown, mail.Sound) },
+		"an earlier break":        func(g *gateway) { ends(g, hangsUp, hangsUp, mail.Sound) },
+		"not at a node":           func(g *gateway) { g.toNode(); ends(g, hangsUp, hangsUp, mail.Refusing) },
+		"other mail waits":        func(g *gateway) { g.want(redials(g, Ref{}, saysClosing, firstRetry-1), false) },
+		"for a second":            func(g *gateway) { g.want(redials(g, Ref{}, saysClosing, firstRetry), true) },
+		"longer after throttling": func(g *gateway) { g.want(redials(g, Ref{}, said("421 4.7.0 Rate limit exceeded"), firstRetry), false) },
 		"a break on a used connection is no deferral": func(g *gateway) {
 			g.toNode()
 			g.send(saysError)

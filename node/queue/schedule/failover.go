@@ -50,8 +50,16 @@ func (e *entry) isNew() bool {
 	if e.tour != nil {
 		return e.tour.first
 	}
-	return e.Attempts == 0 && !e.Returned() && !slices.Contains(e.queue.key.Visited, e.queue.hop.Connector)
+	return e.Attempts == 0 && !e.hasComeBack()
 }
+
+// hasComeBack reports whether another node has sent an entry back, and it has not been tried since.
+func (e *entry) hasComeBack() bool {
+	return e.Attempts == 0 && (e.Returned() || slices.Contains(e.queue.key.Visited, e.queue.hop.Connector))
+}
+
+// isUnderWay reports whether an entry is between two transactions of one attempt at a connector.
+func (e *entry) isUnderWay() bool { return e.tour != nil && len(e.tour.tried) > 0 }
 
 // mayTry reports whether an attempt may go on at an address. The smart hosts behind MX hosts are only for a domain that does not answer.
 func (l *link) mayTry(t *tour, a address) bool {
@@ -114,7 +122,7 @@ func (s *Scheduler) failOver(c *conn, e *entry, o *mail.Outcome, f fault, return
 		if atOnce {
 			t.resumeAt, fate.follows, fate.LeavesHost = now, true, o
 		}
-	case onlyTry && t.first && c.givesSecondTry(o, f, backup != nil):
+	case onlyTry && t.first && c.givesSecondTry(o, f, backup != nil, now):
 		t.resumeAt = now + firstRetry
 		if backup != nil || e.queue.more { // neither a restart nor a backlog on disk may end the attempt
 			fate.MovesTo, fate.AtOnce = &e.queue.key, true
@@ -152,11 +160,11 @@ func (fate *Fate) storeLostReply(l *link, e *entry) {
 
 // givesSecondTry reports whether a new message tries the only address again. Otherwise one error would send it past the gateway.
 // Without a backup, the canary makes the early retries of a backlog.
-func (c *conn) givesSecondTry(o *mail.Outcome, f fault, hasBackup bool) bool {
+func (c *conn) givesSecondTry(o *mail.Outcome, f fault, hasBackup bool, now int64) bool {
 	l := c.link
 	slow := o.TimedOut || o.Stalled || o.RetryAfter > 0
 	worthIt := hasBackup || f.early > 0 && l.addresses.failures < health.FailuresToSuspend
-	healthy := c.hasAddress() && !c.at.Avoided()
+	healthy := c.hasAddress() && !c.at.Avoided() && !l.budget().refusesLogins(now)
 	return worthIt && !slow && l.hasCanary() && healthy
 }
 

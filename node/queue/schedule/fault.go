@@ -11,7 +11,7 @@ import (
 // Each outcome is classified once, and the retries, the connection window, the judge, the slowdown and the holds all read that value.
 //
 //	culprit            early retries  failover                            holds mail
-//	TheHost            earlyAttempts  next exit                           after defersFor
+//	TheHost            any number     next exit                           after defersFor
 //	Unexplained, 4yz   one            next exit                           after defersFor
 //	Unexplained, 5yz   none           no                                  after sameInARow messages
 //	AnAddress          none           next exit, unless it is a mailbox   after defersFor, if the host is blamed
@@ -59,7 +59,7 @@ func (l *link) faultOf(o *mail.Outcome) (f fault) {
 	}
 	switch {
 	case f.culprit == codes.TheHost:
-		f.setback, f.early = ownTrouble, earlyAttempts
+		f.setback, f.early = ownTrouble, anyNumber
 	case f.culprit == codes.TheAccount:
 		r, _ := codes.AboutAccount(*o.Reply)
 		f.refusal = Refusal{Cause: r.Cause, Text: r.Text, Cure: r.Cure, All: r.All, Sparing: r.Sparing, Drainable: r.IsQuota()}
@@ -140,7 +140,7 @@ func (c *conn) faultsOf(outcomes []mail.Outcome) []fault {
 		}
 		*f = c.link.faultOf(o)
 		switch {
-		case !c.reused || f.step == stays:
+		case !c.session.used || f.step == stays:
 		case o.Reply != nil && o.Reply.Code == 530: // the session has expired, and the next connection authenticates again
 			f.step = stays
 		case Broken(*o) && o.Command == mail.CommandMail && !o.TimedOut:

@@ -200,6 +200,13 @@ func (s *Scheduler) forecastWaits(q *queue, ref Ref, at, now int64, p *Forecast)
 		}
 		p.Blocks = append(p.Blocks, Block{Kind: BlockRetry, Text: text, Until: at})
 	}
+	if e := q.refs[ref.ID]; e != nil && e.withheld != nil {
+		p.Blocks = append(p.Blocks, Block{Kind: BlockRetry, Text: "an earlier retry waits for " + budgetText, Until: e.at})
+		from = max(from, e.at)
+	} else if at <= now && !p.InFlight && l.nextTry <= now && l.awaitsToken(now) {
+		p.Blocks = append(p.Blocks, Block{Kind: BlockLink, Text: withLastError(budgetText, l.lastErr)})
+		open = false
+	}
 	if c, waits := q.restraintCause(ref.Client, now); waits && !p.InFlight {
 		p.Blocks = append(p.Blocks, c.Block(BlockSite, ""))
 		open = false

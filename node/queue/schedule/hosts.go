@@ -29,9 +29,14 @@ type hosts struct {
 	muteAt   int64
 	timeouts int
 	failures int // new messages in a row that have failed
+	budget   retryBudget
 }
 
-func newHosts() *hosts { return &hosts{unresolved: [1]address{{Record: &health.Record{}}}} }
+func newHosts() *hosts {
+	h := &hosts{unresolved: [1]address{{Record: &health.Record{}}}}
+	h.budget.timer = timer{index: -1, budget: &h.budget}
+	return h
+}
 
 func (h *hosts) all() []address {
 	if len(h.resolved) == 0 || h.unresolved[0].Failing() {
@@ -73,7 +78,8 @@ func (s *Scheduler) Resolved(id ConnID, list []mail.HostAddress, now int64) bool
 		return false
 	}
 	l := c.link
-	c.addresses, c.passed, c.reused = make([]address, len(list)), make([]bool, len(list)), false
+	c.addresses, c.passed = make([]address, len(list)), make([]bool, len(list))
+	c.beginSession(now)
 	for i, found := range list {
 		a := address{HostAddress: found}
 		if known := slices.IndexFunc(l.addresses.resolved, func(a address) bool { return a.HostAddress == found }); known >= 0 {
@@ -116,7 +122,7 @@ func (s *Scheduler) NextAddress(id ConnID, failure *mail.Outcome, now int64) int
 	lastResort, best := l.judged == nil || l.addresses.verdict().Avoided(), -1
 	for i, a := range c.addresses {
 		spared := a.Avoided() && !first && (!lastResort || a.Cure == health.ByLogin)
-		if !c.passed[i] && !spared && (best < 0 || c.compare(e, a, c.addresses[best]) < 0) {
+		if !c.passed[i] && !spared && (best < 0 || c.compare(e, a, c.addresses[best], now) < 0) {
 			best = i
 		}
 	}
@@ -124,6 +130,8 @@ func (s *Scheduler) NextAddress(id ConnID, failure *mail.Outcome, now int64) int
 		c.at, c.passed[best], c.movedAt = c.addresses[best], true, now
 		s.watchStall(c, now)
 		s.publish(l.judged)
+	} else {
+		c.worked = false // if it has worked before, that was in an earlier session
 	}
 	return best
 }
@@ -132,6 +140,9 @@ func (s *Scheduler) NextAddress(id ConnID, failure *mail.Outcome, now int64) int
 func (c *conn) dialsFor() *entry {
 	if len(c.underway) > 0 {
 		return c.underway[0].entry
+	}
+	if e := c.meantFor; e != nil && e.state == waiting {
+		return e
 	}
 	return c.link.head()
 }
@@ -198,31 +209,34 @@ func (c *conn) standing(a address) health.Cure {
 }
 
 // compare orders two addresses for a message, which may be nil.
-func (c *conn) compare(e *entry, a, b address) int {
+func (c *conn) compare(e *entry, a, b address, now int64) int {
 	place := func(a address) []int64 {
-		var barred, failedAt int64
+		var barred, spared, failedAt int64
 		if e != nil && !c.link.mayTry(e.tour, a) {
 			barred = 1
+		}
+		if a.isSpared(e, now) {
+			spared = 1
 		}
 		if a.Listed != "" && !c.link.configured() {
 			failedAt = math.MaxInt64
 		} else if a.Avoided() || e != nil && !e.isNew() { // so retries reach a third address
 			failedAt = a.FailedAt
 		}
-		return []int64{barred, int64(c.standing(a)), int64(a.rank), failedAt}
+		return []int64{barred, int64(c.standing(a)), spared, int64(a.rank), failedAt}
 	}
 	return slices.Compare(place(a), place(b))
 }
 
 // needsRedial reports whether a message should go to another address than that of the connection.
-func (c *conn) needsRedial(e *entry) bool {
+func (c *conn) needsRedial(e *entry, now int64) bool {
 	l := c.link
 	if c.addresses == nil {
 		return false
 	}
 	barred, unwell := !l.mayTry(e.tour, c.at), c.standing(c.at) > 0
 	return slices.ContainsFunc(l.addresses.resolved, func(a address) bool {
-		better := (unwell || a.rank < c.at.rank) && !a.Failing() && c.standing(a) == 0
+		better := (unwell || a.rank < c.at.rank) && !a.Failing() && c.standing(a) == 0 && !a.isSpared(e, now)
 		return (barred || better) && a.Record != c.at.Record && l.mayTry(e.tour, a)
 	})
 }

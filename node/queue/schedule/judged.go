@@ -280,6 +280,7 @@ func (s *Scheduler) SetHosts(connector mail.GUID, hosts []string, now int64) {
 		}
 	}
 	s.DropVerdict(connector, now)
+	s.timers.refill(&j.budget, now)
 	j.resolved, j.deferring = nil, DeferringHost{}
 }
 

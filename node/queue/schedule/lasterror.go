@@ -46,7 +46,7 @@ func (q *queue) standingError(now int64) string {
 // attempting reports whether the link has a connection, or waits for the one that tests its connector.
 func (l *link) attempting(now int64) bool {
 	gated := l.judged != nil && l.judged.gated
-	return len(l.conns) > 0 || l.backlog > 0 && (gated || now < l.redialAt(now))
+	return len(l.conns) > 0 || l.backlog > 0 && gated || l.awaitsToken(now)
 }
 
 // withLastError describes an attempt that follows a failure. activity is what the attempt waits for, and may be empty.

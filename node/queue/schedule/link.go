@@ -48,7 +48,6 @@ type link struct {
 
 	judged    *judged // nil if its connector is not judged
 	addresses *hosts
-	breaks    int   // connections in a row that a transaction has ended
 	parked    int   // connections that wait at a suspended address, and leave their place in the window to a healthy one
 	arrivedAt int64 // when new mail last came (Unix ms)
 	former    bool  // its connector has other smart hosts now
@@ -217,7 +216,7 @@ func (s *Scheduler) connect(l *link, now int64) {
 func (s *Scheduler) dialAsNeeded(l *link, now int64) {
 	for {
 		more, again := l.wantsMore(now)
-		if at := l.redialAt(now); more && now < at {
+		if at := l.reconnectAt(now); more && now < at {
 			more, again = false, at
 		}
 		if !more {
@@ -259,6 +258,7 @@ func (s *Scheduler) dial(l *link, e *entry, now int64) {
 		s.effect(Effect{Kind: EffectLookUp, Conn: c.id, Hop: l.hop})
 		return
 	}
+	c.claimFailover()
 	s.uplink.reserve(c, e, now)
 	c.paid = s.pay(l, now)
 	l.lastTry = now

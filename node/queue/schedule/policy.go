@@ -140,18 +140,24 @@ func (t retries) ready(r Ref, now int64) int64 {
 	case r.Returned():
 		return min(r.Failed, now) + min(max(r.Due-r.Failed, 0), maxReturnDelay.Milliseconds())
 	}
+	at := t.scheduled(r, now)
+	if early, may := t.earliest(r); may && r.Failed <= t.tookAt {
+		at = min(at, early)
+	}
+	if r.Failed < t.recheckAt {
+		return min(at, t.recheckAt)
+	}
+	return at
+}
+
+// scheduled returns when the retry intervals make a deferred message due (Unix ms).
+func (t retries) scheduled(r Ref, now int64) int64 {
 	at := min(r.Failed, now) + t.intervals[min(r.Attempts, len(t.intervals))-1].Milliseconds()
 	if t.resting {
 		at = max(at, min(r.Due, now+longestRest))
 	}
-	if early, may := t.earliest(r); may && r.Failed <= t.tookAt {
-		at = min(at, early)
-	}
 	if r.Troubled && t.hasBackup {
 		at = min(at, t.nextRound(r))
-	}
-	if r.Failed < t.recheckAt {
-		return min(at, t.recheckAt)
 	}
 	return at
 }

@@ -164,13 +164,3 @@ func (s *Scheduler) demandProbes(q *queue, except *judged, stranded bool, now in
 		}
 	}
 }
-
-// redialAt returns the earliest time (Unix ms) of a link's next connection. A host that ends each with 421 would cost a login for
-// every message of a backlog.
-func (l *link) redialAt(now int64) int64 {
-	suspended := l.failures == 0 && l.addresses.verdict().Avoided()
-	if suspended || l.breaks >= health.FailuresToSuspend && !l.hasNewMail(now) {
-		return l.lastTry + redialPause
-	}
-	return 0
-}

@@ -20,7 +20,8 @@ type queue struct {
 	window window             // the entries that are waiting
 	lanes  *lanes             // the same entries by client; nil unless the link is limited
 	cursor Position
-	more   bool // there are entries on disk beyond the cursor
+	more   bool     // there are entries on disk beyond the cursor
+	newest []*entry // entries that are in memory although they lie beyond the cursor; see [Scheduler.keepNewest]
 	// collected counts the entries that wait for a report. They must not keep other mail on disk.
 	collected int
 	// filling is set while an EffectFill is unanswered. addedBehind lists the entries that were queued beyond the cursor meanwhile.
@@ -43,6 +44,8 @@ type queue struct {
 	lastErr    string // the reason of the latest deferral of a message
 	deferring  bool   // the latest transaction was deferred for all recipients
 	retriedAt  int64  // entries deferred before this time are due, also those on disk (Unix ms)
+	forcedAt   int64  // the same for retries that need no token of the retry budget
+	withheld   int    // entries that wait for such a token
 	recheckAt  int64  // entries deferred before this time are due by then, even if that deferral is still being written (Unix ms)
 	// trouble has the deferrals for a trouble of the host, and otherDeferrals the rest.
 	trouble, otherDeferrals deferrals
@@ -227,6 +230,8 @@ func (s *Scheduler) refresh(q *queue, now int64) {
 	}
 	if q.more && !q.filling && !s.closed {
 		s.startFill(q, now)
+	}
+	for q.window.len() > 0 && q.window.front().at <= now && s.withhold(q.window.front(), now) {
 	}
 	ends := s.release(q, now)
 	alarm := q.deadline

@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -17,13 +18,14 @@ import (
 // None of this is stored, so after a restart the retry intervals apply.
 const (
 	firstRetry = int64(time.Second / time.Millisecond)
-	// earlyAttempts is how many attempts a message may have beyond those that the intervals give it. The bound matters for a
-	// message that a host always defers in such words.
-	earlyAttempts = 12
+	// anyNumber is [fault].early where only the retry budget bounds the early attempts.
+	anyNumber = math.MaxInt
+	// mostDoublings makes a pause longer than an hour.
+	mostDoublings = 12
 )
 
 // earlyPause is the wait (ms) after the nth failure, counted from 1.
-func earlyPause(n int) int64 { return firstRetry << min(max(n-1, 0), earlyAttempts) }
+func earlyPause(n int) int64 { return firstRetry << min(max(n-1, 0), mostDoublings) }
 
 // retriesEarly reports whether nobody has chosen the intervals of a link.
 func (l *link) retriesEarly() bool { return l.by.Retry.Early && !l.hop.Options.GlitchChosen }
@@ -66,8 +68,8 @@ func (l *link) troubled(r Ref, outcomes []mail.Outcome, faults []fault) (is bool
 	}
 	for i := range outcomes {
 		if o := &outcomes[i]; o.Result == mail.Deferred {
-			invited := o.RetryAfter > 0 && l.account != nil                              // the pause of the account keeps it back until then
-			hasRetry := faults[i].early == earlyAttempts || r.Attempts < faults[i].early // retries.earliest bounds a whole series
+			invited := o.RetryAfter > 0 && l.account != nil // the pause of the account keeps it back until then
+			hasRetry := r.Attempts < faults[i].early
 			if is = invited || !o.Unanswered && hasRetry; !is {
 				break
 			}
@@ -79,7 +81,7 @@ func (l *link) troubled(r Ref, outcomes []mail.Outcome, faults []fault) (is bool
 // earliest returns the first time (Unix ms) at which a troubled entry may be retried early. An entry that has followed other
 // mail in vain waits ever longer.
 func (t retries) earliest(r Ref) (at int64, may bool) {
-	if !r.Troubled || int64(r.Attempts) >= earlyAttempts+(r.Failed-r.Created)/t.intervals[0].Milliseconds() {
+	if !r.Troubled {
 		return 0, false
 	}
 	if r.followed {
@@ -125,7 +127,7 @@ func (s *Scheduler) planCanary(l *link, now int64) {
 	a := &l.ailment
 	t := a.canary
 	planned := t != nil && t.queue.refs[t.ID] == t && t.queue.link == l
-	if planned || !l.configured() || a.canaries > earlyAttempts {
+	if planned || !l.configured() {
 		return
 	}
 	a.canary = nil
@@ -140,7 +142,7 @@ func (s *Scheduler) planCanary(l *link, now int64) {
 	}
 	if e := a.canary; e != nil {
 		// Simultaneous second tries must not lengthen the backoff.
-		if secondTry := e.tour != nil && len(e.tour.tried) > 0; !secondTry || a.canaries == 0 {
+		if !e.isUnderWay() || a.canaries == 0 {
 			a.canaries++
 		}
 		e.reset(min(e.ownAt, max(first, now+earlyPause(a.canaries))))

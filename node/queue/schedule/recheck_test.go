@@ -71,16 +71,6 @@ func TestWhichDeferredMailIsRetriedEarly(t *testing.T) {
 			g.reroute()
 			g.want([]bool{g.dueSoon(greylisted), g.dueSoon(second)}, "[false true]")
 		},
-		"a host gets only so many tests": func(g *gateway) {
-			g.send(saysGreylisted) // which keeps the queue
-			for range 2 * earlyAttempts {
-				g.park(saysError)
-				g.pass(minute)
-				g.take()
-				g.remove()
-			}
-			g.want(g.link().ailment.canaries, earlyAttempts+1)
-		},
 		"mail on disk follows a delivery too": func(g *gateway) {
 			g.park(saysError)
 			q := g.queues[g.name()]
@@ -107,10 +97,6 @@ func TestWhichDeferredMailIsRetriedEarly(t *testing.T) {
 			g.terms.Default.Retry.Early = false
 			g.configure()
 			g.want(g.dueSoon(g.park(saysError)), false)
-		},
-		"not after many attempts": func(g *gateway) {
-			g.start(Ref{Attempts: earlyAttempts})
-			g.want(g.dueSoon(g.requeue(g.answer(saysError))), false)
 		},
 		"mail for a new local store": movesTo(mail.HopLocal, true),
 		"mail for a new directory":   movesTo(mail.HopDrop, true),

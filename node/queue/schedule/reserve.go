@@ -157,6 +157,9 @@ func (q *queue) restraintOn(client quota.Client) *restraint {
 func (e *entry) setTime(at int64) { e.ownAt, e.at = at, e.restrained(at) }
 
 func (e *entry) restrained(at int64) int64 {
+	if e.withheld != nil {
+		at = max(at, e.withheld.until)
+	}
 	if m := e.queue.mailboxOf(e.Client); m != nil {
 		at = max(at, m.until)
 	}
@@ -179,7 +182,9 @@ func (q *queue) followRestraints() {
 func (e *entry) surplus() bool { return e.Failed == 0 && e.queue.restraintOn(e.Client) != nil }
 
 // waitsForShare reports whether a waiting entry is due, and only its restraint or its mailbox holds it back.
-func (e *entry) waitsForShare(now int64) bool { return e.ownAt <= now && now < e.at }
+func (e *entry) waitsForShare(now int64) bool {
+	return e.ownAt <= now && now < e.at && e.withheld == nil
+}
 
 // holding returns the restraints that hold mail back now, in a fixed order.
 func (a *account) holding(now int64) (all []*restraint) {

@@ -66,6 +66,8 @@ func (s *Scheduler) Tick(now int64) {
 			s.resumeHalfOpen(tm.conn.link, now)
 		case tm.judged != nil:
 			s.tickJudge(tm.judged, now)
+		case tm.budget != nil:
+			s.grantTokens(tm.budget, now)
 		case tm.site != nil:
 			s.resume(tm.site, now)
 		default:
@@ -132,6 +134,7 @@ func (s *Scheduler) route(q *queue, hop mail.Hop, now int64) bool {
 	// Routing has just chosen this link, which is newer information than its last failure.
 	q.link.backoff.skip()
 	s.timers.set(&q.link.timer, 0)
+	q.releaseWithheld()
 	s.carryAilment(q, old, now)
 	s.spareRerouted(q, shorter, now)
 	s.refresh(q, now)
@@ -158,12 +161,12 @@ func (s *Scheduler) Retry(names []string, dry bool, now int64) (links int, waite
 		}
 		list = append(list, q)
 		l := q.link
-		waits := l.nextTry > now || names != nil && l.closed(now)
+		waits := l.nextTry > now || l.awaitsToken(now) || names != nil && l.closed(now)
 		if waits && !seen[l] {
 			seen[l] = true
 			links++
 		}
-		if waits || q.window.len() > 0 && slices.ContainsFunc(q.window.all(), func(e *entry) bool { return e.ownAt > now }) {
+		if waits || q.withheld > 0 || q.window.len() > 0 && slices.ContainsFunc(q.window.all(), func(e *entry) bool { return e.ownAt > now }) {
 			waited = append(waited, q.name)
 		}
 	}
@@ -184,7 +187,7 @@ func (s *Scheduler) Retry(names []string, dry bool, now int64) (links int, waite
 			s.timers.set(&q.link.timer, 0)
 		}
 		q.retriesBackup = mail.SentBack(q.key.Destination, q.key.Visited)
-		q.retryNow(now)
+		s.force(q, now)
 	}
 	s.retryMailboxes(list, now)
 	for _, q := range list {

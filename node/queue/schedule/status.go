@@ -113,6 +113,13 @@ func (s *Scheduler) explain(q *queue, i *Info, now int64) {
 	case head > now && q.window.front().Returned():
 		i.WaitingFor = fmt.Sprintf("mail that came back, at %s: %s", TimeText(head), returnText)
 		i.retry(head)
+	case l.awaitsToken(now) && q.inRing:
+		i.WaitingFor = withLastError(fmt.Sprintf("%s, which allows a connection at %s", budgetText, TimeText(l.reconnectAt(now))), i.LastError)
+		i.retry(l.reconnectAt(now))
+	case q.withheld > 0 && !q.inRing:
+		i.OneByOne = true
+		i.WaitingFor = fmt.Sprintf("%s, as %s allows: %s", phrase.RetryOfMessages, budgetText, cmp.Or(q.lastErr, q.failure))
+		i.retry(min(q.window.front().at, max(l.budget().timer.at, now)))
 	case head > now:
 		// Only messages that the next hop deferred one by one are left.
 		i.OneByOne = true

@@ -52,16 +52,16 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 	l.backlog--
 	e.state = inFlight
 	s.uplink.reserve(c, e, now)
-	c.begin(e, now)
+	c.begin(e, s.earlyUntil(e, now) != 0, now)
 	s.watchStall(c, now)
-	taken := []Taken{c.carry(e)}
+	taken := []Taken{c.carry(e, now)}
 	for _, o := range s.multi[e.ID] {
 		// Recipients that were deferred together are retried together, because Graph writes those of each call into the header.
 		due := o.at <= now || e.Failed != 0 && o.Failed == e.Failed && o.Troubled == e.Troubled
 		// The transaction tells the next node whether the message was thawed, so other recipients need their own transaction.
 		if o.state == waiting && o.queue.link == l && due && o.Exempt == e.Exempt {
 			s.withdraw(o)
-			taken = append(taken, c.carry(o))
+			taken = append(taken, c.carry(o, now))
 		}
 	}
 	for _, t := range taken {
@@ -71,9 +71,9 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 }
 
 // carry gives an entry in flight to a connection.
-func (c *conn) carry(e *entry) Taken {
+func (c *conn) carry(e *entry, now int64) Taken {
 	e.conn, e.hop = c.id, e.queue.hops
-	t := Taken{Queue: e.queue.name, Ref: e.Ref, Redial: c.needsRedial(e)}
+	t := Taken{Queue: e.queue.name, Ref: e.Ref, Redial: c.needsRedial(e, now)}
 	if !c.worked && !c.handedOver {
 		t.Connecting = max(c.began-max(c.dialledAt, e.at), 0)
 	}
@@ -94,20 +94,30 @@ const (
 func (s *Scheduler) choose(c *conn, now int64) *entry {
 	l := c.link
 	l.resumeDue(now)
-	e := l.favourite(now)
-	if e == nil || !s.uplink.admits(c, e) {
-		e = s.nextInTurn(c, now)
+	e := s.nextFor(c, now)
+	for ; e != nil && s.withhold(e, now); e = s.nextFor(c, now) {
+		s.refresh(e.queue, now)
 	}
 	if e == nil {
 		return nil
 	}
-	l.favoured, l.tookAt = nil, now
+	l.favoured, l.tookAt, c.meantFor = nil, now, nil
 	e.queue.enterRing() // its timer may not have fired yet
 	s.leaveWindow(e)
 	r := &l.rings[rank(e.queue.key.Class.Priority)]
 	r.remove(e.queue)
 	r.add(e.queue)
 	return e
+}
+
+func (s *Scheduler) nextFor(c *conn, now int64) *entry {
+	if e := c.outOfTurn(now); e != nil && s.uplink.admits(c, e) && !(c.onlySmall(now) && c.link.isLarge(e)) {
+		return e
+	}
+	if e := c.link.favourite(now); e != nil && s.uplink.admits(c, e) {
+		return e
+	}
+	return s.nextInTurn(c, now)
 }
 
 // nextInTurn returns the entry that is next by the turns of priorities, queues and clients, or nil.

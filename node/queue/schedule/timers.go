@@ -2,7 +2,7 @@ package schedule
 
 import "container/heap"
 
-// timer belongs to exactly one queue, link, connection, site or judge, or to the uplink.
+// timer belongs to exactly one queue, link, connection, site, judge or retry budget, or to the uplink.
 // at is in Unix ms, and 0 while the timer is stopped.
 type timer struct {
 	at     int64
@@ -12,6 +12,7 @@ type timer struct {
 	conn   *conn
 	site   *site
 	judged *judged
+	budget *retryBudget
 }
 
 // timers is a heap, the earliest first.

@@ -50,7 +50,7 @@ func (s *Scheduler) Trigger(match func(ondisk.Key, mail.Hop) bool, now int64) (n
 		q.link.forcedUntil = now + forcedFor
 		q.link.backoff.skip()
 		s.timers.set(&q.link.timer, 0)
-		q.retryNow(now)
+		s.force(q, now)
 	}
 	for _, q := range found {
 		s.refresh(q, now)
@@ -109,7 +109,7 @@ func (s *Scheduler) Adopt(match func(ondisk.Key, mail.Hop) bool, now int64) []Ef
 			s.timers.set(&l.timer, 0)
 			out = append(out, Effect{Kind: EffectDial, Conn: c.id, Hop: l.hop})
 		}
-		q.retryNow(now)
+		s.force(q, now)
 		s.refresh(q, now)
 	}
 	return out

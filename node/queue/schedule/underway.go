@@ -17,6 +17,7 @@ type transaction struct {
 	movedAt  int64 // when it was taken, or more of it was last acknowledged (Unix ms)
 	left     int64 // its bulk that is not acknowledged yet
 	alone    bool  // nothing was ahead of it
+	early    bool  // see retry_budget.go
 	trickles bool  // its host limits it, and not the uplink
 	// progress is the last report, and zero before the first.
 	progress mail.TransferProgress
@@ -26,9 +27,9 @@ type transaction struct {
 func (l *link) timed() bool { return dials(l.hop) && l.verdict == nil }
 
 // begin records that a connection has taken an entry.
-func (c *conn) begin(e *entry, now int64) {
+func (c *conn) begin(e *entry, early bool, now int64) {
 	if c.link.timed() {
-		c.underway = append(c.underway, transaction{entry: e, takenAt: now, movedAt: now, alone: len(c.underway) == 0})
+		c.underway = append(c.underway, transaction{entry: e, takenAt: now, movedAt: now, alone: len(c.underway) == 0, early: early})
 		c.setLeft(&c.underway[len(c.underway)-1], bulk(e.Size))
 	}
 }
@@ -64,6 +65,7 @@ func (s *Scheduler) land(e *entry, now int64) {
 		c.releaseSlot()
 		s.serveUplink(missesPerSlot, now) // waiting links come before the connection's next message
 	}
+	s.grantTokens(c.link.budget(), now)
 	s.reconsider(c, now)
 	s.connect(c.link, now)
 	s.resumeHalfOpen(c.link, now)
