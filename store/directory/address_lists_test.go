@@ -17,7 +17,7 @@ import (
 // Validation takes any text in them, or checks them only together with other fields.
 const notAddresses = `LocalSender.user Milter.name BlockList.reply Check.zone Check.answers Check.list Check.reply
 	WeightedList.zone WeightedList.answers Dequeue.domains SmartHostWeight.host
-	AddressRewrite.domain AddressRewrite.pattern AddressRewrite.to MailRule.fields
+	AddressRewrite.domain AddressRewrite.pattern AddressRewrite.to MailRule.fields MailRule.connectors
 	HeaderEdit.add HeaderEdit.replace HeaderEdit.remove HeaderEdit.pattern HeaderEdit.value
 	SRS.secrets OpenIDProvider.scopes RoleHolders.groups`
 

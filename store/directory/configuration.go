@@ -415,6 +415,12 @@ func (c *Configuration) SendsAs(server string) (VirtualServer, bool) {
 	return slices.MinFunc(list, func(a, b VirtualServer) int { return bySending(a.Spec, b.Spec, a.Added, b.Added) }), true
 }
 
+// SendsWithoutConnector reports whether a virtual server, which may be nil, sends the mail that no connector takes. An inside relay
+// does so only to its own smart host, so that the loss of a connector does not send its mail to the Internet.
+func SendsWithoutConnector(v *directoryv1.VirtualServer) bool {
+	return !v.GetConnectorsOnly() && (!v.GetRelay().GetOnly() || v.GetSmartHost() != "")
+}
+
 // SendsBy is the virtual server that a hop names, or the one of SendsAs if the server has no such virtual server.
 func (c *Configuration) SendsBy(server string, hop mail.Hop) VirtualServer {
 	if v, ok := c.guidOn(server, hop.VirtualServer); ok {
@@ -540,6 +546,9 @@ func (c *Configuration) FormatFor(domain string) MessageFormat {
 	}
 	return best
 }
+
+// MailRule finds a rule by its name.
+func (c *Configuration) MailRule(name string) (MailRule, bool) { return c.mailRules.named(name) }
 
 // MailRules lists the rules.
 func (c *Configuration) MailRules() []MailRule { return c.mailRules.list }

@@ -84,7 +84,7 @@ func (c *Configuration) judge() (found []Finding) {
 	if !c.HasOrganization() { // a part of a configuration cannot show that something is missing
 		return found
 	}
-	found = append(found, c.unusableSenders(time.Now())...)
+	found = slices.Concat(found, c.unusableSenders(time.Now()), c.unsatisfiableRules())
 	return slices.Concat(found, c.sharedPorts(), c.devicesWithoutEntrance(), c.unsignedPerimeter(), c.undecidedCopies(), c.undecidedFailedMail())
 }
 

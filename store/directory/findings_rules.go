@@ -9,6 +9,7 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail/rewrite"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
 // ineffectiveRules finds the valid rules that cannot do what they say.
@@ -68,10 +69,7 @@ func (c *Configuration) redirectOfOtherSenders(r redirectRule, s SMTPConnector) 
 	if len(entries) == 0 || slices.Contains(entries, Sender{Kind: SenderNull}) {
 		return nil
 	}
-	mayBeListed := slices.ContainsFunc(entries, func(e Sender) bool {
-		return e.Kind == SenderBelow || r.match.mayHaveDomain(filter.Sender, e.Value[strings.LastIndexByte(e.Value, '@')+1:])
-	})
-	if mayBeListed && (r.match.selectsSenders() || c.sharesSenders(s)) {
+	if r.match.mayBeFrom(entries) && (r.match.selectsSenders() || c.sharesSenders(s)) {
 		return nil
 	}
 	example := "ADDRESS"
@@ -83,6 +81,21 @@ func (c *Configuration) redirectOfOtherSenders(r redirectRule, s SMTPConnector) 
 			Key{KindSMTPConnector, s.Name}),
 		fmt.Sprintf("Give the mail a listed sender instead, with a rule like `action: rewrite, fields: [sender], addresses: [{to: %s}]`. "+
 			"If the rule is meant only for the listed senders, name them in its match.", example))
+}
+
+// mayBeFrom reports whether matching mail can have one of the senders for which a connector is reserved. In doubt, it says yes.
+func (t filterTerm) mayBeFrom(reserved []Sender) bool {
+	return len(reserved) == 0 || slices.ContainsFunc(reserved, func(e Sender) bool {
+		return e.Kind == SenderBelow || e.Kind == SenderNull || t.mayHaveDomain(filter.Sender, e.Value[strings.LastIndexByte(e.Value, '@')+1:])
+	})
+}
+
+// mayBeServedBy reports whether matching mail can have a recipient in one of some address spaces. In doubt, it says yes.
+func (t filterTerm) mayBeServedBy(spaces []*directoryv1.AddressSpace) bool {
+	return slices.ContainsFunc(spaces, func(space *directoryv1.AddressSpace) bool {
+		isDomain := strings.EqualFold(cmp.Or(space.GetType(), TypeSMTP), TypeSMTP) && !strings.ContainsAny(space.GetPattern(), "*?@")
+		return !isDomain || t.mayHaveDomain(filter.Recipient, space.GetPattern())
+	})
 }
 
 // selectsSenders reports whether a term picks senders, and does not merely exclude some.
@@ -110,11 +123,8 @@ func (t filterTerm) mayHaveDomain(field filter.Field, domain string) bool {
 
 // redirectOfOtherRecipients finds a rule whose recipients are all outside the address spaces of its connector.
 func redirectOfOtherRecipients(r redirectRule, s SMTPConnector) []Finding {
-	for _, space := range s.Spec.GetAddressSpaces() {
-		isDomain := strings.EqualFold(cmp.Or(space.GetType(), TypeSMTP), TypeSMTP) && !strings.ContainsAny(space.GetPattern(), "*?@")
-		if !isDomain || r.match.mayHaveDomain(filter.Recipient, space.GetPattern()) {
-			return nil
-		}
+	if r.match.mayBeServedBy(s.Spec.GetAddressSpaces()) {
+		return nil
 	}
 	return ruleFinding(r.Name, r.Spec.GetServers(), "to",
 		fmt.Sprintf("The rule has no effect, because %s serves none of its recipients.", Key{KindSMTPConnector, s.Name}),

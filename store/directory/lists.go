@@ -101,7 +101,8 @@ func listDefaults() map[string]ListDefault {
 			return o.GetSmtpConnector().GetDequeue().GetMethod() == directoryv1.DequeueMethod_DEQUEUE_METHOD_ATRN
 		}},
 
-		"MailRule.servers": {Means: "all servers", entries: allOf(KindServer)},
+		"MailRule.connectors": {Means: "any route", widens: true, applies: func(o *Object) bool { return Requires(o.GetMailRule()) }},
+		"MailRule.servers":    {Means: "all servers", entries: allOf(KindServer)},
 		"MailRule.fields": {Means: "the envelope sender and the header fields From and Sender", entries: fixed(rewrite.DefaultFields()...),
 			applies: func(o *Object) bool { return len(o.GetMailRule().GetAddresses()) > 0 }},
 		"Channel.servers": {Means: "all servers", entries: allOf(KindServer)},

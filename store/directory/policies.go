@@ -186,10 +186,11 @@ func (c *checker) mailRule(r *directoryv1.MailRule) {
 	c.ruleExpressions(f)
 	c.refusal(r, f)
 	c.rewriteRule(r, f)
+	c.requireRule(r, f)
 	redirects := r.GetAction() == directoryv1.MailRuleAction_MAIL_RULE_ACTION_REDIRECT
 	switch {
 	case r.GetAction() == directoryv1.MailRuleAction_MAIL_RULE_ACTION_UNSPECIFIED:
-		c.failf("action", "is missing; write hold, bounce, refuse, discard, redirect, rewrite or journal")
+		c.failf("action", "is missing; write hold, bounce, refuse, discard, redirect, rewrite, journal or require")
 	case journals(r):
 		c.journalRule(r, f)
 	case redirects && r.GetTo() == "":

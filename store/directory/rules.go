@@ -27,6 +27,16 @@ func redirectsRoute(r *directoryv1.MailRule) bool {
 	return r.GetAction() == directoryv1.MailRuleAction_MAIL_RULE_ACTION_REDIRECT && !RedirectsToAddress(r)
 }
 
+// RedirectTo names the first rule that redirects mail to a connector, or returns "".
+func (c *Configuration) RedirectTo(connector string) string {
+	for _, r := range c.MailRules() {
+		if name, prefixed := strings.CutPrefix(r.Spec.GetTo(), ConnectorPrefix); prefixed && name == connector && redirectsRoute(r.Spec) {
+			return r.Name
+		}
+	}
+	return ""
+}
+
 // ruleAddress checks the mail address in the field to.
 func (c *checker) ruleAddress(r *directoryv1.MailRule, must string) {
 	if a, err := RuleAddress(r); err != nil {

@@ -41,7 +41,7 @@ func (c *Configuration) NamedToSign(s Server) bool {
 // routing, for which a connector for all addresses closes that way even while it is down.
 func (c *Configuration) sendsDirectly(s Server) bool {
 	v, _ := c.SendsAs(s.Name)
-	return !v.Spec.GetConnectorsOnly() && !slices.ContainsFunc(c.SMTPConnectors(), func(e SMTPConnector) bool {
+	return SendsWithoutConnector(v.Spec) && !slices.ContainsFunc(c.SMTPConnectors(), func(e SMTPConnector) bool {
 		inScope := e.Spec.GetScope() != directoryv1.Scope_SCOPE_ROUTING_GROUP || e.Spec.GetRoutingGroup() == s.Spec.GetRoutingGroup()
 		return inScope && len(e.Spec.GetSenders()) == 0 && slices.ContainsFunc(e.Spec.GetAddressSpaces(), func(a *directoryv1.AddressSpace) bool {
 			return a.GetPattern() == "*" && (a.GetType() == "" || strings.EqualFold(a.GetType(), TypeSMTP))

@@ -216,7 +216,7 @@ func TestValidate(t *testing.T) {
 		"etrn network":            {"kind: SMTPConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: ['*'], remoteTriggered: true, etrnNetworks: [lan]}", "etrnNetworks[0]: is \"lan\""},
 		"rule of a bad filter":    {"kind: MailRule\nname: x\nspec: {match: 'sender = a@b and siz > 5', action: hold}", "MailRule/x: match: filter, column 18:"},
 		"rule for everything":     {"kind: MailRule\nname: x\nspec: {action: hold}", "MailRule/x: match: filter, column 1:"},
-		"rule without an action":  {"kind: MailRule\nname: x\nspec: {match: 'sender = a@b'}", "MailRule/x: action: is missing; write hold, bounce, refuse, discard, redirect, rewrite or journal"},
+		"rule without an action":  {"kind: MailRule\nname: x\nspec: {match: 'sender = a@b'}", "MailRule/x: action: is missing; write hold, bounce, refuse, discard, redirect, rewrite, journal or require"},
 		"rule to nowhere":         {"kind: MailRule\nname: x\nspec: {match: 'sender = a@b', action: redirect}", "MailRule/x: to: is missing"},
 		"rule to no connector":    {"kind: MailRule\nname: x\nspec: {match: 'sender = a@b', action: redirect, to: 'connector:gone'}", "MailRule/x: to: no connector is called \"gone\""},
 		"rule to no host":         {"kind: MailRule\nname: x\nspec: {match: 'sender = a@b', action: redirect, to: 'mx.example:0'}", "MailRule/x: to: is \"mx.example:0\" must be"},

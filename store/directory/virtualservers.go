@@ -521,3 +521,11 @@ func (c *Configuration) IsScanner(ip netip.Addr) bool {
 	}
 	return false
 }
+
+// HasScanner reports whether any client or local user may hand mail back as a scanner.
+func (c *Configuration) HasScanner() bool {
+	return slices.ContainsFunc(c.Servers(), func(s Server) bool { return HasLocalScanner(s.Spec) }) ||
+		slices.ContainsFunc(c.VirtualServers(), func(v VirtualServer) bool {
+			return v.Spec.GetRelay().GetScanner() != directoryv1.Scanner_SCANNER_UNSPECIFIED
+		})
+}

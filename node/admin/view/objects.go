@@ -91,7 +91,7 @@ func ObjectSummary(o *directoryv1.Object) string {
 		if r.GetTemporary() {
 			action += " temporarily"
 		}
-		return action + clause(" ", r.GetMatch()) + clause(" to ", r.GetTo()) + clause(", until ", r.GetExpires())
+		return action + clause(" ", r.GetMatch()) + clause(" to ", r.GetTo()) + clause(": ", directory.Demands(r)) + clause(", until ", r.GetExpires())
 	case *directoryv1.Object_Recipient:
 		r := s.Recipient
 		kind := "mailbox on " + r.GetMailbox().GetHomeServer()

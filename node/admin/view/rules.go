@@ -56,6 +56,8 @@ func onQueued(r *directoryv1.MailRule) string {
 		return "delete" + mail + ", for good and without a bounce"
 	case action == directoryv1.MailRuleAction_MAIL_RULE_ACTION_REDIRECT:
 		return "redirect" + mail + " to " + r.GetTo()
+	case directory.Requires(r):
+		return "require " + directory.Demands(r) + " for" + mail
 	}
 	return ""
 }

@@ -1660,6 +1660,8 @@ const (
 	MailRuleAction_MAIL_RULE_ACTION_REFUSE MailRuleAction = 6
 	// The message's addresses and header fields are changed as addresses and headers say.
 	MailRuleAction_MAIL_RULE_ACTION_REWRITE MailRuleAction = 7
+	// The message is sent only as connectors and tls allow, and otherwise waits. Nothing overrides that.
+	MailRuleAction_MAIL_RULE_ACTION_REQUIRE MailRuleAction = 8
 )
 
 // Enum value maps for MailRuleAction.
@@ -1673,6 +1675,7 @@ var (
 		5: "MAIL_RULE_ACTION_DISCARD",
 		6: "MAIL_RULE_ACTION_REFUSE",
 		7: "MAIL_RULE_ACTION_REWRITE",
+		8: "MAIL_RULE_ACTION_REQUIRE",
 	}
 	MailRuleAction_value = map[string]int32{
 		"MAIL_RULE_ACTION_UNSPECIFIED": 0,
@@ -1683,6 +1686,7 @@ var (
 		"MAIL_RULE_ACTION_DISCARD":     5,
 		"MAIL_RULE_ACTION_REFUSE":      6,
 		"MAIL_RULE_ACTION_REWRITE":     7,
+		"MAIL_RULE_ACTION_REQUIRE":     8,
 	}
 )
 
@@ -6526,7 +6530,8 @@ type RelayPolicy struct {
 	Scanner Scanner `protobuf:"varint,95,opt,name=scanner,proto3,enum=postroad.directory.v1.Scanner" json:"scanner,omitempty"`
 	// Accepts mail only from clients that may relay or have signed in. Other clients are refused for
 	// your own domains too. Use it on an inside relay, never on a host that receives Internet mail.
-	// The domains of a connector with allowRelay stay open to every client.
+	// The domains of a connector with allowRelay stay open to every client. If the server sends as this
+	// virtual server, mail that no connector takes goes to smartHost or waits, and is never sent by DNS.
 	Only          bool `protobuf:"varint,210,opt,name=only,proto3" json:"only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -9477,7 +9482,8 @@ type ForeignConnector struct {
 	// Default: reroute. Example: hold.
 	OnLinkDown OnLinkDown `protobuf:"varint,24,opt,name=on_link_down,json=onLinkDown,proto3,enum=postroad.directory.v1.OnLinkDown" json:"on_link_down,omitempty"`
 	// What happens to mail for the connector's address spaces when the connector is down. By default,
-	// the mail waits for a connector with the most specific matching address space.
+	// the mail waits for a connector with the most specific matching address space. If the connector
+	// demands TLS, the setting also applies while it is disabled, and to the mail that its restrictions exclude.
 	// Default: the mail waits. Example: less-specific.
 	Fallback Fallback `protobuf:"varint,25,opt,name=fallback,proto3,enum=postroad.directory.v1.Fallback" json:"fallback,omitempty"`
 	// When the connector sends mail: "always", "never", or the name of a Schedule. With "never", mail
@@ -11381,9 +11387,10 @@ func (x *Schedule) GetOpen() []string {
 }
 
 // A rule that holds, bounces, refuses, discards, redirects, rewrites or journals the messages that
-// match a condition. It applies both to new mail and to mail that is already queued. If several rules
-// match a recipient, only the first by name applies. Journal and rewrite rules apply in addition to
-// that rule.
+// match a condition, or requires a connector or TLS for them. It applies both to new mail and to mail
+// that is already queued. If several rules match a recipient, only the first by name applies, except
+// that a redirect to an address and a redirect to a route both do. Journal, rewrite and require rules
+// apply in addition.
 // Example: {match: sender ~ *@shop.example and size > 5M, action: hold, reason: case 4711}.
 type MailRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -11431,7 +11438,15 @@ type MailRule struct {
 	// Default: none; an entry matches only the address itself. Range: some of + - = _ and #. Example: "+".
 	TagSeparators string `protobuf:"bytes,350,opt,name=tag_separators,json=tagSeparators,proto3" json:"tag_separators,omitempty"`
 	// Leaves the tag out of the new address. It requires tagSeparators.
-	DropTags      bool `protobuf:"varint,351,opt,name=drop_tags,json=dropTags,proto3" json:"drop_tags,omitempty"`
+	DropTags bool `protobuf:"varint,351,opt,name=drop_tags,json=dropTags,proto3" json:"drop_tags,omitempty"`
+	// With the action require, the only SMTP or foreign connectors over which the mail may leave the
+	// organisation. The mail waits while none of them can take it.
+	// Default: any route. Example: [dlp].
+	Connectors []string `protobuf:"bytes,16,rep,name=connectors,proto3" json:"connectors,omitempty"`
+	// With the action require, the weakest TLS with which the mail may cross the network: required or
+	// verified. It overrides a weaker setting of a connector or a virtual server.
+	// Default: the setting of the route. Example: verified.
+	Tls           TLSPolicy `protobuf:"varint,17,opt,name=tls,proto3,enum=postroad.directory.v1.TLSPolicy" json:"tls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11569,6 +11584,20 @@ func (x *MailRule) GetDropTags() bool {
 		return x.DropTags
 	}
 	return false
+}
+
+func (x *MailRule) GetConnectors() []string {
+	if x != nil {
+		return x.Connectors
+	}
+	return nil
+}
+
+func (x *MailRule) GetTls() TLSPolicy {
+	if x != nil {
+		return x.Tls
+	}
+	return TLSPolicy_TLS_POLICY_UNSPECIFIED
 }
 
 // The addresses that a rewrite rule replaces. Set at most one of address, domain and pattern. An
@@ -13248,7 +13277,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\aservers\x18\x05 \x03(\tR\aservers\";\n" +
 	"\bSchedule\x12\x1b\n" +
 	"\ttime_zone\x18\x01 \x01(\tR\btimeZone\x12\x12\n" +
-	"\x04open\x18\x02 \x03(\tR\x04open\"\xbc\x04\n" +
+	"\x04open\x18\x02 \x03(\tR\x04open\"\x90\x05\n" +
 	"\bMailRule\x12\x14\n" +
 	"\x05match\x18\x01 \x01(\tR\x05match\x12=\n" +
 	"\x06action\x18\x02 \x01(\x0e2%.postroad.directory.v1.MailRuleActionR\x06action\x12\x0e\n" +
@@ -13266,7 +13295,11 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"reports_to\x18\x0e \x01(\tR\treportsTo\x12;\n" +
 	"\aheaders\x18\x0f \x03(\v2!.postroad.directory.v1.HeaderEditR\aheaders\x12&\n" +
 	"\x0etag_separators\x18\xde\x02 \x01(\tR\rtagSeparators\x12\x1c\n" +
-	"\tdrop_tags\x18\xdf\x02 \x01(\bR\bdropTags\"l\n" +
+	"\tdrop_tags\x18\xdf\x02 \x01(\bR\bdropTags\x12\x1e\n" +
+	"\n" +
+	"connectors\x18\x10 \x03(\tR\n" +
+	"connectors\x122\n" +
+	"\x03tls\x18\x11 \x01(\x0e2 .postroad.directory.v1.TLSPolicyR\x03tls\"l\n" +
 	"\x0eAddressRewrite\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x18\n" +
@@ -13488,7 +13521,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\fRewriteStage\x12\x1d\n" +
 	"\x19REWRITE_STAGE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15REWRITE_STAGE_ARRIVAL\x10\x01\x12\x1b\n" +
-	"\x17REWRITE_STAGE_DEPARTURE\x10\x02*\x80\x02\n" +
+	"\x17REWRITE_STAGE_DEPARTURE\x10\x02*\x9e\x02\n" +
 	"\x0eMailRuleAction\x12 \n" +
 	"\x1cMAIL_RULE_ACTION_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15MAIL_RULE_ACTION_HOLD\x10\x01\x12\x1b\n" +
@@ -13497,7 +13530,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x18MAIL_RULE_ACTION_JOURNAL\x10\x04\x12\x1c\n" +
 	"\x18MAIL_RULE_ACTION_DISCARD\x10\x05\x12\x1b\n" +
 	"\x17MAIL_RULE_ACTION_REFUSE\x10\x06\x12\x1c\n" +
-	"\x18MAIL_RULE_ACTION_REWRITE\x10\a*\xb5\x01\n" +
+	"\x18MAIL_RULE_ACTION_REWRITE\x10\a\x12\x1c\n" +
+	"\x18MAIL_RULE_ACTION_REQUIRE\x10\b*\xb5\x01\n" +
 	"\fWebhookEvent\x12\x1d\n" +
 	"\x19WEBHOOK_EVENT_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16WEBHOOK_EVENT_ACCEPTED\x10\x01\x12\x1a\n" +
@@ -13861,25 +13895,26 @@ var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	26,  // 201: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
 	118, // 202: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
 	119, // 203: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
-	28,  // 204: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
-	96,  // 205: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	122, // 206: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
-	127, // 207: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
-	127, // 208: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
-	127, // 209: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
-	124, // 210: postroad.directory.v1.SignIn.oidc:type_name -> postroad.directory.v1.OpenIDProvider
-	73,  // 211: postroad.directory.v1.SignIn.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	125, // 212: postroad.directory.v1.SignIn.admins:type_name -> postroad.directory.v1.RoleHolders
-	125, // 213: postroad.directory.v1.SignIn.operators:type_name -> postroad.directory.v1.RoleHolders
-	125, // 214: postroad.directory.v1.SignIn.viewers:type_name -> postroad.directory.v1.RoleHolders
-	125, // 215: postroad.directory.v1.SignIn.helpdesk:type_name -> postroad.directory.v1.RoleHolders
-	29,  // 216: postroad.directory.v1.ConsoleUser.role:type_name -> postroad.directory.v1.ConsoleRole
-	112, // 217: postroad.directory.v1.ConsoleUser.keys:type_name -> postroad.directory.v1.ScramKeys
-	218, // [218:218] is the sub-list for method output_type
-	218, // [218:218] is the sub-list for method input_type
-	218, // [218:218] is the sub-list for extension type_name
-	218, // [218:218] is the sub-list for extension extendee
-	0,   // [0:218] is the sub-list for field type_name
+	14,  // 204: postroad.directory.v1.MailRule.tls:type_name -> postroad.directory.v1.TLSPolicy
+	28,  // 205: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
+	96,  // 206: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	122, // 207: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	127, // 208: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
+	127, // 209: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
+	127, // 210: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
+	124, // 211: postroad.directory.v1.SignIn.oidc:type_name -> postroad.directory.v1.OpenIDProvider
+	73,  // 212: postroad.directory.v1.SignIn.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	125, // 213: postroad.directory.v1.SignIn.admins:type_name -> postroad.directory.v1.RoleHolders
+	125, // 214: postroad.directory.v1.SignIn.operators:type_name -> postroad.directory.v1.RoleHolders
+	125, // 215: postroad.directory.v1.SignIn.viewers:type_name -> postroad.directory.v1.RoleHolders
+	125, // 216: postroad.directory.v1.SignIn.helpdesk:type_name -> postroad.directory.v1.RoleHolders
+	29,  // 217: postroad.directory.v1.ConsoleUser.role:type_name -> postroad.directory.v1.ConsoleRole
+	112, // 218: postroad.directory.v1.ConsoleUser.keys:type_name -> postroad.directory.v1.ScramKeys
+	219, // [219:219] is the sub-list for method output_type
+	219, // [219:219] is the sub-list for method input_type
+	219, // [219:219] is the sub-list for extension type_name
+	219, // [219:219] is the sub-list for extension extendee
+	0,   // [0:219] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_directory_proto_init() }

@@ -3062,7 +3062,9 @@ type ApplyRequest struct {
 	// True if the objects were just read and changed, or are new, as in the console.
 	Edited bool `protobuf:"varint,8,opt,name=edited,proto3" json:"edited,omitempty"`
 	// True to forget which files the objects come from, even mounted ones.
-	Detach        bool `protobuf:"varint,9,opt,name=detach,proto3" json:"detach,omitempty"`
+	Detach bool `protobuf:"varint,9,opt,name=detach,proto3" json:"detach,omitempty"`
+	// True to add a rule with the action require although some nodes do not answer.
+	Force         bool `protobuf:"varint,10,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3156,6 +3158,13 @@ func (x *ApplyRequest) GetEdited() bool {
 func (x *ApplyRequest) GetDetach() bool {
 	if x != nil {
 		return x.Detach
+	}
+	return false
+}
+
+func (x *ApplyRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
 	}
 	return false
 }
@@ -4037,7 +4046,7 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\rAcceptRequest\"D\n" +
 	"\x0eAcceptResponse\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x03R\brevision\"\xb9\x02\n" +
+	"\brevision\x18\x02 \x01(\x03R\brevision\"\xcf\x02\n" +
 	"\fApplyRequest\x127\n" +
 	"\aobjects\x18\x01 \x03(\v2\x1d.postroad.directory.v1.ObjectR\aobjects\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x16\n" +
@@ -4047,7 +4056,9 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\toverwrite\x18\x06 \x01(\bR\toverwrite\x12#\n" +
 	"\rseen_revision\x18\a \x01(\x03R\fseenRevision\x12\x16\n" +
 	"\x06edited\x18\b \x01(\bR\x06edited\x12\x16\n" +
-	"\x06detach\x18\t \x01(\bR\x06detach\"\xa9\x01\n" +
+	"\x06detach\x18\t \x01(\bR\x06detach\x12\x14\n" +
+	"\x05force\x18\n" +
+	" \x01(\bR\x05force\"\xa9\x01\n" +
 	"\x04File\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x05R\aobjects\x12\x18\n" +

@@ -86,7 +86,14 @@ type Passport struct {
 	// The metadata of the application's request, as a JSON object of strings.
 	Metadata string `protobuf:"bytes,21,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	// The fingerprints of the recipients of the application's request.
-	Given         string `protobuf:"bytes,712,opt,name=given,proto3" json:"given,omitempty"`
+	Given string `protobuf:"bytes,712,opt,name=given,proto3" json:"given,omitempty"`
+	// The require rules that apply to it whatever their match says, and the connectors whose hosts have
+	// handed it back. Each is a sorted list of names with commas.
+	Required string `protobuf:"bytes,22,opt,name=required,proto3" json:"required,omitempty"`
+	Passed   string `protobuf:"bytes,23,opt,name=passed,proto3" json:"passed,omitempty"`
+	// A digest of all require rules of the sending node, if one of them applies to the message. A node
+	// that has other rules must defer the message.
+	Requirements  uint64 `protobuf:"fixed64,24,opt,name=requirements,proto3" json:"requirements,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -343,6 +350,27 @@ func (x *Passport) GetGiven() string {
 		return x.Given
 	}
 	return ""
+}
+
+func (x *Passport) GetRequired() string {
+	if x != nil {
+		return x.Required
+	}
+	return ""
+}
+
+func (x *Passport) GetPassed() string {
+	if x != nil {
+		return x.Passed
+	}
+	return ""
+}
+
+func (x *Passport) GetRequirements() uint64 {
+	if x != nil {
+		return x.Requirements
+	}
+	return 0
 }
 
 // RestartRequest is the request of the call Restart.
@@ -3123,7 +3151,7 @@ var File_postroad_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpostroad/node/v1/node.proto\x12\x10postroad.node.v1\x1a#postroad/directory/v1/service.proto\x1a\x1fpostroad/issuer/v1/issuer.proto\"\xfb\b\n" +
+	"\x1bpostroad/node/v1/node.proto\x12\x10postroad.node.v1\x1a#postroad/directory/v1/service.proto\x1a\x1fpostroad/issuer/v1/issuer.proto\"\xd3\t\n" +
 	"\bPassport\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\fR\x06origin\x12&\n" +
 	"\x0fcreated_unix_ms\x18\x02 \x01(\x03R\rcreatedUnixMs\x12\x18\n" +
@@ -3161,7 +3189,10 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\x11reports_to_domain\x18\x8d\x01 \x01(\tR\x0freportsToDomain\x12$\n" +
 	"\rrewrite_trail\x18\xf7\x01 \x01(\fR\frewriteTrail\x12\x1a\n" +
 	"\bmetadata\x18\x15 \x01(\tR\bmetadata\x12\x15\n" +
-	"\x05given\x18\xc8\x05 \x01(\tR\x05given\"M\n" +
+	"\x05given\x18\xc8\x05 \x01(\tR\x05given\x12\x1a\n" +
+	"\brequired\x18\x16 \x01(\tR\brequired\x12\x16\n" +
+	"\x06passed\x18\x17 \x01(\tR\x06passed\x12\"\n" +
+	"\frequirements\x18\x18 \x01(\x06R\frequirements\"M\n" +
 	"\x0eRestartRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\tR\x02by\x12\x17\n" +

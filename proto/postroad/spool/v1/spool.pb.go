@@ -119,7 +119,11 @@ type Envelope struct {
 	// It goes on from a message whose recipients were looked up: a copy, a resend or an import.
 	Derived bool `protobuf:"varint,713,opt,name=derived,proto3" json:"derived,omitempty"`
 	// Of a delay notice: the message on this node that it is about.
-	Delayed       *DelayedMail `protobuf:"bytes,720,opt,name=delayed,proto3" json:"delayed,omitempty"`
+	Delayed *DelayedMail `protobuf:"bytes,720,opt,name=delayed,proto3" json:"delayed,omitempty"`
+	// The require rules that apply to it whatever their match says, and the connectors whose hosts have
+	// handed it back. Each is a sorted list of names with commas.
+	Required      string `protobuf:"bytes,47,opt,name=required,proto3" json:"required,omitempty"`
+	Passed        string `protobuf:"bytes,48,opt,name=passed,proto3" json:"passed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -579,6 +583,20 @@ func (x *Envelope) GetDelayed() *DelayedMail {
 		return x.Delayed
 	}
 	return nil
+}
+
+func (x *Envelope) GetRequired() string {
+	if x != nil {
+		return x.Required
+	}
+	return ""
+}
+
+func (x *Envelope) GetPassed() string {
+	if x != nil {
+		return x.Passed
+	}
+	return ""
 }
 
 // DelayedMail names the message and the recipients that a delay notice is about.
@@ -1041,7 +1059,9 @@ type Part struct {
 	// The message is in quarantine because the filter failed, not by its verdict.
 	Unfiltered bool `protobuf:"varint,15,opt,name=unfiltered,proto3" json:"unfiltered,omitempty"`
 	// The message was let out after a filter had failed, so a verdict still holds it.
-	Excused       bool `protobuf:"varint,16,opt,name=excused,proto3" json:"excused,omitempty"`
+	Excused bool `protobuf:"varint,16,opt,name=excused,proto3" json:"excused,omitempty"`
+	// A rule or an administrator has chosen the connector of its targets.
+	Pinned        bool `protobuf:"varint,17,opt,name=pinned,proto3" json:"pinned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1184,6 +1204,13 @@ func (x *Part) GetUnfiltered() bool {
 func (x *Part) GetExcused() bool {
 	if x != nil {
 		return x.Excused
+	}
+	return false
+}
+
+func (x *Part) GetPinned() bool {
+	if x != nil {
+		return x.Pinned
 	}
 	return false
 }
@@ -1388,7 +1415,7 @@ var File_postroad_spool_v1_spool_proto protoreflect.FileDescriptor
 
 const file_postroad_spool_v1_spool_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpostroad/spool/v1/spool.proto\x12\x11postroad.spool.v1\"\xb1\x10\n" +
+	"\x1dpostroad/spool/v1/spool.proto\x12\x11postroad.spool.v1\"\xe5\x10\n" +
 	"\bEnvelope\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06origin\x18\x02 \x01(\fR\x06origin\x12\x1d\n" +
@@ -1468,7 +1495,9 @@ const file_postroad_spool_v1_spool_proto_rawDesc = "" +
 	"\bmetadata\x18. \x01(\tR\bmetadata\x12\x15\n" +
 	"\x05given\x18\xc8\x05 \x01(\tR\x05given\x12\x19\n" +
 	"\aderived\x18\xc9\x05 \x01(\bR\aderived\x129\n" +
-	"\adelayed\x18\xd0\x05 \x01(\v2\x1e.postroad.spool.v1.DelayedMailR\adelayed\"=\n" +
+	"\adelayed\x18\xd0\x05 \x01(\v2\x1e.postroad.spool.v1.DelayedMailR\adelayed\x12\x1a\n" +
+	"\brequired\x18/ \x01(\tR\brequired\x12\x16\n" +
+	"\x06passed\x180 \x01(\tR\x06passed\"=\n" +
 	"\vDelayedMail\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1e\n" +
 	"\n" +
@@ -1502,7 +1531,7 @@ const file_postroad_spool_v1_spool_proto_rawDesc = "" +
 	"\bProgress\x12\x18\n" +
 	"\aplanned\x18\x01 \x01(\bR\aplanned\x12\x16\n" +
 	"\x06sender\x18\x02 \x03(\x06R\x06sender\x12-\n" +
-	"\x05parts\x18\x03 \x03(\v2\x17.postroad.spool.v1.PartR\x05parts\"\xd9\x03\n" +
+	"\x05parts\x18\x03 \x03(\v2\x17.postroad.spool.v1.PartR\x05parts\"\xf1\x03\n" +
 	"\x04Part\x123\n" +
 	"\atargets\x18\x01 \x03(\v2\x19.postroad.spool.v1.TargetR\atargets\x12\x18\n" +
 	"\aindexes\x18\x02 \x03(\rR\aindexes\x12\x12\n" +
@@ -1524,7 +1553,8 @@ const file_postroad_spool_v1_spool_proto_rawDesc = "" +
 	"\n" +
 	"unfiltered\x18\x0f \x01(\bR\n" +
 	"unfiltered\x12\x18\n" +
-	"\aexcused\x18\x10 \x01(\bR\aexcused\"\xb2\x01\n" +
+	"\aexcused\x18\x10 \x01(\bR\aexcused\x12\x16\n" +
+	"\x06pinned\x18\x11 \x01(\bR\x06pinned\"\xb2\x01\n" +
 	"\aAttempt\x12\x1a\n" +
 	"\battempts\x18\x01 \x01(\rR\battempts\x12 \n" +
 	"\flast_unix_us\x18\x02 \x01(\x03R\n" +

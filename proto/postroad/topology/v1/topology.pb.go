@@ -1456,7 +1456,7 @@ type RuleEffect struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of the rule.
 	Rule string `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
-	// The rule's action: "hold", "bounce", "refuse", "discard", "redirect" or "journal".
+	// The rule's action: "hold", "bounce", "refuse", "discard", "redirect", "journal" or "require".
 	Action string `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
 	// The host, connector or mail address.
 	To string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
