@@ -21,7 +21,8 @@ type spaceIndex struct {
 
 // level is the spaces with one pattern: they are equally specific.
 type level struct {
-	spaces []space // that are not reserved, or all that are reserved by reservation
+	spaces   []space // that are not reserved, or all that are reserved by reservation
+	wildcard bool    // the pattern is "*"
 
 	reserved    []space             // for any sender
 	bySender    map[SenderID]*level // nil: nothing is reserved
@@ -68,7 +69,7 @@ func (t *Table) levelFor(typ, pattern string) *level {
 	x := t.spaces[typ]
 	if x == nil {
 		x = &spaceIndex{
-			smtp: typ == typeSMTP, any: &level{},
+			smtp: typ == typeSMTP, any: &level{wildcard: true},
 			exact: make(map[string]*level), ends: make(map[string]*level), begins: make(map[string]*level),
 		}
 		t.spaces[typ] = x

@@ -76,6 +76,10 @@ type Decision struct {
 	TooLarge bool
 	// Forbidden: NoRoute because of sender lists alone.
 	Forbidden bool
+	// Guarded: NoRoute because the connector Exit demands TLS and excludes the message.
+	Guarded bool
+	// Unserved: NoRoute because no connector serves the address.
+	Unserved bool
 	// Unjoined: Unreachable because no connectors lead there, down or not.
 	Unjoined bool
 	// Spread: a message of another bucket may go another way.

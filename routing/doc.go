@@ -18,7 +18,8 @@
 //  1. candidates are the connectors with an address space that matches;
 //  2. those that the message may not use do not exist for it, except that a
 //     message has no route if the connectors that are reserved for its sender
-//     bar its size or priority and do not allow less specific ones;
+//     bar its size or priority, or if the restrictions of a connector that demands
+//     TLS bar it, and those connectors do not allow less specific ones;
 //  3. the most specific pattern among the rest wins, whatever the costs; within
 //     it, connectors with a [Reservation] for the sender win, by its rank;
 //  4. of these, those that can be reached now; if there are none the message

@@ -24,7 +24,7 @@ func (q *question) withDrainedExits(d Decision, cur cursor) Decision {
 				d = q.withDrainedEdges(d, n.group)
 			}
 		}
-		if !fallback || !open && q.confines(l) != barNone {
+		if !fallback || !open && q.confines(l) != barNone || l.reservation == nil && q.guardIn(l) >= 0 {
 			break
 		}
 	}
@@ -38,7 +38,7 @@ func (t *Table) withDrainedChoice(d Decision, typ, address string, m *Message) D
 	if m.Sender.null() {
 		m = m.asLastResort()
 	}
-	if !ok || t.group < 0 || t.top.Connectors[conn].bars(m) != barNone {
+	if !ok || t.group < 0 || t.top.Connectors[conn].bars(m) != barNone || !m.permits(&t.top.Connectors[conn]) {
 		return d
 	}
 	typ = upperType(typ)

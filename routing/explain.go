@@ -437,6 +437,8 @@ func (t *Table) barText(conn int32, bar barrier) string {
 		return "disabled"
 	case barDrained:
 		return "drained"
+	case barPermit:
+		return "not permitted for this message"
 	}
 	return ""
 }

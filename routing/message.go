@@ -27,6 +27,8 @@ type Message struct {
 	NoDetour bool
 	// Failed are exits that count as down for this message, whatever their OnLinkDown.
 	Failed []GUID
+	// Permits says whether the message may leave by a connector. The others do not exist for it. nil permits all.
+	Permits func(connector GUID) bool
 
 	anyone     bool // sender lists do not count
 	lastResort bool // Accept lists do not count; see [NullSender]
@@ -45,7 +47,13 @@ const (
 	barSender
 	barDisabled
 	barDrained
+	barPermit
 )
+
+// isRestriction reports whether the barrier is one that [Connector.bars] returns.
+func (b barrier) isRestriction() bool { return barSize <= b && b <= barSender }
+
+func (m *Message) permits(c *Connector) bool { return m.Permits == nil || m.Permits(c.GUID) }
 
 // allows says whether the set has the priority of the message.
 func (p Priorities) allows(priority int8) bool {

@@ -62,7 +62,7 @@ const maxListed = 4
 
 // nothing decides when no connector is left that the message may use.
 func (q *question) nothing(typ string, all cursor) Decision {
-	switch why := q.seen.without(barScope); {
+	switch why := q.seen.without(barScope).without(barPermit); {
 	case why.has(barDisabled) || why.has(barDrained):
 		// An administrator's pause must not bounce mail, nor send it out past
 		// the connector.
@@ -78,7 +78,7 @@ func (q *question) nothing(typ string, all cursor) Decision {
 	case why != 0:
 		return Decision{Kind: NoRoute, Reason: "every connector that serves the address excludes messages of this size, priority, type or sender"}
 	}
-	return Decision{Kind: NoRoute, Reason: reasonNoMatch}
+	return Decision{Kind: NoRoute, Unserved: true, Reason: reasonNoMatch}
 }
 
 // unreachable decides for a group to which no path leads now.

@@ -34,7 +34,7 @@ func (l *level) add(s space, senders []Reservation) {
 	for i := range senders {
 		own := l.bySender[senders[i].Sender]
 		if own == nil {
-			own = &level{reservation: &senders[i]}
+			own = &level{reservation: &senders[i], wildcard: l.wildcard}
 			l.bySender[senders[i].Sender] = own
 		}
 		own.spaces = append(own.spaces, s)
@@ -77,11 +77,11 @@ func (c *cursor) next() *level {
 
 // barredIn is [question.barred] for a connector of a level. A reserved connector that is disabled or
 // drained counts as down, or its senders' mail would leave with the credentials of another one.
-// So does a connector with a strict drain, or a less specific one would bypass its TLS policy.
+// So does a connector with a strict drain or one that guards, or a less specific one would bypass its TLS policy.
 func (q *question) barredIn(l *level, conn int32) barrier {
 	bar := q.barred(conn, true)
 	paused := bar == barDisabled || bar == barDrained
-	if paused && (l.reservation != nil || q.t.strictlyDrained(conn)) {
+	if paused && (l.reservation != nil || q.t.strictlyDrained(conn) || q.t.guards(l, conn)) {
 		return q.t.top.Connectors[conn].bars(q.m)
 	}
 	return bar

@@ -44,6 +44,7 @@ func (t *Table) selectConnector(typ, address string, m *Message, rec *recorder) 
 		}
 	}
 	var stuck *level // most specific level whose connectors are all out of reach
+	guard := int32(-1)
 	if rec != nil {
 		q.noteOthers(x.match(address, m.reservedSender()))
 	}
@@ -71,6 +72,15 @@ func (t *Table) selectConnector(typ, address string, m *Message, rec *recorder) 
 			}
 			if stuck == nil {
 				return q.missing(confined(l, bar))
+			}
+			break
+		}
+		if guard = max(guard, q.guardIn(l)); guard >= 0 && l.reservation == nil { // the last level of its pattern
+			if rec != nil {
+				rec.rest(cur, "less specific than "+t.connName(guard)+", which demands TLS")
+			}
+			if stuck == nil {
+				return q.guarded(guard)
 			}
 			break
 		}
@@ -138,6 +148,8 @@ func (q *question) pick(l *level) (best *space, price metric, open, fallback boo
 // barred says why the message may not use a connector.
 func (q *question) barred(conn int32, choosing bool) barrier {
 	switch n := &q.t.conns[conn]; {
+	case !q.m.permits(&q.t.top.Connectors[conn]):
+		return barPermit
 	case choosing && q.t.away(conn):
 		return barScope
 	case n.off != barNone:

@@ -167,8 +167,11 @@ type Connector struct {
 	OnLinkDown OnLinkDown
 	// Fallback lets mail use a less specific connector while this one is down.
 	Fallback bool
-	Disabled bool
-	Drain    Drain
+	// DemandsTLS keeps mail from less specific connectors while this one is disabled, or if its restrictions exclude the mail.
+	// Fallback lifts that.
+	DemandsTLS bool
+	Disabled   bool
+	Drain      Drain
 	// StrictDrain makes [DrainHard] bar the connector's own bridgeheads too. Its mail
 	// then takes another route or waits, and uses a less specific connector only with Fallback.
 	StrictDrain bool

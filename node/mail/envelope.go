@@ -176,6 +176,11 @@ type Envelope struct {
 	// BeforeScanner is how a scanned message first entered the organisation, or zero if that is not known.
 	// Only rewrite rules read it, and it gives no right.
 	BeforeScanner FirstArrival
+	// Required are the require rules that apply whatever their match says: they matched before a scanner had the message, or they
+	// match the message that this journal report contains.
+	Required Names
+	// Passed are the connectors whose hosts have handed the message back.
+	Passed Names
 	// Entry is where it came into the organisation, if that was at another node: see [Envelope.Source].
 	Entry Source
 
@@ -196,7 +201,7 @@ type Envelope struct {
 	TakenOver bool   // a node has taken it over from a second copy, so it may come twice
 }
 
-// TrailLost stands for an [Envelope.RewriteTrail] that was too long to keep.
+// TrailLost begins an [Envelope.RewriteTrail] that was too long to keep. Only the sender that the client gave may follow.
 const TrailLost = "?"
 
 // Rewritten has the addresses that the client gave, and says in words what rules made of the message.

@@ -72,6 +72,12 @@ type Hop struct {
 	Reason string
 	// TableVersion is the version of the routing table that decided.
 	TableVersion uint64
+	// Rules are the require rules that apply to the mail.
+	Rules Names
+	// Redirected says that a rule has bound the mail to the connector in its destination.
+	Redirected bool
+	// OnlyNew says that only new mail fails (HopFail); see [Hop.ForQueued].
+	OnlyNew bool
 	// ByHand: an administrator, or a rule, named the host, or it is a server of ours. A slip of theirs returns no
 	// mail: what cannot be found is waited for.
 	ByHand  bool
@@ -107,6 +113,10 @@ type HopOptions struct {
 	// TLSOptional: DANE and MTA-STS do not hold (RFC 8689 section 4.2.2). Delivery sets it for
 	// one connection; no link has it.
 	TLSOptional bool
+	// NodeOnly: a host that does not prove to be a node gets no mail (Joins).
+	NodeOnly bool
+	// Stricter says that a rule demands more of the host than the connector does, so a failure says nothing about other mail.
+	Stricter bool
 	// Shares are those of Hosts, in their order (HopSmartHost); nil: as they are
 	// written, the others being spares.
 	Shares []int
@@ -137,6 +147,15 @@ const (
 	TLSRequired
 	TLSVerified
 )
+
+// ForQueued returns the hop for mail that was accepted earlier. Such mail waits for an administrator where new mail is refused
+// only to keep it from a less safe route.
+func (h Hop) ForQueued() Hop {
+	if h.Kind == HopFail && h.OnlyNew {
+		h.Kind, h.Name = HopUnreachable, "currently unreachable"
+	}
+	return h
+}
 
 // Key tells links apart. A connection keeps the settings that it was opened with, so the key
 // has all of them: when one changes, mail moves to another link, and the open connections
@@ -179,10 +198,10 @@ func (h Hop) channel() string {
 	for _, n := range [...]uint64{o.Settings, uint64(o.TLS), uint64(o.Port)} {
 		b = strconv.AppendUint(append(b, '|'), n, 36)
 	}
-	for _, on := range [...]bool{o.UseHELO, o.ImplicitTLS, o.IPv4Only, o.Joins, h.ByHand && h.Kind != HopNode} {
+	for _, on := range [...]bool{o.UseHELO, o.ImplicitTLS, o.IPv4Only, o.Joins, o.NodeOnly, o.Stricter, h.ByHand && h.Kind != HopNode} {
 		b = strconv.AppendBool(append(b, '|'), on)
 	}
-	for _, list := range [...][]string{{o.Account, o.PasswordFile, o.Directory, o.Preset}, h.Hosts, o.Smart} {
+	for _, list := range [...][]string{{o.Account, o.PasswordFile, o.Directory, o.Preset, string(h.Rules)}, h.Hosts, o.Smart} {
 		for _, text := range list {
 			b = append(append(b, ';'), text...)
 		}

@@ -30,6 +30,8 @@ type Standing struct {
 	// The SMTP host ("host:port") or the connector to which it was redirected, if any.
 	Via       string
 	Connector GUID
+	// Pinned says that a rule or an administrator has chosen the connector of its targets, here or on an earlier node.
+	Pinned bool
 
 	Paused       int64 // ms spent in earlier holds, which do not count for its age
 	Notified     bool  // the delay notice was sent

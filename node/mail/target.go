@@ -48,6 +48,8 @@ type Class struct {
 	Sender Sender
 	// Bucket spreads messages over equal ways; 0: the way does not spread.
 	Bucket uint8
+	// Rules are the require rules that apply, and Passed is [Envelope.Passed]. Together they say which exits are permitted.
+	Rules, Passed Names
 }
 
 // SizeAlwaysTaken is the size of message that every host must take (RFC 5321 section 4.5.3.1.7).

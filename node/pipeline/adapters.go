@@ -150,11 +150,11 @@ func (t triggers) Stopped(connectors []mail.GUID, domain func(string) bool) bool
 	return t.p.Queues.Withheld(withheld(connectors, domain))
 }
 
-// Hand implements vserver.Triggers. What asked for REQUIRETLS goes by connections
+// Hand implements vserver.Triggers. Mail that needs TLS, by REQUIRETLS or by a rule, goes by connections
 // that this node opens, and proves, itself.
 func (t triggers) Hand(connectors []mail.GUID, domain func(string) bool) (func(context.Context, net.Conn), bool) {
 	mine := func(k ondisk.Key, h mail.Hop) bool {
-		return withheld(connectors, domain)(k, h) && !k.Class.RequireTLS
+		return withheld(connectors, domain)(k, h) && !k.Class.RequireTLS && !h.Options.NodeOnly && !t.p.Table.DemandsTLS(h)
 	}
 	if !t.p.Queues.Offers(mine) {
 		return nil, false

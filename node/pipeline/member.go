@@ -122,10 +122,13 @@ func (m *member) IsSelf(s tls.ConnectionState) bool {
 }
 
 // passport is what a message carries to the next node.
-func (m *member) passport(t *mail.Transaction, h mail.Hop) string {
+func (p *Pipeline) passport(t *mail.Transaction, h mail.Hop) string {
 	pass := codec.PassportOf(t.Envelope)
 	pass.Connector = h.Travel
-	pass.Revision = m.catalog.Revision()
+	pass.Revision = p.Catalog.Revision()
+	if h.Rules != "" {
+		pass.Requirements = p.Table.Requirements().Version
+	}
 	pass.Resolved = !slices.ContainsFunc(t.Targets, func(to mail.Target) bool { return to.Destination.Inside() })
 	pass.Visited = h.Marked(pass.Visited)
 	return codec.EncodePassport(pass)

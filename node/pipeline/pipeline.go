@@ -309,6 +309,7 @@ func (p *Pipeline) wireIn() (err error) {
 		HasKeeper:     p.Copies.WouldAdmit,
 		Provisional:   p.catchUp.lasts,
 		Outdated:      p.outdated,
+		Requirements:  func() uint64 { return p.Table.Requirements().Version },
 		Slow:          func() bool { return p.pressed() == pressure.Medium },
 		Node:          p.member.nodeAt,
 		Connections:   c.Connections,
@@ -366,7 +367,7 @@ func (p *Pipeline) wireOut() {
 		ACME:        p.ACME.Certificate,
 		Settings:    p.settings,
 		Local:       files,
-		Passport:    p.member.passport,
+		Passport:    p.passport,
 		Sign:        p.signer.Sign,
 		Announced:   p.Sizes.Hear,
 		Tap:         &p.Outbound,
@@ -407,6 +408,8 @@ func (p *Pipeline) wireQueues() {
 		Addressee:     func(a mail.Address) ([]string, error) { return c.Catalog.Config().Addressee(a, c.Catalog.Lookup) },
 		SizeLimits:    p.Table.SizeLimits,
 		Reservations:  p.reservations,
+		Requirements:  p.Table.Requirements,
+		Restricts:     p.Table.Restricts,
 		Events:        p.events.record,
 		Webhooks:      p.Webhooks,
 		Links:         p.linkResult,
@@ -471,6 +474,7 @@ func (p *Pipeline) settings(h mail.Hop) deliver.Settings {
 		s.Scanner = func(ip netip.Addr) bool { return p.Catalog.Config().IsScanner(ip) }
 		s.Ticket = p.ticketFor
 	}
+	s.Protected = func(e *mail.Envelope) string { return protectedValue(p.Table.Configuration(), &h, e) }
 	if c, ok := conf.SMTPConnectorByGUID(h.Connector); ok {
 		s.MaxRecipients = int(c.Spec.GetLimits().GetMaxRecipientsPerMessage())
 	}

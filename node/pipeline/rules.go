@@ -28,7 +28,7 @@ type Rules struct {
 // be read, such as one of a newer version, is logged and left out.
 func (o *Rules) rules(conf *directory.Configuration) (list []queue.Rule) {
 	for _, r := range conf.MailRules() {
-		if directory.IsRewrite(r.Spec) {
+		if !mailrule.Ordered(r) {
 			continue
 		}
 		switch rule, err := mailrule.Read(conf, r, o.isSelf); {
@@ -56,7 +56,7 @@ func (o *Rules) forQueue(r mailrule.Rule) queue.Rule {
 func (o *Rules) applyRules(conf *directory.Configuration, to *queue.Runner) {
 	var mark strings.Builder
 	for _, r := range conf.MailRules() {
-		if !directory.IsRewrite(r.Spec) { // rewrite rules act when mail enters or leaves
+		if mailrule.Ordered(r) {
 			route, _ := mailrule.ParseRoute(conf, r.Spec.GetTo(), nil)
 			fmt.Fprintln(&mark, r.Name, r.Revision, route.Connector)
 		}

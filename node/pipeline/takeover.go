@@ -29,7 +29,7 @@ func (p *Pipeline) adopt(owner mail.GUID, why string, envelope, progress, orders
 	}
 	from := p.ownerOf(owner)
 	was := e.ID
-	from.Orders = orders
+	from.Orders, from.KeeperCutOff = orders, !p.followsEtcd()
 	var read bytes.Buffer
 	p.Queues.Inherit(e, io.TeeReader(content, &read), progress, from)
 	content = io.MultiReader(&read, content)

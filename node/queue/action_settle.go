@@ -58,8 +58,11 @@ type Action struct {
 	// Match selects recipients of the entry, and the others stay as they are. nil selects all.
 	Match func(Item) bool
 
-	// class returns the class that a message in a queue should have, for verbClass.
-	class func(*mail.Envelope, ondisk.Key) mail.Class
+	// class returns the class that a recipient in a queue should have, for verbClass.
+	class func(Item) mail.Class
+
+	// byRule marks the action of a mail rule.
+	byRule bool
 
 	// ceded marks a VerbDelete of mail that another node has taken over.
 	ceded bool
@@ -115,7 +118,7 @@ func (o *Action) to(k ondisk.Key) ondisk.Key {
 		k.Via = o.To.Host
 		k.Destination.Connector = o.To.Connector
 		k.Part = 0
-		if !o.To.Connector.IsZero() && len(k.Visited) > 0 { // mail on a detour must not go back from there to its own exit
+		if !o.To.Connector.IsZero() {
 			k = k.PinnedTo(o.To.Connector)
 		}
 	}
@@ -124,8 +127,14 @@ func (o *Action) to(k ondisk.Key) ondisk.Key {
 
 var errElsewhere = errors.New("mail to servers of the organisation takes the way of the map: redirect it to a host")
 
-// refuses returns why an action cannot be applied to a queue, or nil.
+// refuses returns why an action cannot be applied to a queue, or nil. An administrator cannot redirect mail to where it would only
+// wait. A rule can, because its mail must not take the usual route.
 func (c *Config) refuses(o *Action, k ondisk.Key) error {
+	if o.Verb == VerbRedirect && o.To.Host != "" && !o.byRule {
+		if hop := c.Router.Via(o.To.Host, k.Class); hop.Kind == mail.HopUnreachable {
+			return errors.New(hop.Reason)
+		}
+	}
 	if o.Verb != VerbRedirect || o.To.Connector.IsZero() {
 		return nil
 	}
@@ -134,11 +143,11 @@ func (c *Config) refuses(o *Action, k ondisk.Key) error {
 	}
 	to := o.to(k)
 	hop := c.Router.Hop(to.Destination, to.Class, to.Visited)
-	if hop.Connector == o.To.Connector || hop.Travel == o.To.Connector {
+	if hop.Connector == o.To.Connector || hop.Travel == o.To.Connector || o.byRule && hop.Redirected {
 		return nil
 	}
 	why := "its address spaces or restrictions exclude the message, or it is out of reach"
-	if hop.Kind == mail.HopFail || hop.Kind == mail.HopUnreachable { // the Reason of any other hop describes the route that was chosen instead
+	if hop.Kind == mail.HopFail || hop.Kind == mail.HopUnreachable || hop.Rules != "" { // any other Reason describes only another route
 		why = cmp.Or(hop.Reason, hop.Name)
 	}
 	return fmt.Errorf("connector %s does not take mail for %s from here: %s", o.To.Name, k.Destination.Domain, why)
@@ -182,7 +191,7 @@ func (se *settler) perform(e schedule.Effect) {
 		o.park(e.Queue)
 		o.settled(Result{})
 		return
-	case len(w.mine) == 0 || o.idle(w.key) || w.keepsClass(o):
+	case len(w.mine) == 0 || o.idle(w.key):
 		se.unchanged(e.Queue, w.ref)
 		o.settled(Result{Void: true})
 		return
@@ -238,9 +247,12 @@ func (se *settler) bounceDeleted(s *settled, w *opened, o *Action) {
 	se.reportRound(&round{roundKey: roundKey{w.ref.ID, schedule.RoundDeletion}, entries: []schedule.Taken{s.taken()}, results: []*reportable{res}})
 }
 
-// keepsClass reports whether o classifies mail again and would leave the entry in its present class.
-func (w *opened) keepsClass(o *Action) bool {
-	return o.class != nil && w.class == w.key.Class
+// movesTo reports whether a recipient that should have a class moves now. The first misplaced recipient chooses the new queue.
+func (w *opened) movesTo(class mail.Class) bool {
+	if len(w.mine) == 0 {
+		w.class = class
+	}
+	return class != w.key.Class && class == w.class
 }
 
 // unchanged puts back an entry that an action did not change.
@@ -272,9 +284,6 @@ func (se *settler) open(e schedule.Effect, o *Action) (*opened, error) {
 	w.ref = schedule.RefOf(e.Ref.ID, entry.Due, w.tag, entry.Tag)
 	w.ref.Client, w.ref.Size = quota.ClientOf(w.msg.env), w.msg.env.Size // without it, a limited queue would be read again from this entry on
 	se.dispatcher.do(func(int64) { se.dispatcher.sched.Learn(e.Queue, w.ref) })
-	if o.class != nil {
-		w.class = o.class(w.msg.env, key)
-	}
 	all, err := targetsOf(w.ref, len(w.msg.targets))
 	if err != nil {
 		return nil, err
@@ -292,7 +301,7 @@ func (se *settler) open(e schedule.Effect, o *Action) (*opened, error) {
 		it.Target = w.msg.targets[i]
 		it.LastErr = it.Errors[n]
 		selected := o.only == nil || o.only(i)
-		if selected && (o.Match == nil || o.Match(it)) {
+		if selected && (o.Match == nil || o.Match(it)) && (o.class == nil || w.movesTo(o.class(it))) {
 			w.mine = append(w.mine, i)
 			w.targets = append(w.targets, it.Target)
 		} else {
@@ -343,7 +352,7 @@ func (se *settler) redirected(queue string, w *opened, o *Action) *settled {
 		to.Part = 0
 	}
 	due := w.ref.Due
-	rematched := to.Class.Sender != w.key.Class.Sender
+	rematched := to.Class.Sender != w.key.Class.Sender || to.Class.Rules != w.key.Class.Rules
 	if (o.Verb == VerbRedirect || rematched) && t.Failed != 0 {
 		due = se.c.now() // the old host deferred it, so the new one is tried at once
 		t.Failed = 0
@@ -363,6 +372,11 @@ func (se *settler) redirected(queue string, w *opened, o *Action) *settled {
 	}
 	if o.class == nil {
 		s.events = []mail.Event{se.actionEvent(w, o, kind, detail)}
+	} else if to.Class.Rules != w.key.Class.Rules {
+		hop := se.c.hop(to)
+		e := se.actionEvent(w, o, mail.EventRoute, join("the require rules have changed", hop.Reason))
+		e.Source, e.Peer, e.Connector, e.Table = "ROUTING", hop.Name, hop.ConnectorName, hop.TableVersion
+		s.events = []mail.Event{e}
 	}
 	return s
 }

@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
 	"github.com/postroad/postroad/node/queue/ondisk"
@@ -170,6 +171,10 @@ type Config struct {
 	SizeLimits func() []int64
 	// Reservations returns the connectors' senders in the current routing table. It may be nil, must be fast, and must not call the runner.
 	Reservations func() Reservations
+	// Requirements returns the require rules of the current routing table, and Restricts whether a connector in it has restrictions.
+	// Both may be nil, must be fast, and must not call the runner.
+	Requirements func() mailrule.Requirements
+	Restricts    func() bool
 	// Events receives every tracking event. It may be nil, and must not block.
 	Events func(mail.Event)
 	// Webhooks gets the delivery events. It may be nil.
@@ -234,7 +239,7 @@ func (c *Config) hop(k ondisk.Key) mail.Hop {
 	case k.Via != "":
 		return c.Router.Via(k.Via, k.Class)
 	}
-	return c.Router.Hop(k.Destination, k.Class, k.Visited)
+	return c.Router.Hop(k.Destination, k.Class, k.Visited).ForQueued()
 }
 
 func (c *Config) now() int64 { return c.Now().UnixMilli() }

@@ -200,11 +200,7 @@ func (f *connection) abandon(t *mail.Transaction, err error) {
 	case errors.Is(err, errCrashed):
 		f.quarantine.unreadable(d.taken(), d.Envelope, err)
 	default:
-		f.dispatcher.do(func(now int64) {
-			for _, p := range d.parts {
-				f.dispatcher.sched.Postpone(p.queue, d.Envelope.ID, err.Error(), now+crashWait.Milliseconds(), now)
-			}
-		})
+		f.postpone(d, err.Error(), crashWait)
 	}
 }
 
@@ -213,10 +209,10 @@ func (f *connection) Next() *mail.Transaction {
 		var taken []schedule.Taken
 		var paced, limited, byMailbox bool
 		var serial uint64
-		var reservations Reservations
+		var classes classifier
 		f.dispatcher.do(func(now int64) {
 			s := f.dispatcher.sched
-			reservations = f.dispatcher.routedReservations(now)
+			classes = f.dispatcher.routedClassifier(now)
 			taken = s.Take(f.id, now)
 			paced = s.Paced(f.id)
 			limited = s.Limited(f.id)
@@ -231,7 +227,7 @@ func (f *connection) Next() *mail.Transaction {
 			f.quarantine.unreadable(taken, nil, err)
 			continue
 		}
-		if !f.checkSender(d, reservations) || !f.checkSize(d) || !f.checkNotice(d) {
+		if !f.checkSender(d, classes.senders) || !f.checkRules(d, classes.rules) || !f.checkSize(d) || !f.checkNotice(d) {
 			continue
 		}
 		if taken[0].Ref.Size == 0 && !f.sized(d) {
@@ -248,6 +244,9 @@ func (f *connection) Next() *mail.Transaction {
 		if d.Envelope.Size > mail.SizeAlwaysTaken && (f.hop.Kind == mail.HopNode || f.hop.Options.Joins) {
 			f.dispatcher.do(func(int64) { d.Long = f.dispatcher.sched.IsLong(f.id, d.Envelope.ID) })
 		}
+		if f.hop.Rules != "" { // for the bounces of later hosts
+			d.Envelope = headerOnly(d.Envelope)
+		}
 		if paced {
 			d.Pacer = f
 		}
@@ -256,6 +255,27 @@ func (f *connection) Next() *mail.Transaction {
 		}
 		return &d.Transaction
 	}
+}
+
+// giveBack returns the entries of a transaction to their queues, and has an action move the misplaced ones.
+func (f *connection) giveBack(d *delivery, misplaced []part, move *Action) {
+	f.dispatcher.do(func(now int64) {
+		for _, p := range misplaced {
+			f.dispatcher.sched.Act(p.queue, p.ref, move, now)
+		}
+		for _, p := range d.parts {
+			f.dispatcher.sched.Return(p.queue, p.ref.ID, false, now)
+		}
+	})
+}
+
+// postpone returns the entries of a transaction to their queues for a while, without an attempt.
+func (f *connection) postpone(d *delivery, why string, wait time.Duration) {
+	f.dispatcher.do(func(now int64) {
+		for _, p := range d.parts {
+			f.dispatcher.sched.Postpone(p.queue, p.ref.ID, why, now+wait.Milliseconds(), now)
+		}
+	})
 }
 
 // sized tells the scheduler the size of a message that it knew only from its queue on disk. It returns false, and gives the
@@ -287,11 +307,7 @@ func (f *connection) begin(d *delivery) bool {
 	if !dead {
 		return true
 	}
-	f.dispatcher.do(func(now int64) {
-		for _, p := range d.parts {
-			f.dispatcher.sched.Return(p.queue, p.ref.ID, false, now)
-		}
-	})
+	f.giveBack(d, nil, nil)
 	return false
 }
 

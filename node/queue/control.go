@@ -34,6 +34,8 @@ type controlData struct {
 	Pending []pendingAction `json:"given,omitempty"`
 	// Sizes are the size limits by which the queued mail was classified.
 	Sizes []int64 `json:"sizes,omitempty"`
+	// Requirements is the version of the require rules.
+	Requirements uint64 `json:"requirements,omitempty"`
 	// Crashed are messages whose processing has crashed, by ID.
 	Crashed map[string]crash `json:"crashed,omitempty"`
 	// Noticed maps messages that were released from quarantine to the IDs of the postmaster's notices about them.

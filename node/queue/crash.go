@@ -115,7 +115,7 @@ func (cr *controlRecord) clearCrashes(id mail.ID) error {
 func (c *Config) write(kind ReportKind, env *mail.Envelope, targets []mail.Target,
 	outcomes []mail.Outcome, content mail.Content) (list []spool.Incoming, err error) {
 	defer c.caught("reporter", env.ID, &err)
-	return c.Reporter.Report(kind, env, targets, outcomes, content)
+	return c.Reporter.Report(kind, c.forReport(env, targets), targets, outcomes, content)
 }
 
 // retryCrashed releases the messages that were quarantined for a crash, and returns how many.

@@ -41,7 +41,7 @@ type dispatcher struct {
 	rounds      rounds
 	slowdowns   int64 // see Throttling
 	paced       time.Duration
-	routedBy    uint64 // the version of the Reservations at the last reroute
+	routedBy    [2]uint64 // the version of the classifier at the last reroute
 
 	quiet *sync.Cond // broadcast after each input; Drain waits for it
 	watch watch
@@ -298,7 +298,7 @@ func (d *dispatcher) clockLoop(ctx context.Context) {
 
 // reroute gives each queue its hop in the current routing table. The caller holds mu.
 func (d *dispatcher) reroute(now int64) {
-	if version := d.c.Reservations().Version; version != d.routedBy {
+	if version := d.c.classifier().version(); version != d.routedBy {
 		d.routedBy = version
 		pace.Wake(d.rematch)
 	}

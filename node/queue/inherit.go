@@ -22,6 +22,8 @@ type Owner struct {
 	Keeper mail.GUID // this node
 	Orders []byte    // its control record, or nil
 	Rules  []Rule    // its rules that this node lacks
+	// KeeperCutOff says that this node gets no changes of the configuration now.
+	KeeperCutOff bool
 	// Hop approximates the owner's Router.Hop.
 	Hop func(mail.Destination, mail.Class, []mail.GUID) mail.Hop
 }
@@ -40,6 +42,8 @@ func (r *Runner) Inherit(env *mail.Envelope, content io.Reader, progress []byte,
 		r.log.Error("takeover_state_unreadable", zap.Stringer("origin", env.Origin), zap.Error(err),
 			zap.String("cure", "the message is frozen; let it go with postroadctl message thaw"))
 		all = &ondisk.Note{Reason: "what was settled or frozen before the takeover cannot be read"}
+	} else if from.KeeperCutOff && orders.Requirements != 0 && orders.Requirements != r.c.Requirements().Version {
+		all = &ondisk.Note{Reason: "its node had other require rules than this one, which was cut off from etcd at the takeover"}
 	} else if len(progress) == 0 {
 		all = orders.stage(env)
 	}

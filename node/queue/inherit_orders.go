@@ -76,6 +76,11 @@ func frozen(s mail.Standing, n *ondisk.Note, since int64) mail.Standing {
 	return s
 }
 
+func redirectedTo(s mail.Standing, to RouteOverride) mail.Standing {
+	s.Via, s.Connector, s.Pinned = to.Host, to.Connector, !to.Connector.IsZero()
+	return s
+}
+
 // stage returns the freeze that would have stopped a message before routing, or nil.
 func (o *ownerOrders) stage(env *mail.Envelope) *ondisk.Note {
 	for _, s := range []stage{stageOf(env), stageDirectory, stageRouting} {
@@ -91,7 +96,7 @@ func (o *ownerOrders) unrouted(s mail.Standing, id mail.ID) mail.Standing {
 	u := o.Unrouted[id.String()]
 	s.Paused += u.Paused
 	if u.Sent != nil {
-		s.Via, s.Connector = u.Sent.To.Host, u.Sent.To.Connector
+		s = redirectedTo(s, u.Sent.To)
 	}
 	if u.frozen() {
 		s = frozen(s, &u.Note, u.Note.At)
@@ -109,7 +114,7 @@ func (o *ownerOrders) inFlight(s mail.Standing, id mail.ID, index int) mail.Stan
 		}
 		switch p.Verb {
 		case VerbRedirect:
-			s.Via, s.Connector = p.To.Host, p.To.Connector
+			s = redirectedTo(s, p.To)
 		case VerbDelete:
 			p.Note.Reason = join(p.Note.Reason, "it was to be deleted")
 			fallthrough
@@ -179,7 +184,7 @@ func (o Owner) ruled(d *details, env *mail.Envelope, sender mail.Sender, t mail.
 		s.Hold = ondisk.InheritedHold(rule.Name)
 		s.Note = mail.Note{By: a.Note.By, Reason: a.Note.Reason, At: now}
 	case a.Verb == VerbRedirect:
-		s.Via, s.Connector = a.To.Host, a.To.Connector
+		s = redirectedTo(s, a.To)
 	default:
 		s = frozen(s, &ondisk.Note{By: a.Note.By, Reason: join(a.Note.Reason, "the rule would have ended it before the takeover")}, now)
 	}

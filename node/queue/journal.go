@@ -54,6 +54,9 @@ func (p *Plan) reached() []mail.Target {
 // journal builds the report for one rule, and turns a panic into an error.
 func (pl *planner) journal(r *Rule, env *mail.Envelope, p *Plan) (_ spool.Incoming, err error) {
 	defer pl.c.caught("journal", env.ID, &err)
+	if env, err = pl.forJournal(env, r.Address); err != nil {
+		return spool.Incoming{}, err
+	}
 	return pl.c.Journal(r.Address, env, p.reached(), &content{store: pl.c.Store, id: spool.ID(env.ID), size: env.Size})
 }
 

@@ -27,9 +27,10 @@ type group struct {
 
 // way is the key by which planner.group finds the group of a target.
 type way struct {
-	dest mail.Destination
-	rule *Rule
-	part *mail.Part
+	dest     mail.Destination
+	required mail.Names
+	rule     *Rule
+	part     *mail.Part
 }
 
 // plan applies the rules to the categorizer's result, writes the plan with its reports and copies, and queues the message.
@@ -40,7 +41,7 @@ func (pl *planner) plan(it item, p Plan) error {
 	if it.env.Inherited.HasPlan() {
 		it.env = withQuarantine(it.env, "") // the inherited parts say which recipients are quarantined
 	}
-	if !it.slow && len(p.Targets)*len(pl.ruleSet.list) > quickMatches {
+	if !it.slow && len(p.Targets)*(len(pl.ruleSet.list)+len(pl.c.Requirements().Rules)) > quickMatches {
 		return errSlow
 	}
 	// The categorizer's result can be older than the routing table, above all after a takeover. A connection repeats a failed match.
@@ -123,7 +124,7 @@ func discard(list []spool.Incoming) {
 
 func (c *Config) classOf(env *mail.Envelope, sender mail.Sender) mail.Class {
 	return mail.Class{Priority: env.Priority, System: isReport(env), Size: mail.SizeBound(env.JudgedSize(), c.SizeLimits()),
-		Sender: sender, RequireTLS: env.RequireTLS && !env.Null()}
+		Sender: sender, RequireTLS: env.RequireTLS && !env.Null(), Passed: env.Passed}
 }
 
 // group sorts the targets into queues. Targets whose queue could not be named go
@@ -134,8 +135,8 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 	sent := pl.controlRecord.unroutedAction(env.ID).Sent
 	var groups []group
 	targets := make([]mail.Target, 0, len(p.Targets))
-	// All targets share the class and the visited groups, so the destination determines the key.
-	keys := map[mail.Destination]ondisk.Key{}
+	// All targets share the visited groups and the rest of the class, so the destination and the require rules determine the key.
+	keys := map[way]ondisk.Key{}
 	seen := map[way]int{}
 	named := map[string]int{}
 	parts := partsOf(env.Inherited)
@@ -143,7 +144,9 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 		if t.Destination.Place == mail.PlaceForeign && t.Destination.Connector.IsZero() {
 			t.Destination.Connector = env.Connector
 		}
-		key, ok := keys[t.Destination]
+		class.Rules = pl.ruleSet.required(ondisk.Key{Destination: t.Destination}, env, t, d)
+		usual := way{dest: t.Destination, required: class.Rules}
+		key, ok := keys[usual]
 		if !ok {
 			class.Bucket = 0
 			class.Bucket = pl.c.Router.Bucket(t.Destination, class, env.Visited, env.Origin)
@@ -152,7 +155,7 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 			if env.Returns >= schedule.MostReturns && t.Destination.Place == mail.PlaceForeign {
 				key = key.Travelled(env.Hops >= roundHops)
 			}
-			keys[t.Destination] = key
+			keys[usual] = key
 		}
 		part := parts.of(t)
 		key, rule := pl.inheritKey(key, env, t, part, d)
@@ -164,7 +167,14 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 			p.Failed = append(p.Failed, Failure{t, bounced(rule, pl.c.hop(key))})
 			continue
 		}
-		to := way{t.Destination, rule, part}
+		if key.Via != "" && t.Destination.Place != mail.PlaceForeign {
+			key.Class.Rules = pl.ruleSet.required(key, env, t, d)
+		}
+		if refusal := pl.refusedAsNew(env, key); refusal != nil {
+			p.Failed = append(p.Failed, Failure{t, *refusal})
+			continue
+		}
+		to := way{t.Destination, key.Class.Rules, rule, part}
 		g, ok := seen[to]
 		if !ok {
 			if sent != nil {
@@ -192,6 +202,20 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 		targets = append(targets, t)
 	}
 	return groups, targets
+}
+
+// refusedAsNew returns the failure of new mail that would wait if it were queued already, or nil; see [mail.Hop.ForQueued].
+func (pl *planner) refusedAsNew(env *mail.Envelope, k ondisk.Key) *mail.Outcome {
+	if !pl.c.Restricts() || env.HasEntered() || env.TakenOver || k.Held || k.Hold != "" || k.Via != "" {
+		return nil
+	}
+	hop := pl.c.Router.Hop(k.Destination, k.Class, k.Visited)
+	if hop.Kind != mail.HopFail || !hop.OnlyNew {
+		return nil
+	}
+	o := mail.Fail(hop.Status, hop.Reason)
+	o.Exit = hop.Exit
+	return &o
 }
 
 // sentOn returns the queue for a target of a message that an administrator redirected before routing. That overrides a

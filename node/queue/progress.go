@@ -54,7 +54,7 @@ func Progress(st spool.Stored) ([]byte, error) {
 
 func standingOf(env *mail.Envelope, key ondisk.Key, t ondisk.Tag) mail.Standing {
 	s := mail.Standing{
-		Hold: key.Hold, Via: key.Via, Paused: max(t.Created-env.Begins().UnixMilli(), 0),
+		Hold: key.Hold, Via: key.Via, Pinned: key.Via == "" && key.Redirected(), Paused: max(t.Created-env.Begins().UnixMilli(), 0),
 		Notified: t.Notified, NotifiedLate: t.By == 0 && !env.DeliverBy.IsZero(),
 		Exempt: t.Exempt, Caught: suspect(t.Note) && t.Attempts > 0, Unfiltered: t.Unfiltered, Released: t.Released, Excused: t.Excused,
 	}
@@ -100,15 +100,24 @@ func (pl *planner) inheritKey(key ondisk.Key, env *mail.Envelope, t mail.Target,
 	}
 	key.Hold = part.Hold
 	key, rule := pl.ruleSet.ruled(key, env, t, part.Exempt, d)
-	if to := (RouteOverride{Host: part.Via, Connector: part.Connector}); !to.auto() {
-		// The redirection is kept even if its connector is unreachable now, because that may end when the owner is back.
-		key.Via = to.Host
-		if key.Destination.Place == mail.PlaceForeign {
-			key.Destination.Connector = to.Connector
+	redirects := rule != nil && rule.Action.Verb == VerbRedirect
+	to := RouteOverride{Host: part.Via, Connector: part.Connector}
+	if part.Pinned {
+		to.Connector = cmp.Or(to.Connector, t.Destination.Connector)
+	}
+	if to.auto() || redirects && to.Host == "" && !part.Pinned { // a connector that only failover has chosen yields to a rule
+		return key, rule
+	}
+	// The redirection is kept even if its connector is unreachable now, because that may end when the owner is back.
+	key.Via = to.Host
+	if key.Destination.Place == mail.PlaceForeign {
+		key.Destination.Connector = to.Connector
+		if part.Pinned {
+			key = key.PinnedTo(to.Connector)
 		}
-		if rule != nil && rule.Action.Verb == VerbRedirect {
-			rule = nil
-		}
+	}
+	if redirects {
+		rule = nil
 	}
 	return key, rule
 }

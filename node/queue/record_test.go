@@ -30,6 +30,8 @@ func TestControlRecordFormat(t *testing.T) {
 		Sizes:    []int64{1 << 20},
 		Crashed:  map[string]crash{"message": {Times: 1, Last: time.Unix(1_700_000_000, 0).UTC()}},
 		Noticed:  map[string]string{"message": "notice"},
+
+		Requirements: 7,
 	}
 	for _, v := range []Verb{VerbFreeze, VerbThaw, VerbDelete, VerbRedirect, VerbRetry, verbClass} {
 		order.Verb = v

@@ -37,8 +37,10 @@ func (r *Runner) Rehearse(router Router, sizeLimits []int64, judge func(*mailrul
 	h := &Rehearsal{router: &fixedBucket{Router: router}}
 	c.Router = h.router
 	c.SizeLimits = func() []int64 { return sizeLimits }
-	rules := &ruleSet{c: &c}
-	if judge != nil {
+	rules := &ruleSet{c: &c, rehearsed: judge}
+	if judge == nil {
+		c.Requirements = func() mailrule.Requirements { return mailrule.Requirements{} }
+	} else {
 		for _, rule := range r.Rules() {
 			rule.rehearsed = judge
 			rules.list = append(rules.list, rule)

@@ -34,7 +34,7 @@ type Rule struct {
 
 // NewRule gives a rule its action. match is the [Matcher] of its filter.
 func NewRule(r mailrule.Rule, match func(Item) bool) Rule {
-	a := Action{Note: ondisk.Note{By: "rule " + r.Name, Reason: r.Reason}}
+	a := Action{Note: ondisk.Note{By: "rule " + r.Name, Reason: r.Reason}, byRule: true}
 	if match != nil {
 		a.Match = func(it Item) bool {
 			it.ruled = true
@@ -110,6 +110,11 @@ type ruleSet struct {
 	dispatcher *dispatcher
 	change     chan struct{}   // wakes rulesLoop
 	met        *[]mailrule.Met // nil except in a Rehearsal
+	// rehearsed judges the require rules in a Rehearsal.
+	rehearsed func(*mailrule.Rule, Item) filter.Verdict
+
+	// changes counts the lists of rules, and applied is that count when all queued mail last met them.
+	changes, applied atomic.Uint64
 
 	// routeRules counts the calls of SetRules whose list has a rule that depends on routes. routeRulesReady is that
 	// count when the queues last got their hops from a table of the newest configuration.
@@ -177,8 +182,19 @@ func mayClaim(undecided []Rule, it Item) bool {
 // applyRules tells the scheduler which holds exist, and wakes rulesLoop. mu must be locked, so
 // that the scheduler gets concurrent changes in the right order.
 func (rs *ruleSet) applyRules() {
+	rs.changes.Add(1)
 	rs.dispatcher.do(func(now int64) { rs.dispatcher.sched.SetRules(rs.holds, now) })
 	pace.Wake(rs.change)
+}
+
+// unappliedRedirects returns the redirect rules while rulesLoop has yet to apply them to some queued mail.
+func (rs *ruleSet) unappliedRedirects() []Rule {
+	if rs.applied.Load() == rs.changes.Load() {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(rs.Rules()), func(r Rule) bool {
+		return r.Effect != mailrule.Reroute && r.Effect != mailrule.Redirect || r.Over(rs.c.Now())
+	})
 }
 
 // firstRule chooses among a list of rules for a recipient; see [mailrule.Choose].
@@ -196,11 +212,14 @@ func (rs *ruleSet) question(env *mail.Envelope, to mail.Address) mailrule.Questi
 	return mailrule.Question{Envelope: env, Recipient: to, Now: time.UnixMilli(rs.c.now()), Met: rs.met}
 }
 
-// preceded reports whether one of the earlier rules is chosen for a queued recipient. A rule that has
+// preceded reports whether one of the earlier rules is chosen for a queued recipient in place of a rule that matches. A rule that has
 // redirected the recipient still counts if it matches only the original route, as "connector = NAME" does.
-func (rs *ruleSet) preceded(earlier []Rule, it Item) bool {
-	if rule, _ := rs.firstRule(earlier, it); rule != nil {
-		return true
+func (rs *ruleSet) preceded(later *Rule, earlier []Rule, it Item) bool {
+	if rule, applies := rs.firstRule(earlier, it); rule != nil {
+		return !later.Follows(&rule.Rule, applies)
+	}
+	if later.Effect == mailrule.Redirect { // it follows any redirect to a route
+		return false
 	}
 	usual := it.Key
 	usual.Via = ""
@@ -260,6 +279,7 @@ func (r *Runner) rulesLoop(ctx context.Context) {
 			return
 		case <-r.ruleSet.change:
 		}
+		changes := r.ruleSet.changes.Load()
 		list := r.Rules()
 		early := r.routeRulesReady.Load() != r.routeRules.Load()
 		var undecided []Rule
@@ -269,6 +289,9 @@ func (r *Runner) rulesLoop(ctx context.Context) {
 				continue
 			}
 			r.applyRule(ctx, &list[i], list[:i], undecided)
+		}
+		if undecided == nil && ctx.Err() == nil {
+			r.ruleSet.applied.Store(changes)
 		}
 	}
 }
@@ -313,7 +336,7 @@ func (rs *ruleSet) applyTo(s *settled) {
 			o.Match = func(it Item) bool {
 				it.Queue = info
 				it = rs.c.rematched(it)
-				return rule.waiting(it) && !rs.preceded(list[:i], it)
+				return rule.waiting(it) && !rs.preceded(rule, list[:i], it)
 			}
 			rs.dispatcher.sched.Act(s.to, *s.next, &o, now)
 		}
@@ -329,7 +352,7 @@ func (r *Runner) applyRule(ctx context.Context, rule *Rule, earlier, undecided [
 	o := rule.Action
 	match := func(it Item) bool {
 		it = r.c.rematched(it)
-		return rule.waiting(it) && !mayClaim(undecided, it) && !r.preceded(earlier, it) && r.inForce(rule.Name)
+		return rule.waiting(it) && !mayClaim(undecided, it) && !r.preceded(rule, earlier, it) && r.inForce(rule.Name)
 	}
 	tally, err := r.Act(ctx, Selection{ByRule: true, Match: match}, o, false)
 	if err != nil && ctx.Err() == nil {

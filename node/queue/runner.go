@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/store/spool"
@@ -76,6 +77,12 @@ func New(c Config) *Runner {
 	}
 	if c.Reservations == nil {
 		c.Reservations = func() Reservations { return Reservations{} }
+	}
+	if c.Requirements == nil {
+		c.Requirements = func() mailrule.Requirements { return mailrule.Requirements{} }
+	}
+	if c.Restricts == nil {
+		c.Restricts = func() bool { return false }
 	}
 	r := &Runner{
 		c: &c, log: c.Logger, cache: newCache(c.Limits.WithDefaults().Cached),
@@ -192,6 +199,7 @@ func (r *Runner) recover() error {
 	if len(heads) == 0 {
 		select {
 		case <-r.ruleSet.change: // no mail waits, and new mail meets the rules when it is planned
+			r.ruleSet.applied.Store(r.ruleSet.changes.Load())
 		default:
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/ondisk"
 )
@@ -40,9 +41,26 @@ func (r Reservations) classOf(env *mail.Envelope, k ondisk.Key) (class mail.Clas
 	return class, err
 }
 
+// classifier has the parts of one routing table on which the class of queued mail depends, apart from its size.
+type classifier struct {
+	senders Reservations
+	rules   mailrule.Requirements
+}
+
+func (c *Config) classifier() classifier { return classifier{c.Reservations(), c.Requirements()} }
+
+func (cl classifier) version() [2]uint64 { return [2]uint64{cl.senders.Version, cl.rules.Version} }
+
+// classOf is like [Reservations.classOf] for one recipient, whose require rules it names too.
+func (cl classifier) classOf(it Item) (mail.Class, error) {
+	class, err := cl.senders.classOf(it.Envelope, it.Key)
+	class.Rules = requiredIn(it.Key, cl.rules, it.Envelope, it.Target, it.details)
+	return class, err
+}
+
 // rematched gives a recipient that has yet to move the route that it will take, so that no rule acts on the wrong route.
 func (c *Config) rematched(it Item) Item {
-	if class, _ := c.Reservations().classOf(it.Envelope, it.Key); class != it.Key.Class {
+	if class, _ := c.classifier().classOf(it); class != it.Key.Class {
 		it.Key.Class = class
 		it.Hop = c.hop(it.Key)
 		it.Queue.NextHop, it.Queue.Connector = it.Hop.Name, it.Hop.ConnectorName
@@ -50,12 +68,12 @@ func (c *Config) rematched(it Item) Item {
 	return it
 }
 
-// routedReservations returns the reservations by which all queues are routed. It reroutes them if rerouteLoop has not seen the
+// routedClassifier returns the classifier by which all queues are routed. It reroutes them if rerouteLoop has not seen the
 // newest table yet. The caller holds mu.
-func (d *dispatcher) routedReservations(now int64) Reservations {
+func (d *dispatcher) routedClassifier(now int64) classifier {
 	for {
-		if r := d.c.Reservations(); r.Version == d.routedBy {
-			return r
+		if cl := d.c.classifier(); cl.version() == d.routedBy {
+			return cl
 		}
 		d.reroute(now)
 	}
@@ -77,32 +95,25 @@ func (f *connection) checkSender(d *delivery, r Reservations) bool {
 			misplaced = append(misplaced, p)
 		}
 	}
-	if failure == nil && misplaced == nil {
+	switch {
+	case failure != nil:
+		f.postpone(d, failure.Error(), diskWait)
+	case misplaced != nil:
+		f.giveBack(d, misplaced, f.settler.rematchAction())
+	default:
 		return true
 	}
-	f.dispatcher.do(func(now int64) {
-		s := f.dispatcher.sched
-		for _, p := range misplaced {
-			s.Act(p.queue, p.ref, f.settler.rematchAction(), now)
-		}
-		for _, p := range d.parts {
-			if failure != nil {
-				s.Postpone(p.queue, p.ref.ID, failure.Error(), now+diskWait.Milliseconds(), now)
-			} else {
-				s.Return(p.queue, p.ref.ID, false, now)
-			}
-		}
-	})
 	return false
 }
 
-// rematchAction moves an entry to the queue for its sender. Mail stays in a frozen queue, because leaving it would be a thaw.
+// rematchAction moves recipients to the queue for their sender and their require rules. Mail stays in a frozen queue, because
+// leaving it would be a thaw.
 func (se *settler) rematchAction() *Action {
-	return &Action{Verb: verbClass, class: func(env *mail.Envelope, k ondisk.Key) mail.Class {
-		if _, frozen := se.controlRecord.current().Frozen[k.Name()]; frozen {
-			return k.Class
+	return &Action{Verb: verbClass, class: func(it Item) mail.Class {
+		if _, frozen := se.controlRecord.current().Frozen[it.Key.Name()]; frozen {
+			return it.Key.Class
 		}
-		class, _ := se.c.Reservations().classOf(env, k) // checkSender reports the error
+		class, _ := se.c.classifier().classOf(it) // checkSender reports the error
 		return class
 	}}
 }
@@ -110,7 +121,7 @@ func (se *settler) rematchAction() *Action {
 // rematchRetry is long, because each attempt reads all queued mail.
 const rematchRetry = 5 * time.Minute
 
-// rematchLoop matches all queued mail again after a start, a change of the reservations, and the thaw of a queue.
+// rematchLoop matches all queued mail again after a start, a change of the classifier, and the thaw of a queue.
 func (r *Runner) rematchLoop(ctx context.Context) {
 	var retry <-chan time.Time
 	for {
@@ -129,15 +140,33 @@ func (r *Runner) rematchLoop(ctx context.Context) {
 }
 
 func (r *Runner) rematchAll(ctx context.Context) error {
-	r.ruleSet.mu.Lock() // Plans that have used older reservations are in their queues once this lock is free.
-	reserved := r.c.Reservations().Match != nil
+	r.ruleSet.mu.Lock() // Plans that have used an older classifier are in their queues once this lock is free.
+	cl := r.c.classifier()
 	r.ruleSet.mu.Unlock()
-	if !reserved {
+	hadRules := r.controlRecord.current().Requirements
+	if cl.senders.Match == nil && cl.rules.Version == 0 && hadRules == 0 {
 		return nil
 	}
+	if cl.rules.Version != hadRules { // first, because the keeper of the second copies compares it with its own
+		r.controlRecord.mu.Lock()
+		err := r.controlRecord.update(func(d *controlData) { d.Requirements = cl.rules.Version })
+		r.controlRecord.mu.Unlock()
+		if err != nil {
+			return err
+		}
+	}
+	// A pass takes the recipients of one class out of each entry.
+	for {
+		if moved, err := r.rematchOnce(ctx); moved == 0 || err != nil {
+			return err
+		}
+	}
+}
+
+func (r *Runner) rematchOnce(ctx context.Context) (moved int, _ error) {
 	var failure atomic.Pointer[error]
 	misplaced := func(it Item) bool {
-		class, err := r.c.Reservations().classOf(it.Envelope, it.Key)
+		class, err := r.c.classifier().classOf(it)
 		if err != nil {
 			failure.Store(&err)
 		}
@@ -151,7 +180,7 @@ func (r *Runner) rematchAll(ctx context.Context) error {
 		err = errors.Join(err, *lookup)
 	}
 	for reason := range tally.Refused {
-		return errors.Join(err, errors.New(reason))
+		return tally.Messages, errors.Join(err, errors.New(reason))
 	}
-	return err
+	return tally.Messages, err
 }

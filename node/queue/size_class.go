@@ -69,7 +69,7 @@ func (r *Runner) reclass(ctx context.Context, limits []int64, least int64) error
 		return nil
 	}
 	o := resizeAction(limits)
-	misplaced := func(it Item) bool { return o.class(it.Envelope, it.Key) != it.Key.Class }
+	misplaced := func(it Item) bool { return o.class(it) != it.Key.Class }
 	tally, err := r.Act(ctx, Selection{Queues: ids, ByRule: true, Match: misplaced}, *o, false)
 	if tally.Messages > 0 {
 		r.log.Info("size_classes_changed", zap.Int("messages", tally.Messages), zap.Int64s("limits", limits))
@@ -79,9 +79,9 @@ func (r *Runner) reclass(ctx context.Context, limits []int64, least int64) error
 
 // resizeAction moves an entry to the queue for its size.
 func resizeAction(limits []int64) *Action {
-	return &Action{Verb: verbClass, class: func(env *mail.Envelope, k ondisk.Key) mail.Class {
-		k.Class.Size = mail.SizeBound(env.JudgedSize(), limits)
-		return k.Class
+	return &Action{Verb: verbClass, class: func(it Item) mail.Class {
+		it.Key.Class.Size = mail.SizeBound(it.Envelope.JudgedSize(), limits)
+		return it.Key.Class
 	}}
 }
 
@@ -103,13 +103,6 @@ func (f *connection) checkSize(d *delivery) bool {
 	if misplaced == nil {
 		return true
 	}
-	f.dispatcher.do(func(now int64) {
-		for _, p := range misplaced {
-			f.dispatcher.sched.Act(p.queue, p.ref, resizeAction(limits), now)
-		}
-		for _, p := range d.parts {
-			f.dispatcher.sched.Return(p.queue, p.ref.ID, false, now)
-		}
-	})
+	f.giveBack(d, misplaced, resizeAction(limits))
 	return false
 }

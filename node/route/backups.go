@@ -20,7 +20,8 @@ func (r *Route) Backups(own mail.GUID, dest mail.Destination, class mail.Class) 
 	if dest.Place != mail.PlaceForeign {
 		return nil
 	}
-	return s.backupsIn(func() *routing.Table { return s.tableAt(own) }, own, dest.Type, dest.Domain, *Plain(class))
+	return s.backupsIn(func() *routing.Table { return s.tableAt(own) }, own, dest.Type, dest.Domain,
+		s.routingMessage(mail.Destination{Place: dest.Place}, class, nil))
 }
 
 // backupsIn lists the backups in the order of a table in which no exit is down. It needs no table if the mail may not fail over.

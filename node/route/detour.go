@@ -67,7 +67,7 @@ func (s *snapshot) ownExit(decision routing.Decision, dest mail.Destination, cla
 	case !decision.Around.IsZero():
 		return mail.GUID(decision.Around)
 	case s.withExitsUp() != nil:
-		m := routingMessage(dest, class, visited)
+		m := s.routingMessage(dest, class, visited)
 		return mail.GUID(s.withExitsUp().ToAddress(dest.Type, dest.Domain, &m).Connector)
 	}
 	return mail.GUID{}
@@ -95,7 +95,7 @@ func tableWithExitsUp(top routing.Topology) *routing.Table {
 
 // message is like routingMessage, but a drained exit does not keep the mail that failover has brought to it.
 func (s *snapshot) message(dest mail.Destination, class mail.Class, visited []mail.GUID) routing.Message {
-	m := routingMessage(dest, class, visited)
+	m := s.routingMessage(dest, class, visited)
 	cameBack := slices.Contains(visited, dest.Connector)
 	if !cameBack && (m.NoDetour || m.Connector.IsZero() || !slices.ContainsFunc(visited, s.isExitConnector)) {
 		return m

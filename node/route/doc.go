@@ -21,6 +21,7 @@
 // # Files
 //
 //	route.go       Route, its snapshot, and the main lookup [Route.Hop]
+//	permit.go      the exits that mail may take
 //	hop.go         the translation of a decision into a hop, and the hops for probes
 //	outbound.go    the options of a hop, from the virtual server and the connector
 //	gate.go        the schedules of connectors

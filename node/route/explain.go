@@ -22,7 +22,12 @@ func (r *Route) Explain(dest mail.Destination, class mail.Class, visited []mail.
 func (r *Route) ExplainRedirect(host string, dest mail.Destination, class mail.Class, visited []mail.GUID) *topologyv1.Route {
 	s := r.current.Load()
 	if host != "" {
-		return s.describeHop(dest, r.Via(host, class))
+		hop := r.Via(host, class)
+		explanation := s.describeHop(dest, hop)
+		if hop.Rules != "" {
+			explanation.Reasons = []string{hop.Reason}
+		}
+		return explanation
 	}
 	explanation, hop := s.explain(r.holds.Load(), dest, class, visited)
 	explanation.Candidates = nil
@@ -50,14 +55,15 @@ func (r *Route) Tied(dest mail.Destination, class mail.Class, visited []mail.GUI
 
 // explain does the work of [Route.Explain], and also returns the hop that it explains.
 func (s *snapshot) explain(holds *Holds, dest mail.Destination, class mail.Class, visited []mail.GUID) (*topologyv1.Route, mail.Hop) {
+	permit := s.permitFor(dest, class, visited)
 	if dest.Unresolved() {
-		hop := s.toUnresolvedHost(dest.Connector)
+		hop := permit.enforce(s, s.toUnresolvedHost(dest.Connector))
 		explanation := s.describeHop(dest, hop)
 		explanation.Reasons = []string{hop.Reason}
 		return explanation, hop
 	}
 	decision := s.decideWithReasons(dest, class, visited)
-	hop := s.handOverIfRefused(holds, s.hopFor(dest, decision.Decision), visited)
+	hop := permit.enforce(s, s.handOverIfRefused(holds, s.hopFor(dest, decision.Decision), visited))
 
 	explanation := s.describeHop(dest, hop)
 	if hop.Kind == mail.HopLMTP && dest.Place != mail.PlaceForeign { // The LMTP server is the mailbox store, and no gateway.

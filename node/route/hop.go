@@ -45,7 +45,7 @@ func (s *snapshot) hopFor(dest mail.Destination, decision routing.Decision) mail
 	case routing.Direct:
 		hop = s.withoutConnector(dest, decision.Reason)
 	case routing.NoRoute:
-		hop = s.noRoute(decision)
+		hop = s.noRoute(dest, decision)
 	default:
 		hop = s.unreachable(decision.Reason)
 		hop.ConnectorName = s.connectorName(decision.Waits) // The mail waits for this connector, if one can be named.
@@ -60,8 +60,15 @@ func (s *snapshot) hopFor(dest mail.Destination, decision routing.Decision) mail
 }
 
 // noRoute returns the hop that fails mail which no connector will ever take. The status says whether its size or its
-// sender is the cause.
-func (s *snapshot) noRoute(decision routing.Decision) mail.Hop {
+// sender is the cause. If another server would have sent the mail by a less safe route, the mail may wait instead.
+func (s *snapshot) noRoute(dest mail.Destination, decision routing.Decision) mail.Hop {
+	relayOnly := s.relayOnly && dest.Type == directory.TypeSMTP
+	if relayOnly && decision.Unserved {
+		hop := s.unreachable("no connector serves the address, and virtual server " + s.defaultOutbound().virtualServerName +
+			" has relay.only, so it sends no mail by DNS; add a connector")
+		hop.Status = mail.StatusNoRoute
+		return hop
+	}
 	status := mail.StatusNoRoute
 	switch {
 	case decision.Forbidden:
@@ -69,7 +76,8 @@ func (s *snapshot) noRoute(decision routing.Decision) mail.Hop {
 	case decision.TooLarge:
 		status = mail.StatusTooLarge
 	}
-	return mail.Hop{Kind: mail.HopFail, Name: "no route", Status: status, Reason: decision.Reason, TableVersion: s.table.Version()}
+	return mail.Hop{Kind: mail.HopFail, Name: "no route", Status: status, Reason: decision.Reason, TableVersion: s.table.Version(),
+		OnlyNew: decision.Guarded || relayOnly}
 }
 
 // unreachable returns the hop that keeps mail in its queue until the routing table changes.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/routing"
@@ -37,6 +38,10 @@ type snapshot struct {
 	outbound map[mail.GUID]*outboundSettings
 	// gates has the schedules of the connectors that are not always open.
 	gates map[mail.GUID]gate
+	// requirements is the result of [Route.Requirements].
+	requirements mailrule.Requirements
+	// relayOnly says that this server lacks a route without a connector only because it is an inside relay.
+	relayOnly bool
 	// sizeLimits is the result of [Route.SizeLimits].
 	sizeLimits []int64
 
@@ -99,6 +104,9 @@ func newSnapshot(topology routing.Topology, config *directory.Configuration) *sn
 		s.self.Spec = new(directoryv1.Server)
 	}
 	s.outbound = outboundByConnector(config, s.self.Name)
+	s.requirements = mailrule.RequirementsOf(config)
+	sender, _ := config.SendsAs(s.self.Name)
+	s.relayOnly = !directory.SendsWithoutConnector(sender.Spec) && !sender.Spec.GetConnectorsOnly()
 	s.sizeLimits = mergeSizeLimits(s.table.Limits(), s.gates)
 	for i := range topology.Servers {
 		if server := &topology.Servers[i]; !server.Up {
@@ -193,6 +201,12 @@ func (r *Route) Version() uint64 { return r.current.Load().table.Version() }
 // Configuration returns the configuration from which the current routing table was built.
 func (r *Route) Configuration() *directory.Configuration { return r.current.Load().config }
 
+// Requirements returns the require rules of that configuration.
+func (r *Route) Requirements() mailrule.Requirements { return r.current.Load().requirements }
+
+// Restricts reports whether any connector has restrictions.
+func (r *Route) Restricts() bool { return r.current.Load().table.Restricts() }
+
 // Hop returns the next hop for mail to a destination. class has the properties of the mail that connectors can restrict,
 // such as its size and priority. visited lists the routing groups that the mail has passed through, which are avoided, and
 // the servers from which a smart host has refused it.
@@ -201,17 +215,18 @@ func (r *Route) Hop(dest mail.Destination, class mail.Class, visited []mail.GUID
 	if dest.Place == mail.PlaceLocal {
 		return s.toMailboxStore()
 	}
+	permit := s.permitFor(dest, class, visited)
 	if dest.Unresolved() {
-		return s.toUnresolvedHost(dest.Connector) // For such a destination, this field holds a virtual server.
+		return permit.enforce(s, s.toUnresolvedHost(dest.Connector)) // For such a destination, this field holds a virtual server.
 	}
 	decision := s.decide(dest, class, visited)
 	hop := s.markDetour(s.handOverIfRefused(r.holds.Load(), s.hopFor(dest, decision), visited), decision, dest, class, visited)
 	hop.Sideways = s.leadsSideways(hop, decision)
-	return hop
+	return permit.enforce(s, hop)
 }
 
-// routingMessage converts the properties of mail into the form that package routing takes.
-func routingMessage(dest mail.Destination, class mail.Class, visited []mail.GUID) routing.Message {
+// unrestrictedMessage is [snapshot.routingMessage] without the permit.
+func unrestrictedMessage(dest mail.Destination, class mail.Class, visited []mail.GUID) routing.Message {
 	m := routing.Message{
 		Priority:  int8(class.Priority),
 		System:    class.System,
@@ -236,7 +251,7 @@ func routingMessage(dest mail.Destination, class mail.Class, visited []mail.GUID
 // Plain returns the routing properties of a new message of a class. It has visited no routing group, and no connector
 // has been chosen for it.
 func Plain(class mail.Class) *routing.Message {
-	m := routingMessage(mail.Destination{}, class, nil)
+	m := unrestrictedMessage(mail.Destination{}, class, nil)
 	return &m
 }
 

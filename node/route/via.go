@@ -37,7 +37,12 @@ func (r *Route) Via(host string, class mail.Class) mail.Hop {
 		hop.Options = outbound.options
 	}
 	hop.Options.RequireTLS = class.RequireTLS
-	return hop
+	permit := s.permitFor(anyOutside, class, nil)
+	if permit.rules != "" && s.isScanner(host) { // The rules apply when the mail is back.
+		hop.Rules = permit.rules
+		return hop
+	}
+	return permit.enforce(s, hop)
 }
 
 // serverAt finds the server that receives mail from other nodes at an address ("host:port"). It compares the text without

@@ -207,6 +207,7 @@ type migration struct {
 func migrations() []migration {
 	return []migration{
 		{"large bodies get files of their own, those that are there stay", func(*store) error { return nil }},
+		{"the names of queues may have require rules", func(*store) error { return nil }},
 	}
 }
 

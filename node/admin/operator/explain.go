@@ -205,7 +205,9 @@ func (x *explainer) way(m categorize.Message, t mail.Target, bucket uint8) (r *t
 	case p.Key.Hold != "":
 		r = &topologyv1.Route{Recipient: name, Result: "held"}
 	default:
-		r = x.queued(m, t, p, slices.ContainsFunc(met, func(e mailrule.Met) bool { return e.State == mailrule.Applies }))
+		r = x.queued(m, t, p, slices.ContainsFunc(met, func(e mailrule.Met) bool {
+			return e.State == mailrule.Applies && e.Rule.Effect != mailrule.Require
+		}))
 		r.Recipient = name
 		x.entrance.depart(m.Envelope, t, p.Hop, r)
 	}

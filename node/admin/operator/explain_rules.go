@@ -198,6 +198,8 @@ func actionOf(r *mailrule.Rule) (action, to, words string) {
 		return "refuse", "", "refuses it temporarily (451), or holds it if it does not come by SMTP"
 	case r.Refuses:
 		return "refuse", "", "refuses it (550), or returns it if it does not come by SMTP"
+	case r.Effect == mailrule.Require:
+		return "require", "", "requires " + r.Demands
 	case r.Effect == mailrule.Journal:
 		return "journal", address, "sends a journal report to " + address
 	case r.Effect == mailrule.Redirect:

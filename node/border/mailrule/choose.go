@@ -58,30 +58,43 @@ func (q Question) meet(r *Rule, verdict filter.Verdict, obstacle error) bool {
 
 // Choose returns the first rule that is certain to match a recipient, or nil. judge evaluates the
 // filter of a rule. A rule is skipped if unusable, which may be nil, returns an error for its route.
-// A rule that is [Rule.Spent] ends the search, but does not apply: the message is delivered as it is.
+// A rule that is [Rule.Spent] counts as the first, but does not apply.
+//
+// A redirect to an address and a redirect to a route both apply, whatever their names. The address comes first, and the route applies
+// to the redirected message, for which the other rule is spent.
 func Choose[R any, P embeds[R]](rules []R, q Question, judge func(*R) filter.Verdict, unusable func(*R) error) (first *R, applies bool) {
 	if unusable == nil {
 		unusable = func(*R) error { return nil }
 	}
 	for i := range rules {
 		r := P(&rules[i]).rule()
-		if r.Effect == Journal || r.Over(q.Now) {
+		if r.Effect == Journal || r.Over(q.Now) || first != nil && !r.Follows(P(first).rule(), applies) {
 			continue
 		}
 		switch verdict := judge(&rules[i]); {
 		case verdict == filter.No:
 		case r.Spent(q.Envelope, q.Recipient):
 			q.meet(r, verdict, errSpent)
-			if verdict == filter.Yes {
-				return &rules[i], false
+			if verdict == filter.Yes && first != nil {
+				return first, applies
+			} else if verdict == filter.Yes {
+				first = &rules[i]
 			}
 		case r.Obstacle != nil:
 			q.meet(r, verdict, r.Obstacle)
-		case q.meet(r, verdict, unusable(&rules[i])):
+		case !q.meet(r, verdict, unusable(&rules[i])):
+		case first != nil || r.Effect != Reroute:
 			return &rules[i], true
+		default:
+			first, applies = &rules[i], true
 		}
 	}
-	return nil, false
+	return first, applies
+}
+
+// Follows reports whether a rule that matches is chosen although an earlier one was, with this result of [Choose].
+func (r *Rule) Follows(earlier *Rule, applies bool) bool {
+	return r.Effect == Redirect && earlier.Effect == Reroute || r.Effect == Reroute && earlier.Effect == Redirect && !applies
 }
 
 // Journals returns the journal rules that are certain to match a message, one for each journal address.

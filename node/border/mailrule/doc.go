@@ -8,6 +8,6 @@
 // command after which its filter is certain to match. A rule with another action never prevents a
 // refusal, whatever its name.
 //
-// For mail that was accepted, the first matching rule by name applies ([Choose]). Journal rules
-// apply in addition ([Journals]). Rewrite rules are in package rewrite.
+// For mail that was accepted, the first matching rule by name applies ([Choose]). Journal rules ([Journals])
+// and require rules ([Requirements]) apply in addition. Rewrite rules are in package rewrite.
 package mailrule

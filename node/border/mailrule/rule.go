@@ -23,6 +23,7 @@ const (
 	Redirect               // sends it to Rule.Address instead of its recipient
 	Reroute                // sends it over Rule.Route
 	Journal                // sends a journal report to Rule.Address, and leaves the message alone
+	Require                // limits its exits; see [Requirements]
 )
 
 // Rule is a MailRule that has been read.
@@ -38,11 +39,17 @@ type Rule struct {
 	Effect  Effect
 	Address mail.Address
 	Route   Route
+	Demands string // of a require rule, in words
 	// Obstacle says why no mail can take Route, or is nil. A rule with an obstacle is always passed over.
 	Obstacle error
 }
 
-// Read reads a MailRule that is not a rewrite rule. isSelf is as for [ParseRoute].
+// Ordered reports whether a rule is one for [Read]. Rewrite and require rules apply apart from the others.
+func Ordered(r directory.MailRule) bool {
+	return !directory.IsRewrite(r.Spec) && !directory.Requires(r.Spec)
+}
+
+// Read reads a MailRule that is [Ordered]. isSelf is as for [ParseRoute].
 func Read(conf *directory.Configuration, r directory.MailRule, isSelf func(host string) bool) (rule Rule, err error) {
 	rule = Rule{Name: r.Name, Reason: r.Spec.GetReason(), Revision: r.Revision, Servers: r.Spec.GetServers(), Refuses: directory.Refuses(r.Spec)}
 	if rule.Filter, err = directory.RuleFilter(r.Spec); err != nil {
@@ -74,11 +81,11 @@ func Read(conf *directory.Configuration, r directory.MailRule, isSelf func(host 
 	return rule, err
 }
 
-// ReadAll reads the rules of all servers, in order of name. It leaves out rewrite rules, and the
+// ReadAll reads the rules of all servers, in order of name. It leaves out rewrite and require rules, and the
 // rules that cannot be read, which each node logs once.
 func ReadAll(conf *directory.Configuration, isSelf func(host string) bool) (list []Rule) {
 	for _, r := range conf.MailRules() {
-		if directory.IsRewrite(r.Spec) {
+		if !Ordered(r) {
 			continue
 		}
 		if rule, err := Read(conf, r, isSelf); err == nil {

@@ -53,6 +53,7 @@ func (b *builder) smtpConnector(c directory.SMTPConnector) routing.Connector {
 	out.AddressSpaces = addressSpaces(s.GetAddressSpaces())
 	out.Scope = scope(s.GetScope())
 	out.Fallback = s.GetFallback() == directoryv1.Fallback_FALLBACK_LESS_SPECIFIC
+	out.DemandsTLS = directory.DemandsTLS(s)
 	for _, e := range directory.Reservations(s) {
 		out.Senders = append(out.Senders, routing.Reservation{Sender: routing.SenderID(e.ID()), Rank: e.Rank(), Name: e.String()})
 	}

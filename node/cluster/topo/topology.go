@@ -39,8 +39,8 @@ func Build(conf *directory.Configuration, table *linkstate.Table, self mail.GUID
 // server without any has the defaults of one.
 func direct(conf *directory.Configuration, self mail.GUID) bool {
 	s, _ := conf.ServerByGUID(directory.GUID(self))
-	v, ok := conf.SendsAs(s.Name)
-	return !ok || !v.Spec.GetConnectorsOnly()
+	v, _ := conf.SendsAs(s.Name)
+	return directory.SendsWithoutConnector(v.Spec)
 }
 
 type builder struct {

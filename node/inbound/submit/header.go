@@ -28,6 +28,10 @@ type fields struct {
 	inDropped bool // the current field is one that mail.Submission.Original removes
 	messageID []byte
 
+	inProtected bool   // the current field is a mail.ProtectedField, which is always removed
+	protections int    // the number of such fields
+	protected   []byte // the value of the first
+
 	wantsSubject bool // the next Subject field is kept
 	inSubject    bool // the current field is that one
 	subject      []byte
@@ -55,6 +59,9 @@ func (h *fields) line(l []byte) bool {
 		if h.inField && h.inSubject {
 			h.keepSubject(l)
 		}
+		if h.inField && h.inProtected {
+			h.keepProtected(l)
+		}
 		if h.inField && h.inTrace {
 			h.recognize(l)
 		}
@@ -69,6 +76,7 @@ func (h *fields) line(l []byte) bool {
 	h.inTrace = false
 	h.inDropped = false
 	h.inSubject = false
+	h.inProtected = false
 	h.note(name, value)
 	return true
 }
@@ -82,6 +90,11 @@ func (h *fields) note(name, value []byte) {
 		h.inDropped = is(name, "return-path")
 	case len("content-length"):
 		h.inDropped = is(name, "content-length")
+	case len(mail.ProtectedField):
+		if h.inProtected = is(name, mail.ProtectedField); h.inProtected {
+			h.protections++
+			h.keepProtected(value)
+		}
 	case len("date"): // and "from"
 		h.hasFrom = h.hasFrom || is(name, "from")
 		h.hasDate = h.hasDate || is(name, "date")
@@ -129,6 +142,18 @@ func (h *fields) keepID(b []byte) {
 	room := maxMessageID - len(h.messageID)
 	h.messageID = append(h.messageID, b[:min(len(b), room)]...)
 }
+
+const maxProtected = 4096
+
+// keepProtected keeps only the first field. That is the one that a node has written for the scanner.
+func (h *fields) keepProtected(b []byte) {
+	if h.protections == 1 {
+		h.protected = append(h.protected, b[:min(len(b), maxProtected-len(h.protected))]...)
+	}
+}
+
+// drops reports whether the current field is removed. original is [mail.Submission.Original].
+func (h *fields) drops(original bool) bool { return h.inProtected || original && h.inDropped }
 
 // prioritize reads Importance and Priority (RFC 2156 section 5.3, RFC 4021) and
 // the X-Priority of many clients, "1" or "1 (Highest)".

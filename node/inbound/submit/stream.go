@@ -123,7 +123,7 @@ func (st *stream) header(h *fields, drop bool, limit int) (rest []byte, lineStar
 				}
 			}
 			size += len(l)
-			if !drop || !h.inDropped {
+			if !h.drops(drop) {
 				st.out.Write(l)
 			}
 			lineStart = l[len(l)-1] == '\n'
@@ -132,7 +132,7 @@ func (st *stream) header(h *fields, drop bool, limit int) (rest []byte, lineStar
 			err = st.out.failed()
 		}
 		if err != nil {
-			return nil, lineStart || drop && h.inDropped, err
+			return nil, lineStart || h.drops(drop), err
 		}
 	}
 	return nil, lineStart, headerTooLarge()

@@ -184,6 +184,9 @@ func (t *Submitter) write(body io.Writer, s *mail.Submission, content io.Reader)
 	e.Hops, e.Returns = h.received, h.own
 	e.BodyHash = h.bodyHash
 	e.Subject = h.subjectText()
+	if h.protections > 0 && e.Scanned && e.FromNode.IsZero() {
+		e.Required, e.Passed = mail.ParseProtected(string(h.protected))
+	}
 	if e.SentSize == 0 {
 		e.SentSize = read
 		if e.HasEntered() { // Neither a scanner nor a node of an older version says what was added.

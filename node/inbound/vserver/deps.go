@@ -89,6 +89,8 @@ type Deps struct {
 	// Outdated reports whether the directory is known to lack changes, so that unknown recipients are deferred. It may be
 	// nil.
 	Outdated func() bool
+	// Requirements returns the version of the require rules by which this node routes. It may be nil.
+	Requirements func() uint64
 	// Slow reports whether untrusted clients are to be delayed, because the node is short of resources. It may be nil.
 	Slow func() bool
 	// Node identifies the node of this cluster at the other end of a TLS connection. If it is nil, no client is a node.
@@ -203,6 +205,9 @@ func (d Deps) withDefaults() Deps {
 	}
 	if d.Provisional == nil {
 		d.Provisional = func() bool { return false }
+	}
+	if d.Requirements == nil {
+		d.Requirements = func() uint64 { return 0 }
 	}
 	if d.Outdated == nil {
 		d.Outdated = func() bool { return false }

@@ -137,6 +137,11 @@ func denyCatalogBehind(a mail.Address) error {
 	return deny(reasonDirectory, 451, mail.StatusDirectory, "%s is not in the directory as this server knows it yet, try again later", a)
 }
 
+// denyOtherRules defers protected mail from another node while one of the two has missed a change of the require rules.
+func denyOtherRules() error {
+	return deny(reasonDirectory, 451, mail.StatusDirectory, "A require rule applies to this message, and this server has other require rules than the sender, try again later")
+}
+
 // denyOutdated defers an unknown recipient while this node knows that it has missed changes of the directory.
 func denyOutdated() error {
 	return deny(reasonDirectory, 451, mail.StatusDirectory, "Recipient unknown, but this server's copy of the directory is out of date, try again later")

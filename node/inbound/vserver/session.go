@@ -163,6 +163,9 @@ func (s *session) Passport(value string) error {
 		s.log.Warn("smtp_passport_unreadable", zap.String("peer_guid", s.node.String()), zap.Error(err))
 		return denyBadPassport()
 	}
+	if p.Requirements != 0 && p.Requirements != s.v.deps.Requirements() {
+		return denyOtherRules()
+	}
 	s.passport = &p
 	s.client.revision = p.Revision
 	return nil

@@ -62,6 +62,8 @@ func EncodeEnvelope(e *mail.Envelope) []byte {
 		RewriteTrail:    []byte(e.RewriteTrail),
 		Metadata:        text(string(e.Metadata)),
 		Given:           text(string(e.Given)),
+		Required:        text(string(e.Required)),
+		Passed:          text(string(e.Passed)),
 
 		Trusted:            e.Trusted,
 		Scanned:            e.Scanned,
@@ -222,6 +224,8 @@ func plainFields(p *spoolv1.Envelope) *mail.Envelope {
 		ReportsTo:  mail.Address{Local: p.GetReportsToLocal(), Domain: p.GetReportsToDomain()},
 
 		RewriteTrail: string(p.GetRewriteTrail()),
+		Required:     mail.Names(p.GetRequired()),
+		Passed:       mail.Names(p.GetPassed()),
 		Metadata:     mail.Metadata(p.GetMetadata()),
 		Given:        mail.Given(p.GetGiven()),
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/rewrite"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 )
 
@@ -24,6 +25,8 @@ type Passport struct {
 	Notified  bool          // the sender was told that it is late
 	// Revision of the directory that the sending node had.
 	Revision int64
+	// Requirements is the version of that node's require rules if one of them applies to the message, and otherwise 0.
+	Requirements uint64
 
 	// As in mail.Envelope.
 	Local          bool
@@ -43,6 +46,8 @@ type Passport struct {
 	Authentication string
 	Metadata       mail.Metadata
 	Given          mail.Given
+	Required       mail.Names
+	Passed         mail.Names
 }
 
 const (
@@ -65,14 +70,14 @@ const (
 )
 
 // PassportOf returns the fields of an envelope that travel to the next node. The caller adds
-// Revision and Resolved, which depend on the transaction.
+// Revision, Requirements and Resolved, which depend on the transaction.
 func PassportOf(e *mail.Envelope) Passport {
 	return Passport{
 		Origin: e.Origin, Created: e.Created, Visited: e.Visited, Connector: e.Connector,
 		Priority: e.Priority, System: e.System, Account: e.Account, HeldUntil: e.HoldUntil, HeldFor: e.HoldFor, Notified: e.Notified, Filtered: e.Filtered,
 		Local: e.Local, SentSize: e.SentSize, Author: e.Author, Trusted: e.Trusted, Entry: e.Source(), Authentication: e.Authentication,
 		Scanned: e.Scanned, TakenOver: e.TakenOver, Redirected: e.Redirected, ReportsTo: e.ReportsTo, ThawedOn: e.ThawedOn,
-		RewriteTrail: e.RewriteTrail, BeforeScanner: e.BeforeScanner, Metadata: e.Metadata, Given: e.Given,
+		RewriteTrail: e.RewriteTrail, BeforeScanner: e.BeforeScanner, Metadata: e.Metadata, Given: e.Given, Required: e.Required, Passed: e.Passed,
 	}
 }
 
@@ -105,6 +110,7 @@ func (p *Passport) Apply(e *mail.Envelope) {
 	e.BeforeScanner = p.BeforeScanner
 	e.Metadata = p.Metadata
 	e.Given = p.Given
+	e.Required, e.Passed = p.Required, p.Passed
 }
 
 // EncodePassport writes base64url without padding, so that the value has only
@@ -143,6 +149,9 @@ func EncodePassport(p Passport) string {
 		RewriteTrail:      []byte(p.RewriteTrail),
 		Metadata:          text(string(p.Metadata)),
 		Given:             text(string(p.Given)),
+		Required:          text(string(p.Required)),
+		Passed:            text(string(p.Passed)),
+		Requirements:      p.Requirements,
 
 		Trusted:            p.Trusted,
 		Scanned:            p.Scanned,
@@ -161,8 +170,8 @@ func EncodePassport(p Passport) string {
 			m.Given = ""
 			continue
 		}
-		if len(s) > MaxPassport && len(m.RewriteTrail) > len(mail.TrailLost) {
-			m.RewriteTrail = []byte(mail.TrailLost)
+		if len(s) > MaxPassport && len(m.RewriteTrail) > len(rewrite.Shortened(p.RewriteTrail)) {
+			m.RewriteTrail = []byte(rewrite.Shortened(p.RewriteTrail))
 			continue
 		}
 		if len(s) <= MaxPassport || len(m.Visited) == 0 {
@@ -210,6 +219,7 @@ func passport(m *nodev1.Passport) (Passport, error) {
 	p.RewriteTrail = string(m.GetRewriteTrail())
 	p.Metadata = mail.Metadata(m.GetMetadata())
 	p.Given = mail.Given(m.GetGiven())
+	p.Required, p.Passed, p.Requirements = mail.Names(m.GetRequired()), mail.Names(m.GetPassed()), m.GetRequirements()
 	p.Created = mail.TimeOf(m.GetCreatedUnixMs())
 	p.HeldUntil = mail.TimeOf(m.GetHeldUntilUnixMs())
 	p.Trusted = m.GetTrusted()

@@ -21,7 +21,7 @@ func wireProgress(p *mail.Progress) *spoolv1.Progress {
 			Hold:    text(s.Hold), HeldBy: text(s.Note.By), HeldReason: text(s.Note.Reason), HeldUnixMs: s.Note.At,
 			Via: text(s.Via), Connector: id16(s.Connector), PausedMs: s.Paused,
 			Notified: s.Notified, NotifiedLate: s.NotifiedLate, Exempt: s.Exempt,
-			Caught: s.Caught, Unfiltered: s.Unfiltered, Released: s.Released, Excused: s.Excused,
+			Caught: s.Caught, Unfiltered: s.Unfiltered, Released: s.Released, Excused: s.Excused, Pinned: s.Pinned,
 		}
 		for _, i := range s.Indexes {
 			w.Indexes = append(w.Indexes, uint32(i))
@@ -65,7 +65,7 @@ func part(w *spoolv1.Part) (s mail.Part, err error) {
 		Hold: w.GetHold(), Note: mail.Note{By: w.GetHeldBy(), Reason: w.GetHeldReason(), At: w.GetHeldUnixMs()},
 		Via: w.GetVia(), Paused: max(w.GetPausedMs(), 0),
 		Notified: w.GetNotified(), NotifiedLate: w.GetNotifiedLate(), Exempt: w.GetExempt(),
-		Caught: w.GetCaught(), Unfiltered: w.GetUnfiltered(), Released: w.GetReleased(), Excused: w.GetExcused(),
+		Caught: w.GetCaught(), Unfiltered: w.GetUnfiltered(), Released: w.GetReleased(), Excused: w.GetExcused(), Pinned: w.GetPinned(),
 	}
 	if s.Targets, err = targets(w.GetTargets()); err != nil {
 		return s, err

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
+	"strings"
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/header"
@@ -39,11 +40,21 @@ func (r *Result) Trail(m Message) string {
 	if text := t.encode(); len(text) <= maxTrail {
 		return text
 	}
-	return mail.TrailLost
+	return mail.TrailLost + m.Sender.String()
 }
 
-// OriginalSender returns the envelope sender that the client gave, if arrival rules have been applied and their trail is kept.
+// Shortened returns a trail that has only the sender that the client gave, which require rules need.
+func Shortened(trail string) string {
+	sender, _ := OriginalSender(&mail.Envelope{RewriteTrail: trail})
+	return mail.TrailLost + sender.String()
+}
+
+// OriginalSender returns the envelope sender that the client gave, if arrival rules have been applied and it is still known.
 func OriginalSender(e *mail.Envelope) (_ mail.Address, ok bool) {
+	if text, lost := strings.CutPrefix(e.RewriteTrail, mail.TrailLost); lost {
+		sender, err := mail.ParseAddress(text)
+		return sender, err == nil
+	}
 	t, ok := decodeTrail(e.RewriteTrail)
 	return t.sender.from, ok
 }

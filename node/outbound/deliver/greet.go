@@ -56,6 +56,9 @@ func (a *Agent) greet(ctx context.Context, p *peer) error {
 	if err := a.checkLoop(p); err != nil {
 		return err
 	}
+	if p.hop.Options.NodeOnly && !p.node {
+		return refuse(mail.Defer(statusSecurity, "the host is no node of this organisation, and a rule does not let the mail leave over this connector"))
+	}
 	if p.hop.Options.RequireTLS && !p.ext.requireTLS {
 		return refuse(mail.Fail(statusRequireTLS, "the host does not offer REQUIRETLS, which the sender asked for"))
 	}

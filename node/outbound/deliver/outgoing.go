@@ -1,6 +1,11 @@
 package deliver
 
-import "github.com/postroad/postroad/node/mail"
+import (
+	"slices"
+
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/header"
+)
 
 // Outgoing is the copy of a message that one host gets.
 type Outgoing struct {
@@ -33,5 +38,21 @@ func (p *plan) depart(t *mail.Transaction, set *Settings) (err error) {
 	p.mailbox = out.Mailbox
 	p.targets = out.Targets
 	p.content = out.Content
+	return err
+}
+
+// markProtected puts the [mail.ProtectedField] first in the header. A node learns the same from the passport.
+func (p *plan) markProtected(env *mail.Envelope, to *receiver) error {
+	if to.set.Protected == nil || to.node {
+		return nil
+	}
+	value := to.set.Protected(env)
+	if value == "" {
+		return nil
+	}
+	fields, err := header.Of(p.content)
+	if err == nil {
+		p.content, err = header.Replace(p.content, slices.Insert(fields, 0, header.RawField(mail.ProtectedField+": "+value+"\r\n")))
+	}
 	return err
 }

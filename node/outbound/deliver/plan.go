@@ -102,6 +102,9 @@ func (a *Agent) makePlan(t *mail.Transaction, p *receiver, now time.Time, reserv
 	if pl.refusal != nil {
 		return pl, nil
 	}
+	if err := pl.markProtected(env, p); err != nil {
+		return pl, err
+	}
 	if p.leaves() {
 		if err := pl.depart(t, &p.set); err != nil {
 			return pl, err

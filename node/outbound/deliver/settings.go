@@ -43,6 +43,8 @@ type Settings struct {
 	// Ticket returns the ENVID for a scanner, and a remark for tracking or "". offered says whether the scanner
 	// takes an ENVID. It may be nil.
 	Ticket func(e *mail.Envelope, offered bool) (envelopeID, remark string)
+	// Protected returns the value of the [mail.ProtectedField], or "" if the host gets none. It may be nil.
+	Protected func(*mail.Envelope) string
 	// ReversePath returns the envelope sender for outside hosts, which SRS changes for forwarded mail. It
 	// may be nil.
 	ReversePath func(*mail.Transaction) mail.Address

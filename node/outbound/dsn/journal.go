@@ -40,7 +40,7 @@ func (j Journal) Wrap(message io.Reader) (io.Reader, mail.Envelope) {
 	env := mail.Envelope{
 		Recipients: []mail.Recipient{{Address: j.To, Notify: mail.NotifyNever}},
 		System:     true, Local: true, UTF8: !mail.IsASCII(j.To.Local),
-		Body: j.Envelope.Body, RequireTLS: j.Envelope.RequireTLS, VirtualServer: j.Envelope.VirtualServer,
+		Body: j.Envelope.Body, RequireTLS: j.Envelope.RequireTLS, VirtualServer: j.Envelope.VirtualServer, Required: j.Envelope.Required,
 	}
 	subject := fields.Text(cmp.Or(j.Header.Values("Subject")...))
 	subject = clean(strings.ToValidUTF8(subject[:min(len(subject), maxJournalSubject)], ""), false)

@@ -143,21 +143,26 @@ const (
 	markSystem = 's'
 	markSender = '~' // then the sender's IDs in base64
 	markBucket = '+' // then the bucket, after those above
+	markRules  = '$' // then the require rules in base64
+	markPassed = '<' // then the connectors that were passed, in base64
 	markHold   = '!' // then the hold in base64
 	markVia    = '>' // then the host in base64
 	markPart   = '*' // then the part, at the end
 )
 
-// appendOverrides appends the key's Hold, Via and Part.
+func appendMarked(b []byte, mark byte, text string) []byte {
+	if text == "" {
+		return b
+	}
+	return base64.RawURLEncoding.AppendEncode(append(b, mark), []byte(text))
+}
+
+// appendOverrides appends what rules and administrators have decided, and the key's Part.
 func appendOverrides(b []byte, k Key) []byte {
-	if k.Hold != "" {
-		b = append(b, markHold)
-		b = base64.RawURLEncoding.AppendEncode(b, []byte(k.Hold))
-	}
-	if k.Via != "" {
-		b = append(b, markVia)
-		b = base64.RawURLEncoding.AppendEncode(b, []byte(k.Via))
-	}
+	b = appendMarked(b, markRules, string(k.Class.Rules))
+	b = appendMarked(b, markPassed, string(k.Class.Passed))
+	b = appendMarked(b, markHold, k.Hold)
+	b = appendMarked(b, markVia, k.Via)
 	if k.Part != 0 {
 		b = append(b, markPart)
 		b = strconv.AppendUint(b, uint64(k.Part), 10)
@@ -178,7 +183,7 @@ func cutOverrides(s string, k *Key) (rest string, err error) {
 	for _, f := range []struct {
 		mark rune
 		to   *string
-	}{{markVia, &k.Via}, {markHold, &k.Hold}} {
+	}{{markVia, &k.Via}, {markHold, &k.Hold}, {markPassed, (*string)(&k.Class.Passed)}, {markRules, (*string)(&k.Class.Rules)}} {
 		var coded string
 		var there bool
 		if s, coded, there = strings.Cut(s, string(f.mark)); !there {
@@ -329,6 +334,9 @@ func ClassText(c mail.Class) string {
 	}
 	if c.Sender != "" {
 		s += ", from a listed sender"
+	}
+	if c.Rules != "" {
+		s += ", " + c.Rules.AsRules()
 	}
 	if c.Bucket > 0 {
 		s += ", part " + strconv.Itoa(int(c.Bucket))
