@@ -153,9 +153,14 @@ func (c *conn) failedToOpen(o *mail.Outcome, f fault, now int64) {
 	case c.at.MovedAt > since: // it has outlasted the fault
 	case f.step == nextHost:
 		l.addresses.suspendHost(c.at, v, health.ByLogin, now, now)
-	case !l.hop.Options.RequireTLS || o.Status.Subject != mail.StatusNoPermission.Subject: // other mail demands less
+	case !l.demandsMore(o):
 		c.at.Refused(v, f.cure(o), since, now)
 	}
+}
+
+// demandsMore reports whether a connection has failed on a demand for security that the connector's other mail does not make.
+func (l *link) demandsMore(o *mail.Outcome) bool {
+	return (l.hop.Options.RequireTLS || l.hop.Options.Stricter) && o != nil && o.Status.Subject == mail.StatusNoPermission.Subject
 }
 
 // worksAt reports whether a connection other than c is open to an address, and has not stalled.

@@ -308,7 +308,7 @@ func (cs *connections) fail(l *link, end Ending, f fault, now int64) {
 	if l.configured() {
 		early = f.early
 	}
-	if l.backoff.fail(early, l.regularWait(), now) {
+	if l.backoff.fail(early, l.regularWait(), now) && !l.demandsMore(end.Refusal) {
 		cs.report(l, false, end.Err, now)
 	}
 	l.mayHurry = l.outside() && l.retriesEarly() && f.mayHurry(end.Refusal)
