@@ -76,6 +76,9 @@ func Travelled() GUID { return GUID{0: 0xff, 15: 0xdc} }
 // NearHopLimit joins [Travelled] when the mail can afford no further round trip.
 func NearHopLimit() GUID { return GUID{0: 0xff, 15: 0xdb} }
 
+// IsMark reports whether an entry of a visited list is such a mark, and names no object.
+func IsMark(g GUID) bool { return g == GUID{0: 0xff, 15: g[15]} }
+
 // SentBack reports whether a backup has sent mail back to the exit that its destination names.
 func SentBack(to Destination, visited []GUID) bool {
 	return slices.Contains(visited, NoDetour()) && slices.Contains(visited, to.Connector)

@@ -13,6 +13,7 @@ func (r *Route) Drained(dest mail.Destination, class mail.Class, visited []mail.
 		return nil
 	}
 	s := r.current.Load()
+	dest, visited = s.withoutOutdatedChoice(dest, class, visited)
 	for _, connector := range s.decide(dest, class, visited).Drained {
 		names = append(names, s.connectorName(connector))
 	}

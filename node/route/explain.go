@@ -62,6 +62,7 @@ func (s *snapshot) explain(holds *Holds, dest mail.Destination, class mail.Class
 		explanation.Reasons = []string{hop.Reason}
 		return explanation, hop
 	}
+	dest, visited = s.withoutOutdatedChoice(dest, class, visited)
 	decision := s.decideWithReasons(dest, class, visited)
 	hop := permit.enforce(s, s.handOverIfRefused(holds, s.hopFor(dest, decision.Decision), visited))
 

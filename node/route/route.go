@@ -219,6 +219,7 @@ func (r *Route) Hop(dest mail.Destination, class mail.Class, visited []mail.GUID
 	if dest.Unresolved() {
 		return permit.enforce(s, s.toUnresolvedHost(dest.Connector)) // For such a destination, this field holds a virtual server.
 	}
+	dest, visited = s.withoutOutdatedChoice(dest, class, visited)
 	decision := s.decide(dest, class, visited)
 	hop := s.markDetour(s.handOverIfRefused(r.holds.Load(), s.hopFor(dest, decision), visited), decision, dest, class, visited)
 	hop.Sideways = s.leadsSideways(hop, decision)
