@@ -67,6 +67,8 @@ type Outcome struct {
 	Stalled bool
 	// Unanswered says that the connection ended without a reply after all of the message was written, so the host may have it.
 	Unanswered bool
+	// ToContent says that Reply answers the end of the message, so the host has read it.
+	ToContent bool
 	// MayBeSpam says that a smart host has refused the content of an untrusted client's message. The queue sets it.
 	MayBeSpam bool
 	// TimedOut says that the time for a reply has run out.

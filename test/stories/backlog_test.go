@@ -104,7 +104,8 @@ type allowance struct {
 }
 
 const (
-	burst          = 50
+	// burst has the ten tokens, and three logins for each of 20 connections that are open when a fault begins.
+	burst          = 70
 	every10Seconds = 4
 	eachAccepted   = 2
 	// An attempt has two transactions at a host, and begins anew after scheduledRetry. A reused connection may cost a third.

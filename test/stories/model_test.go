@@ -26,6 +26,8 @@ type failure struct {
 	takes  time.Duration
 	// ofConnection says that it strikes before a transaction, and hangs that the message finds out by a timeout.
 	ofConnection, hangs bool
+	// afterReading says that the host defers the content, which keeps the message from later connectors until the host is suspended.
+	afterReading bool
 	// inShortRun keeps the failure in the stories of a backlog under -short.
 	inShortRun bool
 }
@@ -73,6 +75,8 @@ func (s *scenario) predict(m letter) prediction {
 			return p
 		case f.effect == asksToWait && (x == 0 || s.oneHost()), f.effect == owesReply:
 			return s.waits(m, append(p.exits, x), x > 0 || s.oneHost() || f.effect == owesReply)
+		case f.afterReading && f.scope != once && s.layout > smartHosts && s.layout != byMX:
+			return s.waits(m, []int{0, 1, 2}[:x+1], f.scope == always)
 		case f.effect == losesReply:
 			p.exits = append(p.exits, x)
 			p.copies = s.mostCopies(m)

@@ -187,6 +187,7 @@ func (s *session) shutdown(r *reply) *mail.Outcome {
 	} else if next == stepRcpt {
 		o.Command = mail.CommandRcpt
 	}
+	o.ToContent = next == stepEnd
 	return &o
 }
 
@@ -323,6 +324,7 @@ func (s *session) decideNext(f *flight, r *reply) {
 // final is the outcome of an end of message.
 func (s *session) final(f *flight, r *reply) mail.Outcome {
 	o := mail.FromReply(r.keep(), s.peer.remote)
+	o.ToContent = o.Result == mail.Deferred
 	// A host without DSN sends no success report, so we report the mail as relayed (RFC 3461 section
 	// 5.2.2). LMTP is final delivery, unless the host is a gateway behind a connector (section 5.2.4).
 	gateway := s.lmtp && s.peer.hop.ConnectorName != ""

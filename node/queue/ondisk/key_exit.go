@@ -60,3 +60,12 @@ func (k Key) WithUnanswered(is bool) Key {
 	}
 	return k.without(unanswered())
 }
+
+// read is a mark like unanswered.
+func read() mail.GUID { return mail.GUID{0: 0xff, 15: 0xda} }
+
+// WasRead reports whether a gateway has deferred the mail after reading it.
+func (k Key) WasRead() bool { return slices.Contains(k.Visited, read()) }
+
+// AsRead returns the key for such mail.
+func (k Key) AsRead() Key { return k.with(read()) }

@@ -88,7 +88,7 @@ func (s *Scheduler) nextConnector(l *link, e *entry, returns int, now int64) *qu
 	q, own := e.queue, ownExit(&l.hop)
 	cameBack := q.key.Destination.Connector == own && (e.Failed == 0 || e.Returned())
 	switch {
-	case l.judged == nil || l.hop.Options.Joins || s.frozen(q), e.tour != nil && e.tour.rejected && !q.retriesBackup:
+	case l.judged == nil || l.hop.Options.Joins || s.frozen(q) || l.keepsRead(e), e.tour != nil && e.tour.rejected && !q.retriesBackup:
 		return nil
 	case slices.Contains(q.key.Visited, own):
 		if cameBack || s.retriesOf(q).isEarly(e.Ref, now) {
@@ -118,6 +118,8 @@ func (s *Scheduler) chooseWhereToWait(l *link, e *entry, returns int, fate *Fate
 			s.effect(Effect{Kind: EffectReroute})
 		}
 	case !ToBackup(&l.hop) || q.hop.AroundIsWell || s.firstOpen(q, exits[:1], own, returns < MostReturns, now) != nil:
+	case l.keepsRead(e):
+		return
 	default:
 		first := s.firstOpen(q, exits[1:], own, false, now)
 		if first == nil || !q.hasFailedOver() {
@@ -146,7 +148,7 @@ func (s *Scheduler) nextHop(q *queue, route func(ondisk.Key) mail.Hop, now int64
 	switch {
 	case h.AroundIsDown: // it need not keep to a backup that is degraded too
 		return route(k.Unpinned())
-	case h.AroundIsWell && q.hasDeferred() && (!k.Unanswered() || len(s.exits(q, own)) == 1):
+	case h.AroundIsWell && (q.hasDeferred() || k.WasRead()) && (!k.Unanswered() || len(s.exits(q, own)) == 1):
 		return route(k.At(own, own))
 	case chosen == own || !slices.Contains(k.Visited, own) || exitOf(&h) == chosen && s.takesMail(&h, now):
 		return h

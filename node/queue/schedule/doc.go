@@ -92,6 +92,7 @@
 //
 // [Scheduler.Finished] takes the result of every transaction (attempt.go), and fault.go has the table of who is to blame.
 // evidence.go, stall.go and judged.go feed package health. hosts.go chooses addresses, probes.go restores them, and backup.go chooses connectors.
+// read_mail.go keeps the mail that a gateway has read away from them.
 //
 // status.go, info.go, heldup.go, forecast.go and obstacles.go explain why mail waits. To follow a message, read entry.go, take.go,
 // link.go and connection.go.

@@ -19,6 +19,7 @@ type tour struct {
 	first     bool // this is its first attempt
 	mayResend bool // it has not been sent again after a lost reply
 	rejected  bool // a backup has refused its content, so it waits for its own connector
+	read      bool // see read_mail.go
 	// remark and troubled describe the failure at its own exit in this attempt. remark is empty without one.
 	remark   string
 	troubled bool
@@ -101,6 +102,7 @@ func (s *Scheduler) failOver(c *conn, e *entry, o *mail.Outcome, f fault, return
 	l, t := c.link, s.tourAt(c, e, now)
 	e.tour, t.lastErr, fate.unanswered = t, o.Text, o.Unanswered
 	t.rejected = t.rejected || fate.rejected
+	t.read = t.read || o.ToContent && f.step >= nextExit && !f.declined && l.mayBeGateway()
 	recognised := !l.outside() && len(t.tried) == 1 // a node knows a repeated transfer
 	atOnce := !o.Unanswered || t.mayResend && !o.TimedOut || recognised
 	t.mayResend = t.mayResend && !o.Unanswered
@@ -143,6 +145,7 @@ func (s *Scheduler) failOver(c *conn, e *entry, o *mail.Outcome, f fault, return
 	t.first = t.first && atOnce
 	if l.outside() && !s.frozen(e.queue) {
 		fate.storeLostReply(l, e)
+		s.storeRead(l, e, fate)
 	}
 }
 
@@ -200,7 +203,7 @@ func (s *Scheduler) endAttempt(l *link, e *entry, f fault, returns int, fate *Fa
 	if j := s.judges[ownExit(&l.hop)]; j != nil && t.first {
 		j.deferring.Backup, j.deferring.LaterHost = "", ""
 	}
-	*t = tour{mayResend: t.mayResend, rejected: t.rejected, lastErr: t.lastErr}
+	*t = tour{mayResend: t.mayResend, rejected: t.rejected, read: t.read, lastErr: t.lastErr}
 }
 
 // resume gives an entry that is back in its queue the time at which its attempt goes on.

@@ -53,6 +53,9 @@ func (s *Scheduler) info(q *queue, now int64) Info {
 	i.HeldUp = q.heldUp(now)
 	i.Spam = s.spamIn(q, now)
 	s.explain(q, &i, now)
+	if i.OneByOne && q.key.WasRead() && l.mayBeGateway() {
+		i.WaitingFor += "; " + readText
+	}
 	q.explainShares(&i, now)
 	for st := range l.sites {
 		st.explain(&i)
