@@ -144,6 +144,9 @@ func (s *Scheduler) nextHop(q *queue, route func(ondisk.Key) mail.Hop, now int64
 		k = k.Unpinned()
 	}
 	h := route(k)
+	if next := s.pastWeakHost(q, &h, now); next != nil {
+		return next.hop
+	}
 	own, chosen := ownExit(&h), k.Destination.Connector
 	switch {
 	case h.AroundIsDown: // it need not keep to a backup that is degraded too
@@ -164,6 +167,20 @@ func (s *Scheduler) nextHop(q *queue, route func(ondisk.Key) mail.Hop, now int64
 		return route(k.At(own, own))
 	}
 	return h
+}
+
+// pastWeakHost returns the next exit for mail whose rule demands TLS that the host of a hop lacks, or nil. That host takes other
+// mail, so link state does not move the queue.
+func (s *Scheduler) pastWeakHost(q *queue, h *mail.Hop, now int64) *queue {
+	if !h.Options.Stricter || q.key.WasRead() || slices.Contains(q.key.Visited, mail.NoDetour()) {
+		return nil
+	}
+	if l := s.links[h.Key()]; l == nil || !l.tooWeak || l.nextTry <= now {
+		return nil
+	}
+	own, mayTravel := ownExit(h), !slices.Contains(q.key.Visited, mail.Travelled())
+	exits := s.exits(q, own)
+	return s.firstOpen(q, exits[slices.Index(exits, h.Connector)+1:], own, mayTravel, now)
 }
 
 func (q *queue) hasDeferred() bool {

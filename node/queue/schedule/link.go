@@ -50,6 +50,7 @@ type link struct {
 	addresses *hosts
 	parked    int   // connections that wait at a suspended address, and leave their place in the window to a healthy one
 	arrivedAt int64 // when new mail last came (Unix ms)
+	tooWeak   bool  // its last connection has failed on TLS that only a rule demands
 	former    bool  // its connector has other smart hosts now
 
 	lastErr   string
@@ -310,6 +311,9 @@ func (cs *connections) fail(l *link, end Ending, f fault, now int64) {
 	}
 	if l.backoff.fail(early, l.regularWait(), now) && !l.demandsMore(end.Refusal) {
 		cs.report(l, false, end.Err, now)
+	}
+	if l.tooWeak = l.demandsMore(end.Refusal) && l.hop.Options.Stricter && l.judged != nil && !l.hop.Options.Joins; l.tooWeak {
+		cs.effect(Effect{Kind: EffectReroute})
 	}
 	l.mayHurry = l.outside() && l.retriesEarly() && f.mayHurry(end.Refusal)
 	if l.judged != nil {
