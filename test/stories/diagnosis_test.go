@@ -54,7 +54,7 @@ func (r *relay) countMail(w *world, c *pipeline.Config) {
 	c.Top, c.Devices = r.top.Add, r.devices
 }
 
-// diagnose starts the admin API, the checks and the alerts, wired as in package node.
+// diagnose starts the admin API, and with diagnosis the checks and the alerts, wired as in package node.
 func (r *relay) diagnose(w *world) {
 	name := r.Self.Name
 	r.atStop(r.Catalog.Subscribe(func(conf *directory.Configuration) { r.devices.Follow(conf, name, time.Now()) }))
@@ -83,8 +83,10 @@ func (r *relay) diagnose(w *world) {
 	must(w.t, err)
 	server.SetReady(true)
 	r.run(w.t, server.Run)
-	r.run(w.t, checks.WatchSignIns)
-	r.run(w.t, func(ctx context.Context) error { return alerts.Run(ctx, surveyor{server}) })
+	if w.diagnosis {
+		r.run(w.t, checks.WatchSignIns)
+		r.run(w.t, func(ctx context.Context) error { return alerts.Run(ctx, surveyor{server}) })
+	}
 }
 
 // examiner runs only the simulated checks of a node.
@@ -145,6 +147,8 @@ func (healthyEtcd) HasMajority(context.Context) bool { return true }
 func (healthyEtcd) Members(context.Context) []*directoryv1.Member {
 	return []*directoryv1.Member{{Name: "etcd", Address: net.JoinHostPort("198.51.100.200", "2379"), Role: "leader"}}
 }
+
+func (healthyEtcd) Log(context.Context, int) ([]*directoryv1.LogEntry, error) { return nil, nil }
 
 func (healthyEtcd) File(context.Context, directory.Key) (*directoryv1.File, error) { return nil, nil }
 

@@ -6,36 +6,52 @@
 //
 // A story begins with its settings. FIELDS are YAML, in which $password and $oauth stand for valid credentials.
 //
-//	connector NAME FIELDS    an SMTP connector for all domains, which costs more than those before it
-//	virtual-server FIELDS    more settings for the virtual server of each node
+//	organization FIELDS
 //	node NAME                another node in the routing group of the first one, "relay"
 //	site NAME                a node in another routing group, which also gets the connector of this name
 //	mx HOST...               the MX hosts of all domains
 //	dns NAME HOST...         the hosts behind a name; otherwise gw.example leads to the host gw
 //	diagnosis                the nodes also run their admin API and their checks, and send alerts to a channel
+//	reviews                  each later change is reviewed, and the transcript has the warnings about queued mail
+//
+// These settings may also change later. Several on one line, joined by &, are one change.
+//
+//	connector NAME FIELDS    an SMTP connector. By default it serves all domains, and costs more than those before it.
+//	rule NAME FIELDS         a mail rule
+//	delete connector NAME | delete rule NAME
+//	drain CONNECTOR | undrain CONNECTOR
+//	virtual-server FIELDS    more settings for the virtual server of each node
+//	relay.only on | off
 //
 // Then things happen:
 //
-//	mail [N every TIME] [from ADDRESS] [to ADDRESS,...] [large] [urgent]
+//	mail [N every TIME] [from ADDRESS] [to ADDRESS,...] [at NODE] [large] [urgent]
 //	                         the messages are m1, m2 and so on, by default to m1@example.net and so on
 //	reports                  later messages ask for bounces and delay notices
 //	client N                 further mail comes from the address 198.51.100.N
-//	wait TIME
+//	wait [up to] TIME        "up to" ends early when all mail has arrived or bounced
 //	host HOST at STAGE [for TEXT] [once | every N] waits TIME | hangs | [accepts and] disconnects | replies REPLY
 //	host HOST stops          it closes its connections and refuses new ones
 //	host HOST recovers       it forgets its rules and sends the replies that hang
+//	host HOST offers no TLS | an untrusted certificate | a good certificate
+//	                         to new connections. The transcript then says which TLS each accepted message had.
 //	graph replies STATUS CODE [and sends] [retry-after SECONDS] [always]    by default for one call
 //	graph denies | permits | recovers
-//	restart                  of the first node
+//	stop NODE
+//	restart [NODE]           by default the first node. It also starts a stopped node.
 //	secret expires | works
 //	password WORD            is written into the password file
 //	status [in full]         prints the level, the headline and the findings of `postroadctl status`; it needs diagnosis
-//	queue retry
-//	drain CONNECTOR
+//	queue retry              this and the next four act on all running nodes
+//	queue redirect connector:NAME | HOST:PORT | auto [FILTER]
+//	queue freeze | thaw      the queues that have mail now
+//	message freeze [FILTER] | message thaw
+//	message resend           all failed mail; it needs `organization failedMail: {keep: true}`
 //	fixes                    prints the advice for held mail
 //
 // The stages are connect, greeting, EHLO, AUTH, MAIL, RCPT and dot. A rule with "for" applies if the node's name, the password, the
-// sender or a recipient contains the text. The last rule that applies wins. Hosts offer STARTTLS and AUTH on port 587.
+// sender or a recipient contains the text. The last rule that applies wins. By default, hosts offer STARTTLS and AUTH
+// only on port 587.
 //
 // Lines with "* alert" are alarms of the queues. Lines with "channel:" are the alerts that an administrator gets. Diagnosis leaves out
 // the checks of the machine, of DNS, of etcd and of backups: see isSimulated. Its transcripts have only the replies about mail.
@@ -50,4 +66,8 @@
 // TestContentArrivesAsItWasWritten draws line ends, long lines and MIME parts for every entrance. Its flag is -letters.
 // TestStatusAndAlertsAgreeWithTheMail draws longer incidents, and judges `status` and the alerts by what the hosts have seen. Its flags
 // are -incidents and -first-incident. A failure prints the incident as a story.
+// TestMailTakesOnlyPermittedExits draws episodes with outages, backlogs, changes of connectors and rules, drains, an administrator's
+// commands, restarts and two sites. By the hosts' own logs, mail takes only permitted exits, has the TLS that is demanded, and arrives
+// once such an exit works, and the review has announced the queued mail that a change moves. Its flags are -episodes and
+// -first-episode. A failure prints the episode as a story, which -shrink=KIND cuts down to one kind of breach.
 package stories

@@ -24,6 +24,29 @@ const (
 
 var stages = []stage{atConnect, atGreeting, atHello, atAuth, atMail, atRcpt, atDot}
 
+// security is the TLS that a host offers, that a session has, or that a policy demands.
+type security int
+
+const (
+	clearText security = iota
+	untrusted          // encrypted, with a certificate of an unknown authority
+	verified
+)
+
+// offers has the words of a story for each security.
+var offers = []string{"no TLS", "an untrusted certificate", "a good certificate"}
+
+// sighting is an entry in a host's own log: it was told a recipient, or has read a message.
+type sighting struct {
+	host     string
+	began    time.Time // at MAIL
+	at       time.Time
+	security security
+	to       []string
+	content  string // empty at RCPT
+	accepted bool   // the content
+}
+
 // reaction is what a host does at a stage. With the zero value it agrees at once.
 type reaction struct {
 	wait        time.Duration
@@ -41,6 +64,7 @@ type host struct {
 	name        string
 	address     netip.Addr
 	connections atomic.Int64
+	offered     atomic.Pointer[security] // By default it has a good certificate on port 587, and no TLS on the others.
 	// These are set before the first connection.
 	withoutDSN bool
 	content    string                            // the extensions for content, in place of CHUNKING and 8BITMIME

@@ -16,7 +16,8 @@ const (
 	delivery
 	duplicate
 	bounce
-	state // of a connector or an alert
+	refusal // at submission
+	state   // of a connector or an alert
 )
 
 // event is something that a host or an administrator sees.
@@ -26,6 +27,7 @@ type event struct {
 	text    string
 	subject string        // a message or an address
 	delay   time.Duration // of a delivery
+	to      []string      // of a bounce or a refusal
 }
 
 // journal collects the events, and knows what has become of each message.
@@ -39,8 +41,9 @@ type journal struct {
 
 type message struct {
 	submitted  time.Time
-	recipients int
+	recipients []string
 	pending    []string
+	failed     []string
 }
 
 // settle reports whether all these recipients were pending.
@@ -60,7 +63,7 @@ func (j *journal) add(e event) {
 func (j *journal) submitted(name string, to []string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.messages[name] = &message{time.Now(), len(to), slices.Clone(to)}
+	j.messages[name] = &message{submitted: time.Now(), recipients: to, pending: slices.Clone(to)}
 }
 
 func (j *journal) accepted(at time.Time, host, name string, to []string) {
@@ -68,10 +71,13 @@ func (j *journal) accepted(at time.Time, host, name string, to []string) {
 	defer j.mu.Unlock()
 	m := cmp.Or(j.messages[name], &message{submitted: at, pending: slices.Clone(to)}) // The relay may write mail of its own.
 	e := event{at: at.Sub(j.start), kind: delivery, text: host + " accepts", subject: name, delay: at.Sub(m.submitted)}
-	if m.recipients > 1 {
+	redirected := m.recipients != nil && !slices.Contains(m.recipients, to[0])
+	if len(m.recipients) > 1 || redirected {
 		e.subject += "(" + strings.Join(slices.Sorted(slices.Values(to)), ",") + ")"
 	}
-	if !m.settle(to) {
+	if redirected {
+		m.pending = nil
+	} else if !m.settle(to) {
 		e.kind, e.text = duplicate, host+" accepts a DUPLICATE"
 	}
 	j.events = append(j.events, e)
@@ -82,10 +88,27 @@ func (j *journal) bounced(at time.Time, name, status string, to []string) {
 	defer j.mu.Unlock()
 	if m := j.messages[name]; m != nil {
 		m.settle(to)
+		m.failed = append(m.failed, to...)
 	} else if name != "" {
 		name = "report" // Its ID is random.
 	}
-	j.events = append(j.events, event{at: at.Sub(j.start), kind: bounce, text: "BOUNCE with " + status, subject: name})
+	j.events = append(j.events, event{at: at.Sub(j.start), kind: bounce, text: "BOUNCE with " + status, subject: name, to: to})
+}
+
+func (j *journal) refused(name, reply string, to []string) {
+	j.add(event{kind: refusal, text: "REFUSED with " + reply, subject: name, to: to})
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.messages[name].settle(to)
+}
+
+// resent makes the recipients that have bounced pending again.
+func (j *journal) resent() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, m := range j.messages {
+		m.pending, m.failed = append(m.pending, m.failed...), nil
+	}
 }
 
 // take returns the new events. Those of one millisecond are sorted by their words, because their order is chance.

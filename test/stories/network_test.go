@@ -24,6 +24,8 @@ var errRefused = &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 type network struct {
 	journal   *journal
 	authority *standin.Authority
+	unknown   func() *standin.Authority // which the nodes do not trust
+	witness   func(sighting)            // or nil
 	graph     standin.Network
 	dials     atomic.Int64
 	sessions  sync.WaitGroup
@@ -94,7 +96,7 @@ func (u uplink) DialContext(ctx context.Context, _, address string) (net.Conn, e
 	}
 	// Goroutines that wake at the same instant run in any order, so no two connections have quite the same delay.
 	line := &standin.Network{Delay: latency + time.Duration(u.dials.Add(1)%1000)}
-	s := &session{uplink: u, host: u.hostAt(to.Addr()), submission: to.Port() == 587, hungUp: ctx.Done()}
+	s := &session{uplink: u, host: u.hostAt(to.Addr()), hungUp: ctx.Done()}
 	time.Sleep(2 * line.Delay)
 	if !s.pause(atConnect, s.host.react(atConnect, u.node)) {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: ctx.Err()}
@@ -103,6 +105,11 @@ func (u uplink) DialContext(ctx context.Context, _, address string) (net.Conn, e
 	if running.Err() != nil {
 		s.note("refuses a connection", "")
 		return nil, errRefused
+	}
+	if offered := s.host.offered.Load(); offered != nil {
+		s.offers = *offered
+	} else if to.Port() == 587 {
+		s.offers = verified
 	}
 	s.note("gets a connection", "")
 	open, hangUp := context.WithCancel(running)

@@ -37,7 +37,7 @@ type relay struct {
 	disk      vfs.FS   // has the spool
 	stops     []func() // one for each running part
 
-	// These are nil without diagnosis.
+	// These are nil without diagnosis and reviews.
 	top           *top.Counter
 	devices       *devices.Recorder
 	administrator *grpc.ClientConn
@@ -73,7 +73,7 @@ func startRelay(w *world, name string, disk vfs.FS, data string) *relay {
 	if *showLog {
 		c.Logger = zap.NewExample().Named(name)
 	}
-	if w.diagnosis {
+	if w.diagnosis || w.reviews {
 		r.countMail(w, &c)
 	}
 	r.openStores(w, &c)
@@ -99,7 +99,7 @@ func startRelay(w *world, name string, disk vfs.FS, data string) *relay {
 		_ = r.Servers.Shutdown(ctx) // Another node may keep its connection open.
 	})
 	r.run(t, func(ctx context.Context) error { return r.watch(ctx, w.journal) })
-	if w.diagnosis {
+	if w.diagnosis || w.reviews {
 		r.diagnose(w)
 	}
 	return r

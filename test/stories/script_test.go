@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/postroad/postroad/node/admin/operator"
-	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	"github.com/postroad/postroad/test/standin"
 )
 
@@ -42,9 +40,14 @@ func (c *command) word() string {
 	return word
 }
 
+// rest returns the words up to the end of the line, or up to the & that begins another change.
 func (c *command) rest() string {
-	text := strings.Join(c.words, " ")
-	c.words = nil
+	end := slices.Index(c.words, "&")
+	if end < 0 {
+		end = len(c.words)
+	}
+	text := strings.Join(c.words[:end], " ")
+	c.words = c.words[end:]
 	return text
 }
 
@@ -63,7 +66,7 @@ func (c *command) duration() time.Duration {
 // do performs a command. The nodes start at the first that is no setting.
 func (w *world) do(line string) {
 	c := &command{w.t, line, strings.Fields(line)}
-	if w.relays == nil && !w.configure(c) {
+	if w.relays == nil && !w.configure(c) && !w.edit(c) {
 		w.start()
 	}
 	if w.relays != nil {
@@ -73,12 +76,13 @@ func (w *world) do(line string) {
 	c.require(len(c.words) == 0)
 }
 
+// configure reads the settings that only the beginning of a story can have.
 func (w *world) configure(c *command) bool {
 	switch {
-	case c.has("connector"):
-		w.connectors = append(w.connectors, connector{c.word(), c.rest()})
-	case c.has("virtual-server"):
-		w.virtualServer = c.rest()
+	case c.has("reviews"):
+		w.reviews = true
+	case c.has("organization"):
+		w.organization = c.rest()
 	case c.has("diagnosis"):
 		w.diagnosis = true
 	case c.has("node"):
@@ -99,14 +103,27 @@ func (w *world) configure(c *command) bool {
 
 func (w *world) act(c *command) {
 	switch {
+	case w.edit(c):
+		w.publish()
+	case w.operate(c):
 	case c.has("mail"):
 		w.mail(c)
 	case c.has("restart"):
-		w.restart()
+		node := 0
+		if len(c.words) > 0 {
+			node = w.nodeOf(c)
+		}
+		w.restart(node)
+	case c.has("stop"):
+		w.relays[w.nodeOf(c)].stop()
 	case c.has("reports"):
 		w.reports = true
 	case c.has("client"):
 		w.client.Store(int32(c.number()))
+	case c.has("wait up to"):
+		for end := time.Now().Add(c.duration()); time.Now().Before(end) && w.journal.pending() != nil; {
+			w.wait(min(10*time.Second, time.Until(end)))
+		}
 	case c.has("wait"):
 		w.wait(c.duration())
 	case c.has("host"):
@@ -130,11 +147,6 @@ func (w *world) act(c *command) {
 		w.microsoft.tokens.Refuse(standin.SecretExpired)
 	case c.has("secret works"):
 		w.microsoft.tokens.Refuse(nil)
-	case c.has("queue retry"):
-		_, err := operator.New(w.relays[0].Pipeline).Act(w.t.Context(), &queuev1.ActRequest{Action: queuev1.Action_ACTION_RETRY}, "admin")
-		must(w.t, err)
-	case c.has("drain"):
-		w.drain(c)
 	case c.has("password"):
 		w.setPassword(c.word())
 	case c.has("status"):
@@ -156,26 +168,25 @@ func (w *world) mail(c *command) {
 		gap = c.duration()
 	}
 	if c.has("from") {
-		d.from = c.word()
+		d.from = strings.Trim(c.word(), "<>")
 	}
 	if c.has("to") {
 		d.to = strings.Split(c.word(), ",")
 	}
+	if c.has("at") {
+		d.node = w.nodeOf(c)
+	}
 	d.large, d.urgent = c.has("large"), c.has("urgent")
 	for range count {
-		w.submit(d)
+		w.offer(d)
 		w.wait(gap)
 	}
 }
 
-func (w *world) drain(c *command) {
-	name := c.word()
-	i := slices.IndexFunc(w.connectors, func(c connector) bool { return c.name == name })
-	c.require(i >= 0)
-	w.connectors[i].fields += ", drain: hard"
-	for _, r := range w.relays {
-		r.directory <- w.objects()
-	}
+func (w *world) nodeOf(c *command) int {
+	node := slices.Index(w.nodes, c.word())
+	c.require(node >= 0)
+	return node
 }
 
 func instruct(h *host, c *command) {
@@ -184,6 +195,10 @@ func instruct(h *host, c *command) {
 		h.stop()
 	case c.has("recovers"):
 		h.recover()
+	case c.has("offers"):
+		offered := security(slices.Index(offers, c.rest()))
+		c.require(offered >= 0)
+		h.offered.Store(&offered)
 	default:
 		c.require(c.has("at"))
 		h.follow(ruleOf(h, c))

@@ -16,18 +16,19 @@ import (
 // session is a host's side of one SMTP connection. It has the extensions of Postfix.
 type session struct {
 	uplink
-	host       *host
-	submission bool
-	hungUp     <-chan struct{}
+	host   *host
+	offers security
+	hungUp <-chan struct{}
 
-	conn      net.Conn
-	in        *textproto.Reader
-	encrypted bool
-	over      bool
-	reached   stage
-	eventful  bool // the transcript already says what became of the connection
+	conn     net.Conn
+	in       *textproto.Reader
+	security security
+	over     bool
+	reached  stage
+	eventful bool // the transcript already says what became of the connection
 
-	password string // during AUTH
+	password string    // during AUTH
+	began    time.Time // of the transaction
 	from     string
 	to       []string
 	content  strings.Builder
@@ -40,6 +41,13 @@ func (s *session) note(text, subject string) {
 		return
 	}
 	s.journal.add(event{kind: dialogue, text: s.label() + " " + text, subject: subject})
+}
+
+func (s *session) log(seen sighting) {
+	if s.witness != nil {
+		seen.host, seen.began, seen.at, seen.security = s.host.name, s.began, time.Now(), s.security
+		s.witness(seen)
+	}
 }
 
 func (s *session) use(conn net.Conn) {
@@ -74,19 +82,25 @@ func (s *session) obey(line string) {
 	case "EHLO", "HELO":
 		s.answer(atHello, "", s.extensions())
 	case "STARTTLS":
+		authority := s.authority
+		if s.offers == untrusted {
+			authority = s.unknown()
+		}
 		s.say("220 2.0.0 Ready")
 		s.use(tls.Server(s.conn, &tls.Config{GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-			return new(s.authority.Issue(hello.ServerName)), nil
+			return new(authority.Issue(hello.ServerName)), nil
 		}}))
-		s.encrypted = true
+		s.security = s.offers
 	case "AUTH":
 		s.authenticate(rest)
 	case "MAIL":
 		s.reset()
+		s.began = time.Now()
 		if s.answer(atMail, address, "250 2.1.0 Ok") {
 			s.from = "<" + address + ">"
 		}
 	case "RCPT":
+		s.log(sighting{to: []string{address}})
 		if s.from == "" {
 			s.say("503 5.5.1 Need MAIL command")
 		} else if s.answer(atRcpt, address, "250 2.1.5 Ok") {
@@ -111,9 +125,9 @@ func (s *session) obey(line string) {
 
 func (s *session) extensions() string {
 	reply := "250-" + s.host.name + ".example\r\n"
-	if s.encrypted {
+	if s.security != clearText {
 		reply += "250-AUTH PLAIN XOAUTH2\r\n"
-	} else if s.submission {
+	} else if s.offers != clearText {
 		reply += "250-STARTTLS\r\n"
 	}
 	if !s.host.withoutDSN {
@@ -185,8 +199,15 @@ func (s *session) finish() {
 		r.reply = "554 5.4.6 Too many hops"
 	}
 	heard := s.pause(atDot, r)
-	if agrees := r.reply == "" && !r.disconnects; r.keeps || agrees && (heard || r.until == nil) {
-		s.journal.accepted(time.Now(), s.label(), name, s.to)
+	agrees := r.reply == "" && !r.disconnects
+	accepted := r.keeps || agrees && (heard || r.until == nil)
+	s.log(sighting{to: s.to, content: s.content.String(), accepted: accepted})
+	if accepted {
+		label := s.label()
+		if s.host.offered.Load() != nil {
+			label += " (with " + offers[s.security] + ")"
+		}
+		s.journal.accepted(time.Now(), label, name, s.to)
 		if s.host.inbox != nil {
 			s.host.inbox(s.to, s.content.String())
 		}

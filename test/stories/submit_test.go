@@ -15,6 +15,7 @@ type draft struct {
 	from          string
 	to            []string
 	large, urgent bool
+	node          int
 	notify        map[string]string // by recipient, in place of the usual value
 }
 
@@ -22,8 +23,17 @@ func (w *world) send(from string, to ...string) (name string) {
 	return w.submit(draft{from: from, to: to})
 }
 
-// submit hands a message to the first node. By default it asks for no reports, which would be more mail for the hosts.
+// submit is for a message that must be accepted.
 func (w *world) submit(d draft) (name string) {
+	name, refusal := w.offer(d)
+	if refusal != "" {
+		w.t.Fatalf("submitting %s: %s", name, refusal)
+	}
+	return name
+}
+
+// offer hands a message to a node. By default it asks for no reports, which would be more mail for the hosts.
+func (w *world) offer(d draft) (name, refusal string) {
 	from, to := d.from, d.to
 	w.sent++
 	name = messageName(w.sent)
@@ -31,13 +41,9 @@ func (w *world) submit(d draft) (name string) {
 		to = []string{name + usualDomain}
 	}
 	w.journal.submitted(name, to)
-	lines := []string{"EHLO scanner.example.com", "MAIL FROM:<" + from + ">"}
 	notify := "NEVER"
 	if w.reports {
 		notify = "FAILURE,DELAY"
-	}
-	for _, a := range to {
-		lines = append(lines, "RCPT TO:<"+a+"> NOTIFY="+cmp.Or(d.notify[a], notify))
 	}
 	text := fmt.Sprintf("From: %s\r\nTo: %s\r\nSubject: %s\r\nMessage-ID: <%[3]s@example.com>\r\n\r\nA page.\r\n.", from, strings.Join(to[:min(len(to), 20)], ", "), name)
 	if d.large {
@@ -46,17 +52,35 @@ func (w *world) submit(d draft) (name string) {
 	if d.urgent {
 		text = "Importance: high\r\n" + text
 	}
-	conn, err := w.devices.DialContext(w.t.Context(), "tcp", "198.51.100.1:2525")
+	conn, err := w.devices.DialContext(w.t.Context(), "tcp", fmt.Sprintf("198.51.100.%d:2525", d.node+1))
 	must(w.t, err)
 	client := textproto.NewConn(conn)
 	defer client.Close()
-	for _, line := range append(lines, "DATA", text, "QUIT") {
-		if code, reply, err := client.ReadResponse(0); err != nil || code >= 400 {
-			w.t.Fatalf("submitting %s: %d %s (%v)", name, code, reply, err)
-		}
+	_, _, err = client.ReadResponse(220)
+	must(w.t, err)
+	agrees := func(line string, concerned ...string) bool {
 		must(w.t, client.PrintfLine("%s", line))
+		code, reply, err := client.ReadResponse(0)
+		must(w.t, err)
+		if code >= 400 {
+			refusal = fmt.Sprint(code, " ", reply)
+			w.journal.refused(name, refusal, concerned)
+		}
+		return code < 400
 	}
-	return name
+	var accepted []string
+	if agrees("EHLO scanner.example.com", to...) && agrees("MAIL FROM:<"+from+">", to...) {
+		for _, a := range to {
+			if agrees("RCPT TO:<"+a+"> NOTIFY="+cmp.Or(d.notify[a], notify), a) {
+				accepted = append(accepted, a)
+			}
+		}
+	}
+	if accepted != nil && agrees("DATA", accepted...) {
+		agrees(text, accepted...)
+	}
+	must(w.t, client.PrintfLine("QUIT"))
+	return name, refusal
 }
 
 func (w *world) listen(binding string) (net.Listener, error) {

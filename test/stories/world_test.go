@@ -2,10 +2,12 @@ package stories
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -32,11 +34,18 @@ type world struct {
 	dir string
 
 	nodes         []string
-	sites         []string // the nodes that have a routing group of their own, with their name
-	connectors    []connector
+	sites         []string          // the nodes that have a routing group of their own, with their name
+	connectors    []connector       // A deleted one leaves a gap without a name, so that the others keep their costs.
+	rules         map[string]string // the fields of each mail rule
+	relayOnly     bool
 	organization  string // more fields
 	virtualServer string
 	moreObjects   string // entries of a YAML list
+
+	stored   []*directoryv1.Object // the last result of objects
+	created  uint64
+	revision int64
+	reviews  bool // each change is reviewed first
 
 	lan       standin.Network // between nodes
 	devices   standin.Network // without delay, so that submitting takes no time
@@ -51,8 +60,9 @@ type world struct {
 type connector struct{ name, fields string }
 
 func newWorld(t *testing.T) *world {
-	w := &world{t: t, dir: t.TempDir(), nodes: []string{firstNode}}
+	w := &world{t: t, dir: t.TempDir(), nodes: []string{firstNode}, rules: map[string]string{}}
 	w.network = &network{journal: &journal{messages: map[string]*message{}}, authority: standin.NewAuthority(t), names: map[string][]string{}}
+	w.unknown = sync.OnceValue(func() *standin.Authority { return standin.NewAuthority(t) })
 	w.lan.Delay = latency
 	t.Cleanup(func() {
 		for _, h := range w.hosts {
@@ -82,14 +92,16 @@ func (w *world) start() {
 	w.wait(time.Until(w.journal.start))
 }
 
-// restart stops the first node in good order, and starts it with the same spool.
-func (w *world) restart() {
-	w.relays[0].stop()
-	data := w.t.TempDir()
-	if w.diagnosis { // A node remembers its alerts in the data folder.
-		data = w.relays[0].Data
-	}
-	w.relays[0] = startRelay(w, firstNode, w.relays[0].disk, data)
+// restart starts a node with its spool and its data folder. A node that runs is first stopped in good order.
+func (w *world) restart(node int) {
+	r := w.relays[node]
+	r.stop()
+	w.relays[node] = startRelay(w, w.nodes[node], r.disk, r.Data)
+}
+
+// running leaves out the nodes that are stopped.
+func (w *world) running() []*relay {
+	return slices.DeleteFunc(slices.Clone(w.relays), func(r *relay) bool { return r.stops == nil })
 }
 
 // groupOf returns the routing group of a node, or of a connector that is named after a site.
@@ -113,8 +125,8 @@ func (w *world) objects() []*directoryv1.Object {
 	for i, name := range w.nodes {
 		text += fmt.Sprintf(`
 - {kind: Server, name: %[1]s, spec: {routingGroup: %[4]s, fqdn: %[1]s.example.com, smtpAddress: "%[2]s:25", gossipAddress: "%[2]s:691"}}
-- {kind: VirtualServer, name: %[1]s, spec: {server: %[1]s, bindings: ["%[2]s:25", "%[2]s:2525"], relay: {networks: [198.51.100.0/24]}, %[3]s}}
-`, name, fmt.Sprint("198.51.100.", i+1), w.virtualServer, w.groupOf(name))
+- {kind: VirtualServer, name: %[1]s, spec: {server: %[1]s, bindings: ["%[2]s:25", "%[2]s:2525"], relay: {networks: [198.51.100.0/24], only: %[5]t}, %[3]s}}
+`, name, fmt.Sprint("198.51.100.", i+1), w.virtualServer, w.groupOf(name), w.relayOnly)
 	}
 	if w.diagnosis {
 		text = strings.Replace(text, "spec: {}", "spec: {failedMail: {keep: true}}", 1) // as after `postroad init`
@@ -129,8 +141,20 @@ func (w *world) objects() []*directoryv1.Object {
 `, site)
 	}
 	for i, c := range w.connectors {
-		text += fmt.Sprintf("- {kind: SMTPConnector, name: %s, spec: {routingGroup: %s, addressSpaces: [{pattern: '*', cost: %d}], %s}}\n",
-			c.name, w.groupOf(c.name), 10*i+1, c.fields)
+		if c.name == "" {
+			continue
+		}
+		fields := c.fields
+		if !strings.Contains(fields, "addressSpaces:") {
+			fields = fmt.Sprintf("addressSpaces: [{pattern: '*', cost: %d}], %s", 10*i+1, fields)
+		}
+		if !strings.Contains(fields, "routingGroup:") {
+			fields = "routingGroup: " + w.groupOf(c.name) + ", " + fields
+		}
+		text += fmt.Sprintf("- {kind: SMTPConnector, name: %s, spec: {%s}}\n", c.name, fields)
+	}
+	for _, name := range slices.Sorted(maps.Keys(w.rules)) {
+		text += fmt.Sprintf("- {kind: MailRule, name: %s, spec: {%s}}\n", name, w.rules[name])
 	}
 	secret := filepath.Join(w.dir, "secret")
 	text = strings.NewReplacer(
@@ -138,13 +162,14 @@ func (w *world) objects() []*directoryv1.Object {
 		"$oauth", fmt.Sprintf("{user: %s, oauth: {tenant: %s, clientId: %s, secretFile: %q}}", usualSender, standin.Tenant, standin.ClientID, secret),
 	).Replace(text + w.moreObjects)
 	objects := testnode.Objects(w.t, []byte(text))
+	w.store(objects)
 	must(w.t, directory.Invalid(directory.Validate(objects)))
 	return objects
 }
 
 // news returns the events since the last call.
 func (w *world) news() []event {
-	for _, r := range w.relays {
+	for _, r := range w.running() {
 		must(w.t, r.Tracking.Flush())
 	}
 	w.microsoft.report(w.journal)
