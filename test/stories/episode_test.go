@@ -19,6 +19,7 @@ const (
 	looseHost     = "other"
 	tester        = "qa@test.example"
 	stagingClient = 30
+	oddEnding     = "-odd@" // lets rules and hosts tell recipients of one domain apart
 	finance       = "cfo@finance.example"
 )
 
@@ -34,11 +35,12 @@ var (
 
 // outlet is an SMTP connector of an episode.
 type outlet struct {
-	name, pattern                  string
-	senders                        []string
-	tls                            security
-	onlySmall, notUrgent           bool
-	fallsBack, holds, far, drained bool
+	name, pattern         string
+	senders               []string
+	tls                   security
+	onlySmall, notUrgent  bool
+	fallsBack, holds, far bool
+	drained, disabled     bool
 }
 
 // policy is a mail rule. It redirects if it has to, and is a require rule otherwise.
@@ -51,8 +53,8 @@ type policy struct {
 
 // selector is the condition of a rule. Each field may be empty.
 type selector struct {
-	from, toDomain string
-	staging, large bool
+	from, toDomain      string
+	staging, large, odd bool
 }
 
 // trouble is what is wrong with a host.
@@ -97,8 +99,8 @@ func (s situation) clone() situation {
 // consignment is a message of an episode, before it has a name.
 type consignment struct {
 	mailKind
-	domains           []string
-	staging, odd, far bool
+	endings      []string // of its recipients' addresses
+	staging, far bool
 }
 
 // move is one step of an episode. It has at most one of the fields after lines.
@@ -215,7 +217,7 @@ func (d *dice) existing() outlet {
 
 func (d *dice) change() move {
 	o := d.existing()
-	switch d.IntN(14) {
+	switch d.IntN(15) {
 	case 0, 1, 2:
 		o = d.outlet(pick(d.Rand, outletNames...))
 	case 3:
@@ -232,6 +234,8 @@ func (d *dice) change() move {
 		return pick(d.Rand, setRelayOnly(!d.now.relayOnly), deletePolicy(pick(d.Rand, ruleNames...)))
 	case 11:
 		return deletePolicy(pick(d.Rand, append(slices.Sorted(maps.Keys(d.now.policies)), "audit")...))
+	case 12:
+		o.disabled = !o.disabled
 	default:
 		return d.setPolicy()
 	}
@@ -263,7 +267,7 @@ func (d *dice) senders() (entries []string) {
 func (d *dice) setPolicy() move {
 	p := policy{selector: pick(d.Rand,
 		selector{from: finance}, selector{from: finance}, selector{from: finance, toDomain: "customer.example"},
-		selector{toDomain: "partner.example"}, selector{large: true}, selector{staging: true})}
+		selector{toDomain: "partner.example"}, selector{large: true}, selector{odd: true}, selector{staging: true})}
 	name := pick(d.Rand, "audit", "finance", "zone")
 	switch n := d.IntN(8); {
 	case n < 4 && d.requires:
@@ -298,8 +302,12 @@ func (d *dice) backlog(size int) (moves []move) {
 	for range size {
 		c := &consignment{
 			mailKind: mailKind{from: pick(d.Rand, authors...), large: d.oneIn(4), urgent: d.oneIn(8)},
-			domains:  pick(d.Rand, []string{"customer.example"}, []string{"partner.example"}, []string{"customer.example", "partner.example"}),
-			staging:  d.oneIn(5), odd: d.oneIn(4), far: d.layout != "" && d.oneIn(4),
+			staging:  d.oneIn(5), far: d.layout != "" && d.oneIn(4),
+		}
+		for range pick(d.Rand, 1, 1, 2, 3) {
+			if ending := either(d.oneIn(4), oddEnding, "@") + pick(d.Rand, "customer.example", "partner.example"); !slices.Contains(c.endings, ending) {
+				c.endings = append(c.endings, ending)
+			}
 		}
 		moves = append(moves, move{mail: c, lines: func(*situation) []string { return nil }})
 	}
@@ -503,6 +511,7 @@ func (o outlet) fields(layout string) string {
 		"routingGroup: " + farNode:                             o.far && layout == "site",
 		"localBridgeheads: [" + farNode + "]":                  o.far && layout == "node",
 		"fallback: less-specific":                              o.fallsBack,
+		"disabled: true":                                       o.disabled,
 		"onLinkDown: hold":                                     o.holds,
 		tlsField(o.tls):                                        o.tls != clearText,
 	}) + either(o.drained, drainField, "")
@@ -529,14 +538,15 @@ func (p policy) fields() string {
 func (s selector) filter() string {
 	return strings.ReplaceAll(listOf(map[string]bool{
 		"sender = " + s.from: s.from != "", "recipient = @" + s.toDomain: s.toDomain != "", "size > 10K": s.large,
+		"recipient ~ *" + oddEnding + "*":                 s.odd,
 		fmt.Sprint("client = 198.51.100.", stagingClient): s.staging,
 	}), ", ", " and ")
 }
 
 // recipients have the name of their message in them, so that a host knows the message at RCPT.
 func (c *consignment) recipients(name string) (to []string) {
-	for _, domain := range c.domains {
-		to = append(to, name+either(c.odd, "-odd@", "@")+domain)
+	for _, ending := range c.endings {
+		to = append(to, name+ending)
 	}
 	return to
 }

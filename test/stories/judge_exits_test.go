@@ -185,16 +185,18 @@ func (b *logbook) maySuspend(host string, at time.Time) bool {
 	})
 }
 
-// judgeFailures accepts a bounce only if a host has refused the mail, or if it has no exit and no reason to wait for one.
+// judgeFailures accepts a failure only if a host has refused the mail, or if it has no exit. New mail may then always fail, even if a
+// rule would redirect it, and queued mail only if it has no reason to wait.
 func (j journey) judgeFailures() *breach {
 	for _, f := range j.failed {
-		p := j.as(f.to)
 		if f.kind == bounce && strings.HasSuffix(f.text, "5.1.1") { // which only the hosts say
 			continue
 		}
-		if every(j.during(f.when.Add(-takesEffect), f.when), func(s scene) bool {
-			way := s.passage(p)
-			return way.waits && f.kind == bounce || slices.ContainsFunc(way.gates, func(g gate) bool { return !g.optional })
+		p, scenes := j.as(f.to), j.during(f.when.Add(-takesEffect), f.when)
+		isNew := slices.ContainsFunc(scenes, func(s scene) bool { return (s.message == j.message || s.resends) && f.when.Sub(s.at) < takesEffect })
+		if every(scenes, func(s scene) bool {
+			way := either(isNew, s.routed(p), s.passage(p))
+			return way.waits && !isNew || slices.ContainsFunc(way.gates, func(g gate) bool { return !g.optional })
 		}) {
 			return breachf("needless failure", "at %s, %v: %s", j.clock(f.when), j, f.text)
 		}

@@ -40,7 +40,8 @@ type passage struct {
 }
 
 func (s selector) matches(p parcel) bool {
-	return (s.from == "" || s.from == p.from) && (s.toDomain == "" || s.toDomain == p.domain()) && (!s.staging || p.staging) && (!s.large || p.large)
+	return (s.from == "" || s.from == p.from) && (s.toDomain == "" || s.toDomain == p.domain()) &&
+		(!s.staging || p.staging) && (!s.large || p.large) && (!s.odd || strings.Contains(p.to, oddEnding))
 }
 
 // matching returns the rules for a parcel in the order of their names.
@@ -82,7 +83,7 @@ func (d demand) permits(connector string) bool {
 }
 
 func (o outlet) gate(d demand) gate {
-	return gate{connector: o.name, host: either(o.name == byDNS, mxHost, o.name), tls: max(o.tls, d.tls), drained: o.drained, last: o.holds || o.name == byDNS}
+	return gate{connector: o.name, host: either(o.name == byDNS, mxHost, o.name), tls: max(o.tls, d.tls), drained: o.drained || o.disabled, last: o.holds || o.name == byDNS}
 }
 
 func (o outlet) admits(p parcel) bool { return !(o.onlySmall && p.large || o.notUrgent && p.urgent) }
@@ -146,6 +147,7 @@ func (s *situation) routed(p parcel) (way passage) {
 		allFallBack := true
 		for _, o := range levels[level] {
 			switch {
+			case o.disabled && o.tls == clearText && o.senders == nil: // It protects nothing, so it counts as deleted.
 			case o.admits(p):
 				g := o.gate(d)
 				g.optional = optional
@@ -175,8 +177,8 @@ func (s *situation) routed(p parcel) (way passage) {
 
 // works reports whether a host would accept a parcel.
 func (s *situation) works(g gate, p parcel) bool {
-	t := s.troubles[g.host]
-	return !g.drained && s.offers[g.host] >= g.tls && (t.does == "" || t == defersOdd && (!p.odd || p.to == tester))
+	t, odd := s.troubles[g.host], strings.Contains(strings.Join(p.endings, ""), oddEnding)
+	return !g.drained && s.offers[g.host] >= g.tls && (t.does == "" || t == defersOdd && (!odd || p.to == tester))
 }
 
 // isDue reports whether a parcel must get through one of its exits.
