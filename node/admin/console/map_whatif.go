@@ -120,7 +120,7 @@ func (w *whatIf) describe(r *request, m *topologyv1.WhatIfResponse) {
 		w.Verdict = state{good, "No route would change"}
 		return
 	}
-	w.Load = view.Load(m.GetMessages(), m.GetBytes())
+	w.Load = view.MovedLoad(m)
 }
 
 func (l *line) name() string {

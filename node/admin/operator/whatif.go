@@ -73,6 +73,9 @@ func (tp *topology) WhatIf(req *topologyv1.WhatIfRequest, of []*topologyv1.Traff
 		out := effects(moved, namesOf(&before, &after), offeredBy(of), limit)
 		for i, s := range out.Spaces {
 			s.Sender = reserved.names[moved.Spaces[i].Sender]
+			if !isCounted(&before, &moved.Spaces[i]) {
+				s.Bytes = -1
+			}
 		}
 		return out
 	}
@@ -90,6 +93,14 @@ func (tp *topology) WhatIf(req *topologyv1.WhatIfRequest, of []*topologyv1.Traff
 	out.TableVersion = tp.table.Version()
 	out.Sending = sending[:min(len(sending), limit)]
 	return out, nil
+}
+
+// isCounted is false for a new address space, whose mail the nodes have counted under a wider one.
+func isCounted(before *routing.Topology, m *routing.SpaceMove) bool {
+	isSame := func(s routing.AddressSpace) bool {
+		return strings.EqualFold(s.Type, m.Type) && strings.EqualFold(s.Pattern, m.Pattern)
+	}
+	return m.Pattern == "*" || slices.ContainsFunc(before.Connectors, func(c routing.Connector) bool { return slices.ContainsFunc(c.AddressSpaces, isSame) })
 }
 
 // impaired reports whether a server or a connector is down, degraded or drained.

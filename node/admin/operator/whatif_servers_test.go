@@ -104,3 +104,20 @@ func TestTheLoadOfSomeServersIsThatOfTheirConnector(t *testing.T) {
 		t.Errorf("the verdict is %q", got)
 	}
 }
+
+// The nodes have counted the partner's mail under SMTP:*.
+func TestTheMailOfANewAddressSpaceIsNotCalledNone(t *testing.T) {
+	const internet = `{kind: SMTPConnector, name: internet, spec: {routingGroup: paris, addressSpaces: ["*"]}}`
+	op := stoppedNode(t, testnode.Of(t, testnode.Objects(t, []byte(strings.ReplaceAll(twoServers+"\n"+internet, "\n", "\n---\n")))))
+	for spaces, want := range map[string]string{`["*", "SMTP:partner.test;9"]`: "not counted", `["SMTP:*;9"]`: "no mail"} {
+		objs, err := document.DecodeYAML(strings.NewReader(strings.Replace(internet, `["*"]`, spaces, 1)), "change.yaml")
+		m, failed := op.WhatIf(&topologyv1.WhatIfRequest{Objects: objs}, nil)
+		if err != nil || failed != nil {
+			t.Fatal(err, failed)
+		}
+		e := view.WhatIf(m)
+		if last := e.Ways.Rows[len(e.Ways.Rows)-1]; last[len(last)-1] != want || strings.Contains(e.Total, "no mail") != (want == "no mail") {
+			t.Errorf("%s: rows %q and %q, want %q", spaces, e.Ways.Rows, e.Total, want)
+		}
+	}
+}

@@ -81,7 +81,7 @@ func effectsOf(m *topologyv1.WhatIfResponse) Effects {
 	}
 	for _, k := range m.GetSpaces() {
 		load := Load(k.GetMessages(), k.GetBytes())
-		if k.GetSender() != "" {
+		if isUncounted(k) {
 			load = "not counted"
 		}
 		e.Ways.Add(verify.SourceOf(k), verify.SpaceOf(k), exitWords(k.GetBefore()), exitWords(k.GetAfter()), load)
@@ -89,12 +89,26 @@ func effectsOf(m *topologyv1.WhatIfResponse) Effects {
 	if more := int(m.GetMovedWays()+m.GetMovedSpaces()) - len(e.Ways.Rows); more > 0 {
 		e.More = fmt.Sprintf("and %d more", more)
 	}
-	e.Total = fmt.Sprintf("Load moved, by the last 24 hours: %s.\n", Load(m.GetMessages(), m.GetBytes()))
-	e.Carried = fmt.Sprintf("In the last 24 hours, the routes that change carried %s.", Load(m.GetMessages(), m.GetBytes()))
+	e.Total = fmt.Sprintf("Load moved, by the last 24 hours: %s.\n", MovedLoad(m))
+	e.Carried = fmt.Sprintf("In the last 24 hours, the routes that change carried %s.", MovedLoad(m))
 	for _, k := range m.GetLoads() {
 		e.Loads.Add(k.GetConnector(), Load(k.GetMessages(), k.GetBytes()), fmt.Sprintf("%+d", k.GetMessagesDelta()), signedSize(k.GetBytesDelta()))
 	}
 	return e
+}
+
+// isUncounted reports whether the mail of a route is unknown. Nodes count neither by sender nor for an address space that is new.
+func isUncounted(k *topologyv1.SpaceChange) bool { return k.GetSender() != "" || k.GetBytes() < 0 }
+
+// MovedLoad says how much mail has taken the routes that change.
+func MovedLoad(m *topologyv1.WhatIfResponse) string {
+	switch {
+	case !slices.ContainsFunc(m.GetSpaces(), isUncounted):
+		return Load(m.GetMessages(), m.GetBytes())
+	case m.GetMessages() > 0:
+		return "at least " + Load(m.GetMessages(), m.GetBytes())
+	}
+	return "an unknown amount of mail"
 }
 
 // DegradedWords says which mail would stay on a degraded connector. The list of changed routes cannot show that.

@@ -3045,7 +3045,7 @@ type SpaceChange struct {
 	After *Exit `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`
 	// The number of messages that the routing group sent to the address space in the last 24 hours.
 	Messages int64 `protobuf:"varint,5,opt,name=messages,proto3" json:"messages,omitempty"`
-	// The size of those messages in bytes.
+	// The size of those messages in bytes. It is -1 for a new address space, which is not counted.
 	Bytes int64 `protobuf:"varint,6,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// An entry of a connector's senders, if only the mail of that sender is meant. Such mail is not
 	// counted, so messages and bytes are 0.
