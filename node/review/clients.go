@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -81,6 +82,7 @@ func (c *comparison) recentClients(ctx context.Context) {
 	r := &replays{c: c, left: maxReplays}
 	hits, tried := r.ofAll(ctx, work)
 	c.reportClients(hits)
+	c.reportBusyClients(records, hits)
 
 	for _, w := range work {
 		if w.partial || len(w.sessions) > 0 {
@@ -132,6 +134,13 @@ type recentClient struct {
 	ip      netip.Addr
 }
 
+func (a recentClient) compare(b recentClient) int {
+	return cmp.Or(strings.Compare(a.account, b.account), a.ip.Compare(b.ip))
+}
+
+// replyCodes matches the words of a refusal up to the text of the reply, which quotes addresses.
+var replyCodes = regexp.MustCompile(`^with( \d{3})?([ -]\d\.\d+\.\d+)?`)
+
 // clientHits has the clients that one cause stops, each with the words of its own refusal.
 type clientHits map[clientCause]map[recentClient]string
 
@@ -142,18 +151,12 @@ func (c *comparison) reportClients(hits clientHits) {
 	losses, doubts := 0, 0
 	further := map[recentClient]bool{}
 	for _, cause := range causes {
-		clients := slices.SortedFunc(maps.Keys(hits[cause]), func(a, b recentClient) int {
-			return cmp.Or(strings.Compare(a.account, b.account), a.ip.Compare(b.ip))
-		})
-		names := make([]string, len(clients))
-		for i, client := range clients[:min(len(clients), maxNamed)] {
-			names[i] = c.clientName(client)
+		clients := slices.SortedFunc(maps.Keys(hits[cause]), recentClient.compare)
+		words := oneLine(hits[cause][clients[0]])
+		if c.request.Redacted {
+			words = cmp.Or(replyCodes.FindString(words), words)
 		}
-		words := strings.Fields(oneLine(hits[cause][clients[0]]))
-		if c.request.Redacted && len(words) > 3 && words[0] == "with" {
-			words = words[:3] // The text after the codes of a reply quotes addresses.
-		}
-		text := fmt.Sprintf("%s: %s, %s", syntax.Count(len(clients), "recent client"), named(names), strings.Join(words, " "))
+		text := fmt.Sprintf("%s: %s, %s", syntax.Count(len(clients), "recent client"), c.clientNames(clients), words)
 		if cause.setting != "" {
 			text += " (" + cause.setting + ")"
 		}
@@ -174,6 +177,14 @@ func (c *comparison) reportClients(hits clientHits) {
 	if len(further) > 0 {
 		c.lossf("this change stops the mail of %s for further reasons", syntax.Count(len(further), "recent client"))
 	}
+}
+
+func (c *comparison) clientNames(clients []recentClient) string {
+	names := make([]string, len(clients))
+	for i, client := range clients[:min(len(clients), maxNamed)] {
+		names[i] = c.clientName(client)
+	}
+	return named(names)
 }
 
 func (c *comparison) clientName(client recentClient) string {

@@ -83,10 +83,7 @@ const (
 // mayRefuseAt names those of the servers at which the change would stop some client that can send there now.
 // unrecorded limits the search to the clients of which a node keeps no record.
 func (c *comparison) mayRefuseAt(ctx context.Context, servers []directory.Server, unrecorded bool) (names []string) {
-	// A filter can single out any sender, which no made-up session would have.
-	singlesOut := slices.ContainsFunc(c.changes, func(ch directory.Change) bool {
-		return ch.After.GetMessageFilter() != nil || ch.After.GetMailRule() != nil && directory.Refuses(ch.After.GetMailRule())
-	})
+	singlesOut := slices.ContainsFunc(c.changes, singlesOutMail)
 	r := &replays{c: c, left: maxAssumedReplays}
 	for _, server := range servers {
 		if r.left -= serverCost; r.left <= 0 {

@@ -3,11 +3,16 @@ package review
 import (
 	"context"
 	"fmt"
+	"net/netip"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"go.uber.org/zap"
+
+	"github.com/postroad/postroad/node/observe/devices"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
@@ -299,6 +304,41 @@ func TestASampleOfClientsIsCalledOne(t *testing.T) {
 	}
 	if got := clientWarnings(t, nodes, clientsMX(wide), clientsMX(wide+", greeting: hello")); len(got) > 0 {
 		t.Errorf("a harmless change: got %q", got)
+	}
+}
+
+func TestTheSendersOfABusyClientAreCalledASample(t *testing.T) {
+	recorder := devices.Open(filepath.Join(t.TempDir(), "records"), zap.NewNop(), time.Now())
+	send := func(s *trackingv1.ClientSession) {
+		s.LastUnix = time.Now().Unix()
+		recorder.Session(netip.MustParseAddr(s.Client), s)
+	}
+	send(sessionFrom("10.0.0.6"))
+	for i := range 9 {
+		send(sessionFrom("10.0.0.7", func(s *trackingv1.ClientSession) { s.Sender = fmt.Sprintf("app%d@example.test", i) }))
+		send(sessionFrom("10.0.0.8", asAnn, func(s *trackingv1.ClientSession) { s.Recipients[0].Address = fmt.Sprintf("x%d@far.test", i) }))
+	}
+	const sample = "this change may stop other mail of %s, because only a sample of each client's senders and recipients is recorded"
+	both, ann := fmt.Sprintf(sample, "2 busy clients (10.0.0.7, account ann (10.0.0.8))"), fmt.Sprintf(sample, "1 busy client (account ann (10.0.0.8))")
+	rule := func(sender, action string) string {
+		return "{kind: MailRule, name: r, spec: {match: 'sender = " + sender + "', action: " + action + "}}"
+	}
+	for change, want := range map[string]string{
+		rule("app0@example.test", "refuse"):  both,
+		rule("app0@example.test", "discard"): both,
+		rule("app8@example.test", "refuse"):  ann, // The other client is named as a loss.
+		clientsMX(officeRelay + ", checks: [{match: 'sender = app0@example.test', action: REJECT}]"):                                          both,
+		connector("internet", `addressSpaces: ["SMTP:*"], smartHosts: [smtp.provider.test], restrictions: {rejectFrom: [app0@example.test]}`): both,
+		"{kind: Account, name: ann, spec: {sendAs: [scan@example.test]}}":                                                                     ann,
+
+		rule("app0@example.test", "journal, to: bo@example.test"): "",
+		clientsMX("relay: {networks: [10.0.0.0/25]}"):             "",
+		clientsMX(officeRelay + ", greeting: hello"):              "",
+	} {
+		got := clientWarnings(t, &recordingNodes{answer: recorder.Sessions(time.Now())}, annAccount, change)
+		if want == "" && len(got) > 0 || want != "" && !slices.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", change, got, want)
+		}
 	}
 }
 

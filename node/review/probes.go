@@ -1,12 +1,14 @@
 package review
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/node/cluster/topo"
 	"github.com/postroad/postroad/node/mail"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -63,7 +65,7 @@ func (c *comparison) outsideTargets() []probeTarget {
 	return all
 }
 
-// probeSender stands for the senders that one entry of a connector's senders names. The zero value stands for all others.
+// probeSender stands for the senders that one entry of a connector's senders or acceptFrom names. The zero value stands for all others.
 type probeSender struct {
 	entry directory.Sender
 	text  string
@@ -73,8 +75,8 @@ type probeSender struct {
 func (c *comparison) probeSenders() []probeSender {
 	entries := map[string]directory.Sender{}
 	for _, s := range []*side{c.before, c.after} {
-		for _, connector := range s.conf.SMTPConnectors() {
-			for _, e := range directory.Reservations(connector.Spec) {
+		for _, list := range s.listedSenders {
+			for _, e := range list {
 				entries[e.String()] = e
 			}
 		}
@@ -84,6 +86,29 @@ func (c *comparison) probeSenders() []probeSender {
 		all = append(all, probeSender{entries[text], text})
 	}
 	return all
+}
+
+// listedSendersOf returns the entries of senders and acceptFrom by the name of their exit.
+func listedSendersOf(objects []*directory.Object) map[string][]directory.Sender {
+	lists := map[string][]directory.Sender{}
+	for _, o := range objects {
+		for _, text := range slices.Concat(o.GetSmtpConnector().GetSenders(), restrictionsOf(o).GetAcceptFrom()) {
+			if e, err := directory.ParseSender(text); err == nil && o.GetRoutingGroupConnector() == nil {
+				lists[o.GetMetadata().GetName()] = append(lists[o.GetMetadata().GetName()], e)
+			}
+		}
+	}
+	return lists
+}
+
+// restrictionsOf returns nil for an object that is no connector.
+func restrictionsOf(o *directory.Object) *directoryv1.Restrictions {
+	return cmp.Or(o.GetSmtpConnector().GetRestrictions(), o.GetForeignConnector().GetRestrictions(), o.GetRoutingGroupConnector().GetRestrictions())
+}
+
+// isListedBy reports whether a connector has the sender's own entry.
+func (p probeSender) isListedBy(s *side, connector string) bool {
+	return p.text != "" && slices.Contains(s.listedSenders[connector], p.entry)
 }
 
 // in returns what the sender lists of a side say of the sender.

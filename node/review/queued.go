@@ -48,9 +48,9 @@ func (c *comparison) queuedMail(ctx context.Context) {
 	}
 	f.rules = simulate.RuleChangeOf(c.before.conf, c.after.conf, f.written)
 	// Other checks leave their own undecided rules there.
-	others := c.after.cluster.Undecided
-	c.after.cluster.Undecided = map[string]bool{}
-	defer func() { c.after.cluster.Undecided = others }()
+	others := c.after.live.Undecided
+	c.after.live.Undecided = map[string]bool{}
+	defer func() { c.after.live.Undecided = others }()
 	for _, s := range c.lastingServers() {
 		if queues, answered := answers[s.Name]; answered {
 			f.followAll(ctx, s, queues)
@@ -122,6 +122,9 @@ func (f *forecast) followAll(ctx context.Context, s directory.Server, queues Que
 			whole = false
 			break
 		}
+		if f.c.request.Redacted {
+			m.hideQuotedAddresses()
+		}
 		f.follow(s.GUID, m, rules)
 	}
 	if !whole || queues.Sample.GetGaps() {
@@ -134,50 +137,75 @@ func (f *forecast) follow(server directory.GUID, m queuedMessage, rules simulate
 	f.followed++
 	f.queued += m.weight
 	var met []queueEffect
-	note := func(e queueEffect, to string, is simulate.Outcome) {
-		if e.verb == "" || slices.Contains(met, e) {
-			return
+	note := func(to string, effects []queueEffect, is simulate.Outcome) {
+		for _, e := range effects {
+			if e.verb == "" || slices.Contains(met, e) {
+				continue
+			}
+			met = append(met, e)
+			example := fmt.Sprintf("mail from %s to %s", cmp.Or(m.envelope.From.String(), "<>"), to)
+			if e.unroutable {
+				example += " (" + is.Text + ")"
+			}
+			count := cmp.Or(f.counts[e], &queueCount{example: example})
+			count.messages += m.weight
+			count.example = min(count.example, example) // A sample has no fixed order.
+			f.counts[e] = count
 		}
-		met = append(met, e)
-		example := fmt.Sprintf("mail from %s to %s", cmp.Or(m.envelope.From.String(), "<>"), to)
-		if e.unroutable {
-			example += " (" + is.Text + ")"
-		}
-		count := cmp.Or(f.counts[e], &queueCount{example: example})
-		count.messages += m.weight
-		count.example = min(count.example, example) // A sample has no fixed order.
-		f.counts[e] = count
 	}
-	before, after := f.c.before.cluster.Server(server), f.c.after.cluster.Server(server)
 	for _, entry := range m.entries {
+		usual := f.c.before.cluster.Server(server).BeforeFailover(entry)
 		for _, t := range entry.Targets {
-			was, is := before.Queued(entry, t, simulate.RuleChange{}), after.Queued(entry, t, rules)
-			on := func(cluster *simulate.Cluster, connector mail.GUID) simulate.Outcome {
-				pinned, queue := *entry, *entry.Queue
-				queue.Connector, pinned.Queue = cmp.Or(connector, queue.Connector), &queue
-				return cluster.Server(server).Queued(&pinned, t, rules).Outcome
+			on := func(e *simulate.Entry) follower {
+				return func(cluster *simulate.Cluster, changed bool, connector mail.GUID) simulate.Prospect {
+					pinned, queue := *e, *e.Queue
+					queue.Connector, pinned.Queue = cmp.Or(connector, queue.Connector), &queue
+					if !changed {
+						return cluster.Server(server).Queued(&pinned, t, simulate.RuleChange{})
+					}
+					return cluster.Server(server).Queued(&pinned, t, rules)
+				}
 			}
-			to := cmp.Or(t.Foreign, t.Address.String())
-			effect := f.c.fateEffect(was, is, on)
-			if len(f.unsettled) > 0 && is.Rule == "" {
-				effect = cmp.Or(f.c.tieEffect(was, after.Tied(entry, t), f.unsettled), effect)
+			var tied []string
+			if len(f.unsettled) > 0 {
+				tied = f.c.after.live.Server(server).Tied(entry, t)
 			}
-			note(effect, to, is.Outcome)
-			note(expiryEffect(was, is), to, is.Outcome)
+			effects, is := f.effects(on(entry), on(usual), usual != entry, tied)
+			note(cmp.Or(t.Foreign, t.Address.String()), effects, is)
 		}
 	}
 	if len(m.entries) > 0 {
 		return
 	}
 	for _, to := range m.envelope.Recipients {
-		on := func(cluster *simulate.Cluster, connector mail.GUID) simulate.Outcome {
+		on := func(cluster *simulate.Cluster, _ bool, connector mail.GUID) simulate.Prospect {
 			env := *m.envelope
 			env.Connector = cmp.Or(connector, env.Connector)
-			return cluster.Server(server).Unrouted(env, to)
+			return simulate.Prospect{Outcome: cluster.Server(server).Unrouted(env, to)}
 		}
-		was, is := on(f.c.before.cluster, mail.GUID{}), on(f.c.after.cluster, mail.GUID{})
-		note(f.c.fateEffect(simulate.Prospect{Outcome: was}, simulate.Prospect{Outcome: is}, on), to.Address.String(), is)
+		effects, is := f.effects(on, on, false, nil)
+		note(to.Address.String(), effects, is)
 	}
+}
+
+// effects lists what the change does to one recipient: now, once all connectors work, and if its exit fails. stored follows
+// the recipient as it is queued, and usual as if it had not failed over. tied is the result of [simulate.Server.Tied].
+func (f *forecast) effects(stored, usual follower, failedOver bool, tied []string) ([]queueEffect, simulate.Outcome) {
+	c := f.c
+	was, is := stored.before(c.before.live), stored.after(c.after.live)
+	now := c.fateEffect(was, is, stored)
+	if is.Rule == "" {
+		now = cmp.Or(c.tieEffect(was, tied, f.unsettled), now)
+	}
+	effects := []queueEffect{now, expiryEffect(was, is)}
+	wasLater, isLater := was, is
+	if c.outage.exists() || failedOver {
+		wasLater, isLater = usual.before(c.before.cluster), usual.after(c.after.cluster)
+		if now.verb == "" || isLater.Fate.Arrives() && c.after.wayOut(isLater.Outcome) != c.after.wayOut(is.Outcome) {
+			effects = append(effects, c.fateEffect(wasLater, isLater, usual).later())
+		}
+	}
+	return append(effects, c.backupEffects(wasLater.Outcome, isLater.Outcome, slices.Concat(tied, []string{is.Hop.Exit}))...), is.Outcome
 }
 
 // sampled reports whether the counts are estimates.
@@ -218,7 +246,7 @@ func (f *forecast) reportLimits() {
 	newRule := slices.ContainsFunc(c.changes, func(ch directory.Change) bool {
 		return stopsMail(ch.After) && ch.After.GetMailRule().GetAction() != directoryv1.MailRuleAction_MAIL_RULE_ACTION_JOURNAL
 	})
-	affected := len(f.counts) > 0 || newRule
+	affected := len(f.counts) > 0 || newRule || !c.mayBounce && c.changesProbes(slices.Concat(f.silent, f.skimmed), takesOtherExits)
 	if affected && len(f.silent) > 0 {
 		c.unknownf("some queued mail was not checked, because %s", silent)
 	}
@@ -231,7 +259,7 @@ func (f *forecast) reportLimits() {
 		c.unknownf("only some of the queued mail on %s was checked", named(serverNames(f.skimmed)))
 	}
 	for _, name := range f.written {
-		if c.after.cluster.Undecided[name] {
+		if c.after.live.Undecided[name] {
 			c.unknownf("%s may also act on queued mail, but it tests something that a review does not read, such as a header",
 				directory.Key{Kind: directory.KindMailRule, Name: name})
 		}

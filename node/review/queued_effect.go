@@ -21,9 +21,14 @@ type queueEffect struct {
 	unroutable bool
 }
 
-// fateEffect compares the two prospects of a queued recipient. It is zero if they are alike. on follows the recipient in
-// another cluster, with the connector that is chosen for it, if any.
-func (c *comparison) fateEffect(was, is simulate.Prospect, on func(*simulate.Cluster, mail.GUID) simulate.Outcome) queueEffect {
+// follower follows one queued recipient in a cluster from before or after the change. connector is chosen for it, unless that is zero.
+type follower func(_ *simulate.Cluster, changed bool, connector mail.GUID) simulate.Prospect
+
+func (f follower) before(c *simulate.Cluster) simulate.Prospect { return f(c, false, mail.GUID{}) }
+func (f follower) after(c *simulate.Cluster) simulate.Prospect  { return f(c, true, mail.GUID{}) }
+
+// fateEffect compares the two prospects of a queued recipient. It is zero if they are alike.
+func (c *comparison) fateEffect(was, is simulate.Prospect, on follower) queueEffect {
 	rule := ""
 	if is.Rule != "" {
 		rule = " by " + directory.Key{Kind: directory.KindMailRule, Name: is.Rule}.String()
@@ -52,7 +57,10 @@ func (c *comparison) fateEffect(was, is simulate.Prospect, on func(*simulate.Clu
 		if was.OnHold {
 			break
 		}
-		if on(c.after.undrained, mail.GUID{}).Fate.Arrives() {
+		if on.after(c.after.cluster).Fate.Arrives() {
+			return queueEffect{verb: "holds", rest: " without a working route" + c.outage.during, lost: true}
+		}
+		if on.after(c.after.undrained).Fate.Arrives() {
 			return queueEffect{verb: "holds", rest: " until a drain ends"}
 		}
 		return queueEffect{verb: "holds", rest: " without a working route", lost: true}
@@ -64,7 +72,7 @@ func (c *comparison) fateEffect(was, is simulate.Prospect, on func(*simulate.Clu
 
 // exitEffect is for mail that leaves by another way. That is a loss if its own connector no longer takes it, because the
 // other may have another account, or lack a protection.
-func (c *comparison) exitEffect(was, is simulate.Prospect, on func(*simulate.Cluster, mail.GUID) simulate.Outcome) queueEffect {
+func (c *comparison) exitEffect(was, is simulate.Prospect, on follower) queueEffect {
 	from, to := c.before.wayOut(was.Outcome), c.after.wayOut(is.Outcome)
 	if from == to || from == "" || to == "" {
 		return queueEffect{}
@@ -78,11 +86,30 @@ func (c *comparison) exitEffect(was, is simulate.Prospect, on func(*simulate.Clu
 		connector, exists := c.after.exitConnector(was.Hop.Exit)
 		e.lost = !exists
 		if exists {
-			kept := on(c.after.undrained, connector)
+			kept := on(c.after.undrained, true, connector)
 			e.lost = !kept.Fate.Arrives() || kept.Hop.Exit != was.Hop.Exit
 		}
 	}
 	return e
+}
+
+// later words an effect that the mail meets only if it is still queued when the outage ends.
+func (e queueEffect) later() queueEffect {
+	if e.verb == "sends" {
+		e.verb = "may send"
+	}
+	e.rest += " once all connectors work again"
+	return e
+}
+
+// backupEffects is for mail that gets a new backup connector, or reaches one sooner. present has the exits that it may take anyway.
+func (c *comparison) backupEffects(was, is simulate.Outcome, present []string) (effects []queueEffect) {
+	for i, backup := range is.Backups {
+		if before := slices.Index(was.Backups, backup); (before < 0 || before > i) && backup != was.Hop.Exit && !slices.Contains(present, backup) {
+			effects = append(effects, queueEffect{verb: "may send", rest: " through " + c.after.exitKey(backup) + " if " + c.after.exitKey(is.Hop.Exit) + " fails"})
+		}
+	}
+	return effects
 }
 
 // tieEffect is for mail whose connector depends on the GUID that a new connector has yet to get.
@@ -92,25 +119,30 @@ func (c *comparison) tieEffect(was simulate.Prospect, tied, unsettled []string) 
 	if i < 0 || from == "" {
 		return queueEffect{}
 	}
-	to := c.after.wayOut(simulate.Outcome{Hop: mail.Hop{Exit: tied[i]}})
-	return queueEffect{verb: "may send", rest: " " + to + " instead of " + strings.TrimPrefix(from, "through ") + " (connectors of equal cost share the mail)"}
+	return queueEffect{verb: "may send", rest: " through " + c.after.exitKey(tied[i]) + " instead of " + strings.TrimPrefix(from, "through ") + " (connectors of equal cost share the mail)"}
 }
 
 // wayOut completes "the mail leaves ...". It is empty for mail that stays in the organisation, or has no way out.
 func (s *side) wayOut(o simulate.Outcome) string {
-	switch _, isSMTP := s.conf.SMTPConnector(o.Hop.Exit); {
+	switch {
 	case o.Hop.ByHand && len(o.Hop.Hosts) > 0:
 		return "through the host " + oneLine(o.Hop.Hosts[0])
-	case isSMTP:
-		return "through " + directory.Key{Kind: directory.KindSMTPConnector, Name: o.Hop.Exit}.String()
 	case o.Hop.Exit != "":
-		return "through " + directory.Key{Kind: directory.KindForeignConnector, Name: o.Hop.Exit}.String()
+		return "through " + s.exitKey(o.Hop.Exit)
 	case o.Fate != simulate.Sent:
 		return ""
 	case o.Hop.Kind == mail.HopMX:
 		return "directly to the recipient's domain"
 	}
 	return "through the smart host of a virtual server"
+}
+
+// exitKey is the kind and name of an SMTP or foreign connector.
+func (s *side) exitKey(name string) string {
+	if _, isSMTP := s.conf.SMTPConnector(name); isSMTP {
+		return directory.Key{Kind: directory.KindSMTPConnector, Name: name}.String()
+	}
+	return directory.Key{Kind: directory.KindForeignConnector, Name: name}.String()
 }
 
 func (s *side) exitConnector(name string) (mail.GUID, bool) {

@@ -10,14 +10,18 @@ import (
 
 // mayBounceOn warns if made-up mail loses its route on one of the servers whose queues are not known.
 func (c *comparison) mayBounceOn(servers []directory.Server, because string) {
-	if len(servers) > 0 && c.touches(routingKinds()...) && c.takesRouteAway(servers) {
+	if c.changesProbes(servers, losesRoute) {
 		c.mayBounce = true
 		c.lossf("this change may bounce queued mail, because it takes a route away and %s", because)
 	}
 }
 
-// takesRouteAway tries each address space and kind of sender with each priority, and just above each size limit.
-func (c *comparison) takesRouteAway(servers []directory.Server) bool {
+// changesProbes reports whether differs holds for some made-up mail. It tries each address space and kind of sender with each
+// priority, and just above each size limit.
+func (c *comparison) changesProbes(servers []directory.Server, differs func(was, is []simulate.Outcome) bool) bool {
+	if len(servers) == 0 || !c.touches(routingKinds()...) {
+		return false
+	}
 	targets, senders := slices.Concat(c.outsideTargets(), groupTargets(c.lastingServers()), c.unresolvedTargets()), c.probeSenders()
 	envelopes := []mail.Envelope{{}, {Priority: mail.PriorityLow}, {Priority: mail.PriorityHigh}, {System: true}}
 	for _, limit := range c.after.cluster.Server(servers[0].GUID).Routes.SizeLimits() {
@@ -30,7 +34,7 @@ func (c *comparison) takesRouteAway(servers []directory.Server) bool {
 			for _, to := range targets {
 				if slices.ContainsFunc(envelopes, func(env mail.Envelope) bool {
 					env.From = mail.Address{Local: unknownLocalPart, Domain: anyDomain}
-					return hasNoRoute(after.Route(env, is, to.Target)) && !hasNoRoute(before.Route(env, was, to.Target))
+					return differs(before.Route(env, was, to.Target), after.Route(env, is, to.Target))
 				}) {
 					return true
 				}
@@ -38,6 +42,14 @@ func (c *comparison) takesRouteAway(servers []directory.Server) bool {
 		}
 	}
 	return false
+}
+
+func losesRoute(was, is []simulate.Outcome) bool { return hasNoRoute(is) && !hasNoRoute(was) }
+
+func takesOtherExits(was, is []simulate.Outcome) bool {
+	return !slices.EqualFunc(was, is, func(a, b simulate.Outcome) bool {
+		return a.Fate == b.Fate && a.Hop.Exit == b.Hop.Exit && slices.Equal(a.Backups, b.Backups)
+	})
 }
 
 func hasNoRoute(outcomes []simulate.Outcome) bool {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
 	"github.com/postroad/postroad/node/simulate"
@@ -22,6 +23,14 @@ type queuedMessage struct {
 	weight   float64
 	envelope *mail.Envelope
 	entries  []*simulate.Entry
+}
+
+// hideQuotedAddresses keeps a series of reviews with made-up rules from spelling out the addresses that `queue list` hides.
+func (m queuedMessage) hideQuotedAddresses() {
+	m.envelope.Authentication = syntax.Redact(m.envelope.Authentication, nil)
+	for _, e := range m.entries {
+		e.LastError = syntax.Redact(e.LastError, nil)
+	}
 }
 
 // sampledMessages decodes a sample. whole is false if a part of it cannot be read.

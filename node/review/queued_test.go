@@ -192,7 +192,7 @@ func TestQueuedMail(t *testing.T) {
 			want: []string{"!this change may bounce queued mail, because it takes a route away and there is no answer from branch"}},
 		"a silent node may have more": {change: small, silent: "branch", queued: one, mayBounce: true,
 			want: []string{"!this change bounces at least 1 queued message", "some queued mail was not checked, because there is no answer from branch"}},
-		"a silent node loses no route":     {change: partner, silent: "branch"},
+		"a silent node loses no route":     {change: partner, silent: "branch", want: []string{"some queued mail was not checked"}},
 		"a silent node and a higher limit": {setup: small, change: internet("restrictions: {maxMessageSize: 2MiB}"), silent: "branch"},
 		"a silent node and a tenant's limit": {setup: shop, change: connector("shop", everywhere+`, senders: ["@shop.test"], restrictions: {maxMessageSize: 1MiB}`),
 			silent: "branch", want: []string{"!this change may bounce queued mail"}, mayBounce: true},
@@ -224,7 +224,7 @@ func TestAPreviewDoesNotSettleATie(t *testing.T) {
 	for space, want := range map[string]string{
 		"SMTP:*":            "this change may send 1 queued message through SMTPConnector/twin instead of SMTPConnector/internet",
 		"SMTP:partner.test": "this change sends 1 queued message through SMTPConnector/twin instead of SMTPConnector/internet",
-		"SMTP:*;10":         "",
+		"SMTP:*;10":         "this change may send 1 queued message through SMTPConnector/twin if SMTPConnector/internet fails",
 	} {
 		stored := objects{}
 		stored.apply(t, relay)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -32,8 +33,11 @@ type Request struct {
 	Validation []directory.Problem
 	// PendingFiles are written by the caller between the review and the change.
 	PendingFiles []string
-	// Redacted leaves out what the recorded sessions tell of recipients, and of the addresses of users.
+	// Redacted is for all roles but admin. It leaves out what the recorded sessions tell of senders, of recipients and of the
+	// addresses of users, and hides from rules the addresses that errors quote.
 	Redacted bool
+	// Links is link state from before the change. If it is nil, all servers and connectors count as working.
+	Links *linkstate.Table
 	// Nodes is nil if no node can be asked.
 	Nodes Nodes
 	// Undo says how to take the change back, such as "run `postroadctl directory undo 7`". It is nil for a preview,
@@ -79,6 +83,7 @@ type comparison struct {
 	// changes are those of the request that change something.
 	changes       []directory.Change
 	before, after *side
+	outage        outage
 	nodes         Nodes
 	// takenDomains are those of which [comparison.takenAway] has spoken as a whole.
 	takenDomains map[string]bool

@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -109,5 +111,33 @@ func TestARedactedReviewQuotesNoSession(t *testing.T) {
 	got := only(t, (*comparison).recentClients, Request{Stored: stored.inMemory(), Changes: changes, Nodes: nodes, Redacted: true})
 	if len(got) != 1 || got[0].Error() != "this change refuses 2 recent clients: 10.0.0.7, account ann, with 550 5.7.1 (relay of VirtualServer/mx)" {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestARedactedReviewQuotesNoBounce(t *testing.T) {
+	stored := objects{}
+	stored.apply(t, relay+"\n"+clientsMX(officeRelay))
+	changes := stored.apply(t, connector("internet", `addressSpaces: ["SMTP:*"], smartHosts: [smtp.provider.test], restrictions: {maxMessageSize: 1000}`))
+	nodes := sessionsAtMail(sessionFrom("10.0.0.7", withHabits("no SIZE")))
+	got := only(t, (*comparison).recentClients, Request{Stored: stored.inMemory(), Changes: changes, Nodes: nodes, Redacted: true})
+	if len(got) != 1 || got[0].Error() != "this change bounces the mail of 1 recent client: 10.0.0.7, with 5.2.3" {
+		t.Errorf("got %q", got)
+	}
+}
+
+// The counts for a series of rules would spell out the addresses that `queue list` hides.
+func TestARedactedReviewCannotSearchQuotedAddresses(t *testing.T) {
+	for _, match := range []string{"error ~ *secret@*", "authentication ~ *secret@*"} {
+		for redacted, want := range map[bool]int{false: 1, true: 0} {
+			stored := objects{}
+			stored.apply(t, relay)
+			nodes := &queuedOn{queues: queueUp(t, stored, []waiting{{adjust: func(env *mail.Envelope, _ *queuev1.SampledQueue, e *queuev1.SampledEntry) {
+				e.LastError, env.Authentication = "451 From secret@example.test is not allowed", "dkim=pass header.i=secret@example.test"
+			}}})}
+			changes := stored.apply(t, "{kind: MailRule, name: r, spec: {match: '"+match+"', action: hold}}")
+			if got := only(t, (*comparison).queuedMail, Request{Stored: stored.inMemory(), Changes: changes, Nodes: nodes, Redacted: redacted}); len(got) != want {
+				t.Errorf("%s, redacted %v: got %q", match, redacted, got)
+			}
+		}
 	}
 }

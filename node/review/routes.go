@@ -47,19 +47,25 @@ func (c *comparison) routes(context.Context) {
 	classes := c.routingAlike(servers)
 	tried := everyNth(classes, min(maxRoutingTables, maxRouteProbes/(len(outside)*len(senders)+len(inside))))
 	var losses []*routeLoss
-	for _, class := range tried {
+	probe := func(class []directory.Server, effect func(directory.GUID, probeSender, mail.Target) routeEffect) {
 		for _, to := range outside {
-			ofAll := c.routeEffect(class[0].GUID, probeSender{}, to.Target)
+			ofAll := effect(class[0].GUID, probeSender{}, to.Target)
 			losses = withLoss(losses, ofAll, class, to)
 			for _, from := range senders[1:] {
-				if e := c.routeEffect(class[0].GUID, from, to.Target); e != ofAll {
+				if e := effect(class[0].GUID, from, to.Target); e != ofAll {
 					e.sender = from.text
 					losses = withLoss(losses, e, class, to)
 				}
 			}
 		}
 		for _, to := range inside {
-			losses = withLoss(losses, c.routeEffect(class[0].GUID, probeSender{}, to.Target), class, to)
+			losses = withLoss(losses, effect(class[0].GUID, probeSender{}, to.Target), class, to)
+		}
+	}
+	for _, class := range tried {
+		probe(class, c.lastingEffect)
+		if c.outage.exists() && !c.outage.stopped[class[0].GUID] {
+			probe(class, c.outageEffect)
 		}
 	}
 	for _, l := range losses[:min(len(losses), maxNamed)] {
@@ -83,7 +89,11 @@ func (c *comparison) routingAlike(servers []directory.Server) (classes [][]direc
 	if reflect.DeepEqual(before, after) && !c.touches(directory.KindVirtualServer) {
 		return nil
 	}
-	for _, guids := range routing.Alike(before, after) {
+	topologies := []routing.Topology{before, after}
+	if c.outage.exists() {
+		topologies = append(topologies, topo.Build(c.before.conf, c.outage.links, mail.GUID{}, 1), topo.Build(c.after.conf, c.outage.links, mail.GUID{}, 1))
+	}
+	for _, guids := range routing.Alike(topologies...) {
 		var class []directory.Server
 		for _, guid := range guids {
 			if s, listed := byGUID[guid]; listed {
@@ -141,29 +151,48 @@ func (l *routeLoss) text(allServers int) string {
 	return strings.Join(clauses, " and ")
 }
 
-// routeEffect compares the two routes of some mail. It is zero if nothing is lost.
-func (c *comparison) routeEffect(server directory.GUID, from probeSender, to mail.Target) routeEffect {
-	is := c.after.cluster.Server(server).Exit(from.in(c.after), to)
+// lastingEffect is what the change does to some mail while all servers and connectors work.
+func (c *comparison) lastingEffect(server directory.GUID, from probeSender, to mail.Target) routeEffect {
+	return c.routeEffect(c.before.cluster.Server(server), c.after.cluster.Server(server), from, to, nil)
+}
+
+// outageEffect is what the change does to some mail only during the outage.
+func (c *comparison) outageEffect(server directory.GUID, from probeSender, to mail.Target) routeEffect {
+	e := c.routeEffect(c.before.live.Server(server), c.after.live.Server(server), from, to, c.outage.failing)
+	if e.verb == "" || e == c.lastingEffect(server, from, to) {
+		return routeEffect{}
+	}
+	e.rest += c.outage.during
+	return e
+}
+
+// routeEffect compares the two routes of some mail. It is zero if nothing is lost. failing has the connectors that do not work.
+func (c *comparison) routeEffect(before, after *simulate.Server, from probeSender, to mail.Target, failing map[string]bool) routeEffect {
+	is := after.Exit(from.in(c.after), to)
 	if is.Fate.Arrives() && to.Destination.Place != mail.PlaceForeign {
 		return routeEffect{}
 	}
-	switch was := c.before.cluster.Server(server).Exit(from.in(c.before), to); {
+	switch was := before.Exit(from.in(c.before), to); {
 	case is.Fate == simulate.Bounced && was.Fate != simulate.Bounced:
 		return routeEffect{verb: "bounces", rest: ", with " + is.Hop.Status.String()}
 	case !was.Fate.Arrives():
 	case is.Fate == simulate.Held:
 		return routeEffect{verb: "leaves", rest: " waiting in the queue, without a working route"}
-	case c.losesConnector(server, from, to, was.Hop, is.Hop):
+	case c.losesConnector(after.GUID, from, to, was.Hop, is.Hop), failing[is.Hop.Exit] && !failing[was.Hop.Exit]:
 		return routeEffect{verb: "sends", rest: " " + c.after.wayOut(is) + " instead of " + strings.TrimPrefix(c.before.wayOut(was), "through ")}
 	}
 	return routeEffect{}
 }
 
 // losesConnector reports whether mail falls to another exit because its own no longer takes it. That exit may have
-// another account, or lack a protection. A connector that the same change creates or edits is meant to take the mail.
+// another account, or lack a protection. A connector that the same change creates or edits is meant to take the mail,
+// unless that leaves a connector which names its sender for one which does not.
 func (c *comparison) losesConnector(server directory.GUID, from probeSender, to mail.Target, was, is mail.Hop) bool {
 	if was.Connector.IsZero() || was.Connector == is.Connector || to.Destination.Place != mail.PlaceForeign {
 		return false
+	}
+	if from.isListedBy(c.before, was.Exit) && !from.isListedBy(c.after, is.Exit) {
+		return true
 	}
 	class := mail.Class{Sender: from.in(c.after)}
 	if c.after.undrained.Server(server).Takes(was.Connector, to.Destination, class) {

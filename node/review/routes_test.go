@@ -17,6 +17,7 @@ func TestWhichRoutesAreLost(t *testing.T) {
 	shop := connector("shop", provider+`, senders: ["@shop.test"]`)
 	backup := connector("backup", `addressSpaces: ["SMTP:*;50"], smartHosts: [backup.test]`)
 	partner := connector("partner", `addressSpaces: ["SMTP:partner.test"], smartHosts: [gw.partner.test]`)
+	partnerOfShop := connector("partner", `addressSpaces: ["SMTP:partner.test"], smartHosts: [gw.partner.test], senders: ["@shop.test"]`)
 	connectorsOnly := "{kind: VirtualServer, name: office, spec: {server: branch, connectorsOnly: true}}\n"
 	for name, c := range map[string]struct {
 		first, change string
@@ -30,6 +31,13 @@ func TestWhichRoutesAreLost(t *testing.T) {
 			"delete SMTPConnector shop", []string{"mail of @shop.test to the Internet through SMTPConnector/internet"}},
 		"a partner's connector is deleted": {partner, "delete SMTPConnector partner",
 			[]string{"this change sends mail to partner.test through SMTPConnector/internet instead of SMTPConnector/partner"}},
+		"a partner takes a sender's mail from its gateway": {shop, partner,
+			[]string{"this change sends mail of @shop.test to partner.test through SMTPConnector/partner instead of SMTPConnector/shop"}},
+		"the gateway has acceptFrom": {connector("internet", `addressSpaces: ["SMTP:*;9"], smartHosts: [smtp.provider.test]`) +
+			connector("dlp", provider+`, restrictions: {acceptFrom: ["@shop.test"]}`), partner,
+			[]string{"this change sends mail of @shop.test to partner.test through SMTPConnector/partner instead of SMTPConnector/dlp"}},
+		"the partner's connector is for a wider list": {connector("dlp", provider+`, senders: [cfo@shop.test]`), partnerOfShop,
+			[]string{"this change sends mail of cfo@shop.test to partner.test through SMTPConnector/partner instead of SMTPConnector/dlp"}},
 		"the only exit is drained": {"", connector("internet", provider+", drain: hard"), []string{"this change leaves mail to the Internet" + waiting}},
 		"only one server may not deliver directly": {connectorsOnly, "delete SMTPConnector internet", []string{
 			"this change sends mail from mail to the Internet directly to the recipient's domain instead of SMTPConnector/internet",
@@ -38,6 +46,8 @@ func TestWhichRoutesAreLost(t *testing.T) {
 
 		"a tenant is added":                 {"", shop, nil},
 		"a more specific connector":         {"", partner, nil},
+		"a partner for the same senders":    {shop, partnerOfShop, nil},
+		"a tenant within a tenant":          {shop, connector("ceo", provider+", senders: [ceo@shop.test]"), nil},
 		"a backup is added":                 {"", backup, nil},
 		"a backup is deleted":               {backup, "delete SMTPConnector backup", nil},
 		"the backup becomes the first":      {backup, connector("internet", `addressSpaces: ["SMTP:*;90"], smartHosts: [smtp.provider.test]`), nil},

@@ -17,11 +17,13 @@ type side struct {
 	conf    *directory.Configuration
 	index         // of the changed recipients
 	unread  error // of the first recipient that could not be read
+	// listedSenders is the result of [listedSendersOf].
+	listedSenders map[string][]directory.Sender
 	// fitting caches [side.Fitting].
 	fitting map[string][]string
 
-	// cluster routes as the nodes would, and undrained as they will once all drains have ended.
-	cluster, undrained *simulate.Cluster
+	// live routes as the nodes would now, cluster as they will once the outage has ended, and undrained once all drains have too.
+	live, cluster, undrained *simulate.Cluster
 }
 
 // readSides builds both sides. After an error they are empty, so that no check finds a difference between them.
@@ -34,6 +36,10 @@ func (c *comparison) readSides() error {
 	if err != nil {
 		c.before.use(new(directory.Configuration))
 		c.after.use(new(directory.Configuration))
+	}
+	if c.outage = outageIn(c.before.conf, c.request.Links); c.outage.exists() {
+		c.before.live = simulate.New(c.before, simulate.Options{Links: c.outage.links})
+		c.after.live = simulate.New(c.after, simulate.Options{Links: c.outage.links})
 	}
 	return err
 }
@@ -67,8 +73,9 @@ func newSide(stored Stored, configured []*directory.Object, changes []directory.
 
 func (s *side) use(conf *directory.Configuration) {
 	s.conf = conf
+	s.listedSenders = listedSendersOf(conf.Objects())
 	s.cluster = simulate.New(s, simulate.Options{})
-	s.undrained = s.cluster
+	s.live, s.undrained = s.cluster, s.cluster
 	if slices.ContainsFunc(s.objects, isDrained) {
 		s.undrained = simulate.New(s, simulate.Options{Undrained: true})
 	}

@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/categorize"
 	"github.com/postroad/postroad/node/cluster/topo"
@@ -22,6 +23,8 @@ import (
 type Options struct {
 	// DNS answers the checks of a session. Without it, those checks are left out.
 	DNS *resolve.Resolver
+	// Links is link state. Without it, all servers and connectors work.
+	Links *linkstate.Table
 	// Undrained routes as if all drains had ended.
 	Undrained bool
 	// PlainHeader shows rewrite rules an unsigned message whose From is its sender. Otherwise the header is unknown.
@@ -84,7 +87,7 @@ func (c *Cluster) Server(guid directory.GUID) *Server {
 	if c.options.Undrained {
 		s.Routes.Update(topo.AsConfigured(c.conf, guid), c.conf)
 	} else {
-		s.Routes.Update(topo.Build(c.conf, nil, guid, 1), c.conf)
+		s.Routes.Update(topo.Build(c.conf, c.options.Links, guid, 1), c.conf)
 	}
 	s.all = mailrule.ReadAll(c.conf, s.Routes.Self)
 	s.Rules = slices.DeleteFunc(slices.Clone(s.all), func(r mailrule.Rule) bool {

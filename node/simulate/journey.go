@@ -151,6 +151,9 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 			o.leavesBy = s.GUID
 			o.LeavesFrom, o.LeavesTo = s.rewriteAtDeparture(j.env, t.Address, &hop)
 		}
+		if rule == nil && !j.withoutRules {
+			o.Backups = s.backups(j, t.Destination, &hop)
+		}
 		if hop.Kind == mail.HopLocal {
 			s.cluster.noteQuota(t)
 		}

@@ -56,6 +56,8 @@ type Outcome struct {
 	Rule string
 	// Hop is the last hop, if routing has decided.
 	Hop mail.Hop
+	// Backups names the connectors that the mail tries in turn if the exit of Hop fails.
+	Backups []string
 	// LeavesFrom and LeavesTo are the envelope that the next host gets.
 	LeavesFrom, LeavesTo mail.Address
 	// Ticket is the ENVID that the next host gets if it is a scanner.

@@ -293,6 +293,12 @@ func (r *Recorder) Sessions(now time.Time) *trackingv1.GetDeviceRecordsResponse 
 	return answer
 }
 
+// MayBeSample reports whether the sessions of one client have reached a bound, so that senders or recipients may be missing.
+func MayBeSample(sessions []*trackingv1.ClientSession) bool {
+	isFull := func(s *trackingv1.ClientSession) bool { return len(s.GetRecipients()) >= recipientsPerSide }
+	return len(sessions) >= sessionsPerClient || slices.ContainsFunc(sessions, isFull)
+}
+
 // IsRecent reports whether the last message of a sender makes it a recent client.
 func IsRecent(sent *trackingv1.Sent, now time.Time) bool {
 	return now.Unix()-sent.GetLastUnix() < sessionLife
