@@ -277,7 +277,7 @@ each address that the change would take away from your mail provider.
 With --replay, the mail in the message tracking of the last week is put to the present and to the
 changed configuration. The report says which of it would be refused, accepted or sent elsewhere.
 
-Every role may run the command, but only the role admin compares secrets and gets all warnings of 'apply'.
+Every role may run the command, but only the role admin compares secrets, checks files and sees the addresses of clients' mail.
 If a passwordFile or privateKeyFile cannot be opened, a warning says that this secret was not compared.
 
 With --complete, the files count as the whole configuration. An object that 'export' prints and

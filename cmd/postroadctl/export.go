@@ -97,7 +97,12 @@ func (c *connection) compare(ctx context.Context, files []*directoryv1.Object, l
 	for _, ch := range changes {
 		resp.Changes = append(resp.Changes, &directoryv1.Change{Action: ch.Action, Before: ch.Before, After: ch.After})
 	}
-	resp.Warnings = review.Of(ctx, review.Request{Stored: review.InMemory(stored), Changes: changes}).Texts()
+	req := review.Request{Stored: review.InMemory(stored), Changes: changes}
+	if reviewed, err := client.Review(ctx, c.timeout, c.conn, req.Message()); err == nil {
+		resp.Warnings = reviewed.GetWarnings()
+	} else { // This review says itself what it cannot know without a node.
+		resp.Warnings = review.Of(ctx, req).Texts()
+	}
 	if slices.ContainsFunc(files, func(o *directoryv1.Object) bool { return directory.HasPassword(o) || directory.HasSecrets(o) }) {
 		resp.Warnings = append(resp.Warnings, "the secrets in the files were not compared, because that needs the role admin")
 	}

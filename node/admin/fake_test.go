@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -42,6 +43,7 @@ type fakeNode struct {
 	dequeue    func(connector string) (*queuev1.DequeueResponse, string, error)
 
 	forwarded *nodev1.ForwardedTargets
+	links     *linkstate.Table
 
 	content  func() io.Reader // of every message
 	copies   []*queuev1.KeptCopy
@@ -124,6 +126,8 @@ func (f *fakeNode) LinkState() *linkstatev1.ListResponse {
 	defer f.mu.Unlock()
 	return &linkstatev1.ListResponse{Node: f.name, Digest: f.digest, Entries: f.table}
 }
+
+func (f *fakeNode) LinkTable() *linkstate.Table { return f.links }
 
 func (f *fakeNode) Queues() []*queuev1.Queue {
 	var all []*queuev1.Queue

@@ -50,12 +50,13 @@ func (s *Server) reviewed(ctx context.Context, in intent, change applying) ([]di
 		nodes.askBefore(ctx, in.kinds)
 	}
 	previous := s.lastChange.Load()
+	links := s.cfg.Node.LinkTable() // A deleted connector takes its state along.
 	changes, revision, validation, err := change(ctx)
 	if err != nil {
 		return nil, 0, nil, err
 	}
 	req := review.Request{Stored: s.reviewedCatalog(), Changes: changes, Origin: in.origin, Validated: in.validates, Validation: validation, Nodes: nodes}
-	req.Redacted = roleOf(ctx) == trust.RoleHelpDesk
+	req.Links, req.Redacted = links, getsRedactedReview(ctx)
 	ctx, cancel := context.WithTimeout(ctx, spared(ctx, longestReview))
 	defer cancel()
 	s.awaitCatalog(ctx, previous)
@@ -64,6 +65,12 @@ func (s *Server) reviewed(ctx context.Context, in intent, change applying) ([]di
 		req.Undo = func() string { return s.undoAdvice(ctx, revision) }
 	}
 	return changes, revision, review.Of(ctx, req).Warnings, nil
+}
+
+// getsRedactedReview is false for administrators and for the owner of the socket.
+func getsRedactedReview(ctx context.Context) bool {
+	role := roleOf(ctx)
+	return role != "" && role != trust.RoleAdmin
 }
 
 // undoAdvice is empty for a change that the log cannot take back.

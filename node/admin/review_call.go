@@ -7,12 +7,16 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/review"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
-// Review reviews changes that the caller has worked out, and will make itself.
+// Review reviews changes that the caller has worked out. The caller makes them itself, or only compares.
 func (d *directoryService) Review(s grpc.BidiStreamingServer[directoryv1.ReviewRequest, directoryv1.ReviewResponse]) error {
+	if roleOf(s.Context()) == trust.RoleServer { // A node in the perimeter would learn of the other servers' clients.
+		return status.Error(codes.PermissionDenied, "a node may not ask for a review; use the context of a user, or the node's unix socket")
+	}
 	first, changes, err := received(s.Recv, (*directoryv1.ReviewRequest).GetChanges)
 	if err != nil {
 		return err
@@ -21,10 +25,12 @@ func (d *directoryService) Review(s grpc.BidiStreamingServer[directoryv1.ReviewR
 	if err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}
-	ctx := s.Context()
+	ctx, cancel := context.WithTimeout(s.Context(), longestReview)
+	defer cancel()
 	d.s.awaitCatalog(ctx, d.s.lastLogged(ctx))
 	req.Stored = d.s.reviewedCatalog()
 	req.Nodes = d.s.reviewedNodes()
+	req.Links, req.Redacted = d.s.cfg.Node.LinkTable(), getsRedactedReview(ctx)
 	return s.Send(review.Of(ctx, req).Message())
 }
 

@@ -463,7 +463,7 @@ func (s auditedStream) Context() context.Context {
 }
 
 func (s *Server) log(ctx context.Context, method string, req any, audit *directory.Audit, err error) {
-	if rights, _ := trust.RightsOf(method); rights.Acts() && method != directoryv1.DirectoryService_Review_FullMethodName {
+	if rights, _ := trust.RightsOf(method); rights.Acts() {
 		by := ""
 		if r, ok := req.(interface{ GetBy() string }); ok {
 			by = r.GetBy()

@@ -112,7 +112,7 @@ func TestEveryMethodIsClassified(t *testing.T) {
 	operates = append(operates, "TestChannels")
 	reads = append(reads, "ListSilences", "Share", "Relay")
 	operates = append(operates, "Silence")
-	reads = append(reads, "CheckFiles")
+	reads = append(reads, "CheckFiles", "Review")
 	ada := w.identity(trust.RoleAdmin, "ada")
 	paris := w.identity(trust.RoleServer, "paris")
 	for service, info := range r.servers[0].GetServiceInfo() {
@@ -129,8 +129,8 @@ func TestEveryMethodIsClassified(t *testing.T) {
 				want.Role = trust.RoleOperator
 			}
 			want.Harmless = want.Harmless || m.Name == "TestChannels"
-			// UseMembers changes only where the asked node looks for etcd. An escrow has the root's own signature. Review only reads.
-			if m.Name == "UseMembers" || m.Name == "SetEscrow" || m.Name == "Review" {
+			// UseMembers changes only where the asked node looks for etcd. An escrow has the root's own signature.
+			if m.Name == "UseMembers" || m.Name == "SetEscrow" {
 				want.WritesDirectory = false
 			}
 			want.HelpDesk = slices.Contains([]string{"Apply", "ApplyAll", "Delete", "Act"}, m.Name)

@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -63,6 +64,8 @@ type TopologySource interface {
 // LinkStateSource is the part of a Node for the link state service.
 type LinkStateSource interface {
 	LinkState() *linkstatev1.ListResponse
+	// LinkTable is the link state by which this node routes.
+	LinkTable() *linkstate.Table
 	// SubscribeLinks has f called after the link state table changed, until cancel.
 	// f does not block.
 	SubscribeLinks(f func()) (cancel func())

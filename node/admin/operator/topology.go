@@ -127,6 +127,9 @@ func (tp *topology) LinkState() *linkstatev1.ListResponse {
 	return out
 }
 
+// LinkTable is the link state by which this node routes.
+func (tp *topology) LinkTable() *linkstate.Table { return tp.links.Table() }
+
 // SubscribeLinks has f called after the table changed, until cancel.
 func (tp *topology) SubscribeLinks(f func()) (cancel func()) { return tp.links.Subscribe(f) }
 

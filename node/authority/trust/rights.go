@@ -110,8 +110,8 @@ var rights = map[string]Rights{
 	directoryv1.DirectoryService_Restore_FullMethodName:            {NeedsAdmin: true, WritesDirectory: true},
 	directoryv1.DirectoryService_Undo_FullMethodName:               {NeedsAdmin: true, WritesDirectory: true},
 
-	// A review changes nothing, but tells what a dry run tells, such as which files a node has.
-	directoryv1.DirectoryService_Review_FullMethodName: {NeedsAdmin: true},
+	// The call refuses nodes itself, and tells only an administrator of files and of the addresses in clients' mail.
+	directoryv1.DirectoryService_Review_FullMethodName: {Role: RoleViewer},
 
 	directoryv1.KeyService_ListKeys_FullMethodName:   {Role: RoleViewer},
 	directoryv1.KeyService_ChangeKeys_FullMethodName: {NeedsAdmin: true, WritesDirectory: true},

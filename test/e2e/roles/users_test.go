@@ -279,7 +279,7 @@ func leastRole(m protoreflect.MethodDescriptor) trust.Role {
 	service := string(m.Parent().Name())
 	name := string(m.Name())
 	viewers := map[string]string{
-		"DirectoryService": "Get List Log Logged", "KeyService": "ListKeys", "SourceService": "ListSources", "DoctorService": "Examine MayStop",
+		"DirectoryService": "Get List Log Logged Review", "KeyService": "ListKeys", "SourceService": "ListSources", "DoctorService": "Examine MayStop",
 		"ChannelService":   "ListChannels",
 		"LinkStateService": "Diff Get List Validate Watch", "LogService": "FollowLog ListLevels", "NodeService": "Ledger Objects Nodes Status",
 		"ConsoleService": "CreateLink",
