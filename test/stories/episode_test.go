@@ -380,12 +380,12 @@ func (d *dice) setOutlet(o outlet) move {
 	})
 }
 
-// deleteOutlet spares a connector to which a rule redirects, because Postroad refuses that change.
+// deleteOutlet spares a connector that a rule names, because Postroad refuses that change.
 func deleteOutlet(name string) move {
 	return change(func(s *situation) string {
 		_, exists := s.outlets[name]
 		for _, p := range s.policies {
-			exists = exists && p.to != "connector:"+name
+			exists = exists && !slices.Contains(p.named(), name)
 		}
 		if !exists {
 			return ""

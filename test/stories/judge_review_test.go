@@ -12,7 +12,7 @@ import (
 // knownDown is when link state has learnt that a host refuses connections, if mail has tried it.
 const knownDown = 4 * time.Minute
 
-var announcement = regexp.MustCompile(`(?:sends?|redirects|releases) (?:about |at least )?(\d+) queued messages? (.*?)(?: instead of |, such as |$)`)
+var announcement = regexp.MustCompile(`(?:sends?|redirects|releases) (?:about |at least )?(\d+) queued messages? (.*?)(?: instead of | if |, such as |$)`)
 
 // announced counts the messages that a review sends to a host.
 func announced(review []string, host string) (n int) {
