@@ -29,7 +29,7 @@ func applyCommand(c *cli) *cobra.Command {
 	var files []string
 	var label labelling
 	var confirm time.Duration
-	var dryRun, overwrite bool
+	var dryRun, overwrite, force bool
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
@@ -69,6 +69,7 @@ change has cut off your own access.`,
 			}
 			req.DryRun = dryRun
 			req.Overwrite = overwrite
+			req.Force = force
 			req.Reason = reason
 			if err := c.askToOverwrite(c.cmd.Context(), req, label); err != nil {
 				return err
@@ -103,6 +104,7 @@ change has cut off your own access.`,
 	filesFlag(cmd, &files)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "change nothing; list the objects that would change and the effect on mail")
 	cmd.Flags().BoolVar(&overwrite, "overwrite", false, "apply the files even if that undoes later changes")
+	cmd.Flags().BoolVar(&force, "force", false, "add a require rule although some nodes do not answer")
 	reasonFlag(cmd, &reason)
 	cmd.Flags().Var(syntax.Time(&confirm), "confirm", "undo the change after this time unless you run 'directory confirm'")
 	label.flags(cmd)

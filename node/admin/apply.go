@@ -39,6 +39,9 @@ func (d *directoryService) applyContext(ctx context.Context, req *directoryv1.Ap
 // reviewedApply makes the change of one kind of apply, and reviews it. prunes says that it deletes objects too.
 func (d *directoryService) reviewedApply(ctx context.Context, req *directoryv1.ApplyRequest, objs []*directory.Object, prunes bool, apply applying,
 ) ([]directory.Change, int64, []directory.Problem, error) {
+	if err := d.s.checkNewRequireRules(ctx, req, objs); err != nil {
+		return nil, 0, nil, err
+	}
 	in := intent{origin: review.Written, kinds: kindsOf(objs), dryRun: req.GetDryRun(), validates: true}
 	if req.GetEdited() {
 		in.origin = review.Edited

@@ -44,7 +44,8 @@ func applyInParts[Q, A any](ctx context.Context, timeout time.Duration, open fun
 	files := req.GetFiles()
 	return sum, exchange(Declaring(ctx), timeout, open, nil, req.GetObjects(), func(part []*directoryv1.Object) *Q {
 		next := &directoryv1.ApplyRequest{Objects: part, DryRun: req.GetDryRun(), Reason: req.GetReason(), FilesId: req.GetFilesId(),
-			Files: files, Overwrite: req.GetOverwrite(), SeenRevision: req.GetSeenRevision(), Edited: req.GetEdited(), Detach: req.GetDetach()}
+			Files: files, Overwrite: req.GetOverwrite(), SeenRevision: req.GetSeenRevision(), Edited: req.GetEdited(), Detach: req.GetDetach(),
+			Force: req.GetForce()}
 		files = nil // a member of etcd joins the lists of all parts
 		return wrap(next)
 	}, func(m *A) { addPart(sum, unwrap(m)) })
