@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -79,7 +80,6 @@ func (c *Configuration) judge() (found []Finding) {
 	}
 	found = slices.Concat(found, c.cleartextSources(), c.wideDevices(), c.idleRedirects(), c.loginsWithoutSmartHost(), c.endingPasswords(), c.outsideRecipients())
 	found = append(found, c.smallSizeLimits()...)
-	found = append(found, c.cancelledRedirects(time.Now())...)
 	found = append(found, c.ineffectiveRules(time.Now())...)
 	if !c.HasOrganization() { // a part of a configuration cannot show that something is missing
 		return found
@@ -156,8 +156,12 @@ func (c *Configuration) idleRedirects() (found []Finding) {
 			continue
 		}
 		if err := c.redirectFault(r.Spec.GetTo()); err != nil {
+			outcome := "The rule has no effect, so its mail takes the usual route"
+			if errors.Is(err, errDisabled) {
+				outcome = "The rule's mail waits"
+			}
 			found = append(found, Finding{Code: CodeRuleAddress, Object: Key{KindMailRule, r.Name}, Field: "to", Servers: r.Spec.GetServers(),
-				Text: fmt.Sprintf("The rule has no effect, so its mail takes the usual route: %v.", err),
+				Text: fmt.Sprintf("%s: %v.", outcome, err),
 				Cure: "Correct the field to of the rule, or delete the rule."})
 		}
 	}

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,7 +22,9 @@ func NoRedirectOver(name string) error {
 		"change a cost, drain a connector, or redirect to an SMTPConnector, a ForeignConnector or a host", name)
 }
 
-// redirectFault says why a redirect to a connector or a host can never apply, or returns nil.
+var errDisabled = errors.New("is disabled; enable it, or name another connector")
+
+// redirectFault says why a redirect to a connector or a host can move no mail, or returns nil.
 func (c *Configuration) redirectFault(to string) error {
 	name, prefixed := strings.CutPrefix(to, ConnectorPrefix)
 	smtp, isSMTP := c.SMTPConnector(name)
@@ -32,16 +35,15 @@ func (c *Configuration) redirectFault(to string) error {
 		}
 		return nil
 	}
-	const disabled = "%s is disabled; enable it, or name another connector"
 	switch {
 	case !prefixed:
 		return fmt.Errorf("%s is the name of a connector; write connector:%[1]s, or the host with its port", name)
 	case isSMTP && len(smtp.Spec.GetAddressSpaces()) == 0:
 		return fmt.Errorf("%s has no address space, and a redirect works only within one; add it, or name another connector", Key{KindSMTPConnector, name})
 	case smtp.Spec.GetDisabled():
-		return fmt.Errorf(disabled, Key{KindSMTPConnector, name})
+		return fmt.Errorf("%s %w", Key{KindSMTPConnector, name}, errDisabled)
 	case !isSMTP && foreign.Spec.GetDisabled():
-		return fmt.Errorf(disabled, Key{KindForeignConnector, name})
+		return fmt.Errorf("%s %w", Key{KindForeignConnector, name}, errDisabled)
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ func TestAReferenceWithoutEffectIsAWarning(t *testing.T) {
 		redirect("internet:25"):                          "",
 		redirect("connector:wan"):                        "usual route: wan is a RoutingGroupConnector",
 		redirect("internet"):                             "usual route: internet is the name of a connector",
-		redirect("connector:spare"):                      "usual route: SMTPConnector/spare is disabled",
+		redirect("connector:spare"):                      "mail waits: SMTPConnector/spare is disabled",
 		redirect("connector:tunnel"):                     "usual route: SMTPConnector/tunnel has no address space",
 		rule("match: connector = WAN, action: hold"):     "",
 		rule("match: connector ~ inter*, action: hold"):  "",

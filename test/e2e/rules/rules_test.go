@@ -42,13 +42,6 @@ func (w *world) warnings(t *testing.T) {
 	t.Cleanup(func() { w.Change("delete", "MailRule", "idle").OK(t) })
 	harness.Has(t, r.Stderr, "no effect")
 	harness.Shows(t, within, w.Prints("doctor", "--check", "rule-address"), "MailRule/idle", "no effect", "connector:internet")
-
-	const cancelled = "MailRule/bulk sorts before MailRule/staging"
-	w.rule(t, "staging", "match: sender = @staging.test, action: redirect, to: reader@example.test")
-	r = w.apply(t, "{kind: MailRule, name: bulk, spec: {match: size > 9M, action: redirect, to: 'connector:internet'}}")
-	t.Cleanup(func() { w.Change("delete", "MailRule", "bulk").OK(t) })
-	harness.Has(t, harness.OneLine(r.Stderr), cancelled)
-	harness.Shows(t, within, func() string { return harness.OneLine(w.Prints("doctor", "--check", "rule-address")()) }, cancelled)
 }
 
 func (w *world) scannedOnce(t *testing.T) {
