@@ -57,8 +57,11 @@ func (f *Forecast) Recipient(to mail.Address) *mail.Outcome {
 		f.Log.Debug("recipient_not_foreseen", zap.Stringer("recipient", to), zap.Error(err))
 		return nil // later it can be told
 	}
-	if o := f.Failure(r, f.env.SentSize); o != nil || !f.Counts() {
+	if o := f.Failure(r, f.env.SentSize); o != nil && !f.mayBeBound(r, f.env.SentSize) {
 		return o
+	}
+	if !f.Counts() {
+		return nil
 	}
 	return f.count(to, r.Targets)
 }

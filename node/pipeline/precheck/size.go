@@ -23,7 +23,10 @@ func (f *Forecast) Oversize(to mail.Address, size int64) *mail.Outcome {
 	if err != nil {
 		return nil
 	}
-	return f.oversize(r, size)
+	if o := f.oversize(r, size); o != nil && !f.mayBeBound(r, size) {
+		return o
+	}
+	return nil
 }
 
 // oversize fails a message that is too large for every way that its priority and the spreading of
