@@ -24,7 +24,8 @@ func (q *question) withDrainedExits(d Decision, cur cursor) Decision {
 				d = q.withDrainedEdges(d, n.group)
 			}
 		}
-		if !fallback || !open && q.confines(l) != barNone || l.reservation == nil && q.guardIn(l) >= 0 {
+		guarded := l.reservation == nil && q.guardIn(l) >= 0
+		if !fallback || guarded || !open && q.confines(l) != barNone {
 			break
 		}
 	}

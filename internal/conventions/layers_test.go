@@ -67,7 +67,7 @@ var rules = []rule{
 	{pkg: "node/inbound/winauth", imports: []string{"store/secretfile"}},
 
 	{pkg: "node/categorize", imports: []string{"node/mail", "proto/", "store/directory", "internal/syntax"}},
-	{pkg: "node/route", imports: []string{"node/mail", "node/mail/provider", "proto/", "routing", "store/directory", "store/directory/document"}},
+	{pkg: "node/route", imports: []string{"node/border/mailrule", "node/mail", "node/mail/provider", "proto/", "routing", "store/directory", "store/directory/document"}},
 	{pkg: "node/route/live", imports: []string{"linkstate", "node/cluster/gossip", "node/cluster/history", "node/cluster/mailports", "node/cluster/topo", "node/mail", "node/route", "proto/", "store/catalog", "store/directory"}},
 	{pkg: "node/queue", imports: []string{"filter", "node/border/mailrule", "node/mail", "node/mail/journey", "node/mail/codes", "node/mail/codec", "node/mail/header", "node/queue/ondisk", "node/queue/quota", "node/queue/schedule", "store/spool"}},
 	{pkg: "node/queue/providers", imports: []string{"node/mail", "node/queue", "node/queue/ondisk", "node/queue/quota", "node/queue/schedule", "proto/", "store/counts", "store/directory"}},
@@ -114,7 +114,7 @@ var rules = []rule{
 	{pkg: "node/border/dane", not: impure},
 	{pkg: "node/border/dkim", imports: []string{"node/mail", "node/mail/header"}, not: impure},
 	{pkg: "node/border/keyring", imports: []string{"node/mail/srs", "proto/", "store/directory"}},
-	{pkg: "node/border/mailrule", imports: []string{"filter", "node/mail", "node/mail/header", "proto/", "store/directory"}, not: impure},
+	{pkg: "node/border/mailrule", imports: []string{"filter", "node/mail", "node/mail/header", "node/mail/rewrite", "proto/", "store/directory"}, not: impure},
 	{pkg: "node/border/milter", imports: []string{"node/cluster/transport", "node/mail", "node/mail/draft", "node/mail/header", "proto/", "store/directory"}},
 	{pkg: "node/border/milter/miltertest"},
 	{pkg: "node/border/mtasts", imports: []string{"internal/dialfault", "node/mail", "store/safefile", "store/textfile"}},
@@ -152,7 +152,7 @@ var rules = []rule{
 	// mail has the types and formats that the stages share.
 	{pkg: "node/mail"},
 	{pkg: "node/mail/access", imports: []string{"node/mail"}, not: impure},
-	{pkg: "node/mail/codec", imports: []string{"node/mail", "proto/"}},
+	{pkg: "node/mail/codec", imports: []string{"node/mail", "node/mail/rewrite", "proto/"}},
 	{pkg: "node/mail/codes", imports: []string{"node/mail"}, not: impure},
 	{pkg: "node/mail/dialog"},
 	{pkg: "node/mail/draft", imports: []string{"internal/nameless", "node/mail/header"}},

@@ -30,7 +30,11 @@ func protectedValue(conf *directory.Configuration, h *mail.Hop, e *mail.Envelope
 		hasRules = hasRules || directory.Requires(r.Spec)
 		listed = listed || slices.Contains(r.Spec.GetConnectors(), h.ConnectorName)
 	}
-	if !hasRules || !listed && !h.ByHand && conf.RedirectTo(h.ConnectorName) == "" || !conf.HasScanner() {
+	if !hasRules {
+		return ""
+	}
+	mayHandBack := listed || h.ByHand || conf.RedirectTo(h.ConnectorName) != ""
+	if !mayHandBack || !conf.HasScanner() {
 		return ""
 	}
 	passed := e.Passed.List()

@@ -300,8 +300,8 @@ func (se *settler) open(e schedule.Effect, o *Action) (*opened, error) {
 	for n, i := range all {
 		it.Target = w.msg.targets[i]
 		it.LastErr = it.Errors[n]
-		selected := o.only == nil || o.only(i)
-		if selected && (o.Match == nil || o.Match(it)) && (o.class == nil || w.movesTo(o.class(it))) {
+		selected := (o.only == nil || o.only(i)) && (o.Match == nil || o.Match(it))
+		if selected && (o.class == nil || w.movesTo(o.class(it))) {
 			w.mine = append(w.mine, i)
 			w.targets = append(w.targets, it.Target)
 		} else {

@@ -99,7 +99,7 @@ func TestStandingSurvives(t *testing.T) {
 			{Hold: ondisk.HoldByHand, Note: mail.Note{By: "ada", Reason: "why", At: 5}},
 			{Hold: ondisk.HoldByHand, Note: mail.Note{By: byQuarantine, Reason: "virus", At: 6}, Caught: true},
 			{Hold: ondisk.HoldByHand, Note: mail.Note{By: byQuarantine, Reason: "it is down", At: 7}, Caught: true, Unfiltered: true},
-			{Exempt: true, Excused: true},
+			{Exempt: true, Excused: true}, {Connector: mail.GUID{9}, Pinned: true},
 		} {
 			to := mail.Target{Address: mail.Address{Local: string(rune('a' + i)), Domain: "x"}, Destination: mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "x"}}
 			want.Parts = append(want.Parts, mail.Part{Targets: []mail.Target{to}, Indexes: []int{i}, Standing: s})
@@ -107,6 +107,7 @@ func TestStandingSurvives(t *testing.T) {
 		got := must(codec.DecodeProgress(g.progress(g.adopt(env, codec.EncodeProgress(want), nil).ID)))
 		for i := range want.Parts {
 			want.Parts[i].Targets[0].Recipient = i
+			want.Parts[i].Targets[0].Destination.Connector = want.Parts[i].Connector
 		}
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("\n got %+v\nwant %+v", got, want)
@@ -215,6 +216,24 @@ func TestRestoreOrders(t *testing.T) {
 			pass(2 * time.Minute)
 			if len(g.agent.got()) != n {
 				t.Errorf("step %d: %q", n, g.agent.got())
+			}
+		}
+	})
+}
+
+func TestAKeeperThatMayLackARequireRuleFreezesTheMail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig().start()
+		defer g.stop()
+		for _, c := range []struct {
+			owners         uint64
+			cutOff, frozen bool
+		}{{7, true, true}, {7, false, false}, {0, true, false}} {
+			env := envelope(1, "a@x")
+			orders := must(json.Marshal(controlData{Requirements: c.owners}))
+			g.Inherit(env, strings.NewReader(""), nil, Owner{Orders: orders, KeeperCutOff: c.cutOff, Hop: g.router.Hop})
+			if frozen := env.Inherited.Parts[0].Hold != ""; frozen != c.frozen {
+				t.Errorf("%+v: got the opposite", c)
 			}
 		}
 	})

@@ -206,7 +206,8 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 
 // refusedAsNew returns the failure of new mail that would wait if it were queued already, or nil; see [mail.Hop.ForQueued].
 func (pl *planner) refusedAsNew(env *mail.Envelope, k ondisk.Key) *mail.Outcome {
-	if !pl.c.Restricts() || env.HasEntered() || env.TakenOver || k.Held || k.Hold != "" || k.Via != "" {
+	isNew, routedNow := !env.HasEntered() && !env.TakenOver, !k.Held && k.Hold == "" && k.Via == ""
+	if !isNew || !routedNow || !pl.c.Restricts() {
 		return nil
 	}
 	hop := pl.c.Router.Hop(k.Destination, k.Class, k.Visited)

@@ -63,9 +63,9 @@ spec: {routingGroup: paris, localBridgeheads: [paris-1], addressSpaces: ["*.org"
 {kind: ForeignConnector, name: list, spec: {routingGroup: paris, addressSpaces: ["LIST:*"], lmtp: {address: "127.0.0.1:24"}, restrictions: {maxMessageSize: 100}}}
 `
 
-func configuration(t *testing.T) *directory.Configuration {
+func configuration(t *testing.T, more ...string) *directory.Configuration {
 	t.Helper()
-	objs, err := document.DecodeYAML(strings.NewReader(organization), "test.yaml")
+	objs, err := document.DecodeYAML(strings.NewReader(strings.Join(append([]string{organization}, more...), "\n---\n")), "test.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}

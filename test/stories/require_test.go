@@ -133,7 +133,7 @@ func (w *protectedRelay) sendText(client int32, from, to, text string) error {
 }
 
 func (w *protectedRelay) redirectAll(to string) string {
-	req := &queuev1.ActRequest{Action: queuev1.Action_ACTION_REDIRECT, To: to, Reason: "test"}
+	req := &queuev1.ActRequest{Action: queuev1.Action_ACTION_REDIRECT, To: to, Reason: "test", Filter: "sender = " + cfo}
 	resp, err := operator.New(w.relays[0].Pipeline).Act(w.t.Context(), req, "admin")
 	must(w.t, err)
 	return resp.String()

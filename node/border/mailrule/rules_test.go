@@ -13,7 +13,9 @@ import (
 )
 
 // rulesOf makes the rules r0, r1 and so on of the server "here".
-func rulesOf(t *testing.T, specs ...string) Rules {
+func rulesOf(t *testing.T, specs ...string) Rules { return Of(configurationOf(t, specs...), "here") }
+
+func configurationOf(t *testing.T, specs ...string) *directory.Configuration {
 	t.Helper()
 	var yaml strings.Builder
 	for i, spec := range specs {
@@ -30,7 +32,7 @@ func rulesOf(t *testing.T, specs ...string) Rules {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Of(conf, "here")
+	return conf
 }
 
 // dialogue says at which command which rule refuses a message from a@x.test to b@y.test.
