@@ -80,7 +80,9 @@ func (c *comparison) recentClients(ctx context.Context) {
 		}
 	}
 	r := &replays{c: c, left: maxReplays}
+	again := slices.Clone(work)
 	hits, tried := r.ofAll(ctx, work)
+	c.addOutageHits(ctx, again, hits)
 	c.reportClients(hits)
 	c.reportBusyClients(records, hits)
 

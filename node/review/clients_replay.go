@@ -55,6 +55,8 @@ type serverSessions struct {
 type replays struct {
 	c    *comparison
 	left int
+	// live replays with link state.
+	live bool
 }
 
 // ofAll takes the sessions off the lists, from each server in turn, until the work is used up.
@@ -82,6 +84,23 @@ func (r *replays) ofAll(ctx context.Context, work []serverSessions) (hits client
 		}
 	}
 	return hits, tried
+}
+
+// addOutageHits replays the sessions with link state. Only mail that a rule binds to some exits can fare worse then.
+func (c *comparison) addOutageHits(ctx context.Context, work []serverSessions, hits clientHits) {
+	if !c.outage.exists() || len(c.after.conf.MailRules()) == 0 {
+		return
+	}
+	now, _ := (&replays{c: c, left: maxReplays, live: true}).ofAll(ctx, work)
+	for cause, clients := range now {
+		if hits[cause] != nil {
+			continue
+		}
+		for client := range clients {
+			clients[client] += c.outage.during
+		}
+		hits[cause] = clients
+	}
 }
 
 // compare calls hit for each cause that newly stops some of a session's mail.
@@ -144,7 +163,11 @@ func (s recentSession) with(recipients ...*trackingv1.SessionRecipient) simulate
 func (r *replays) try(ctx context.Context, s *side, server directory.Server, session simulate.Session) *simulate.Trial {
 	t := &simulate.Trial{Whole: true}
 	if _, exists := s.conf.ServerByGUID(server.GUID); exists {
-		t = s.cluster.Server(server.GUID).Try(ctx, session)
+		cluster := s.cluster
+		if r.live {
+			cluster = s.live
+		}
+		t = cluster.Server(server.GUID).Try(ctx, session)
 	} else {
 		gone := simulate.Outcome{Fate: simulate.Refused, Reason: simulate.ReasonNoPort, Text: "the server is removed"}
 		t.Outcomes = slices.Repeat([][]simulate.Outcome{{gone}}, len(session.Recipients))
@@ -164,17 +187,21 @@ const (
 	lost
 )
 
-// harmOf leaves mail that waits for a route to the check of routes.
+// harmOf leaves mail that waits for a route to the check of routes, unless a rule has a part in that.
 func harmOf(o simulate.Outcome) harm {
 	switch {
 	case o.Fate.Arrives():
 		return unharmed
 	case o.Fate != simulate.Held:
 		return lost
-	case o.Reason == simulate.ReasonRule || o.Reason == simulate.ReasonCheck:
+	case o.Reason == simulate.ReasonRule || o.Reason == simulate.ReasonCheck || waitsForPermittedExit(o):
 		return onHold
 	}
 	return unharmed
+}
+
+func waitsForPermittedExit(o simulate.Outcome) bool {
+	return o.Fate == simulate.Held && (o.Hop.Rules != "" || o.Hop.Redirected)
 }
 
 func leastHarm(outcomes []simulate.Outcome) harm {
@@ -222,6 +249,8 @@ func causeOf(o simulate.Outcome, e *simulate.Entrance, server directory.Server) 
 		words = "with " + o.Text
 	case o.Fate == simulate.Discarded:
 		words = "after accepting it"
+	case waitsForPermittedExit(o):
+		words = "because it has no permitted route that works"
 	case o.Rule != "":
 		words = "by a mail rule"
 	case o.Fate == simulate.Held:
@@ -250,6 +279,8 @@ func causeOf(o simulate.Outcome, e *simulate.Entrance, server directory.Server) 
 func settingOf(o simulate.Outcome, e *simulate.Entrance, server directory.Server) string {
 	kind, name, ofOtherKind := strings.Cut(o.Setting, " ")
 	switch {
+	case waitsForPermittedExit(o) && o.Hop.Rules != "":
+		return ruleKeys(o.Hop.Rules)
 	case o.Rule != "":
 		return directory.Key{Kind: directory.KindMailRule, Name: o.Rule}.String()
 	case e == nil || o.Setting == "drain":

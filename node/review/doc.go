@@ -7,6 +7,7 @@
 //   - where mail goes from each server (routes.go, takeaway.go);
 //   - what becomes of the mail that is queued now (queued.go);
 //   - both of these during an outage, and after it (outage.go);
+//   - which require rules become weaker (require.go);
 //   - which rewrite rules miss the mail that has passed a scanner (scanners.go).
 //
 // A review never fails, and never keeps a change from being made. A check that lacks its source says so, but only if

@@ -102,6 +102,13 @@ func TestAChangeDuringAnOutage(t *testing.T) {
 			want: []string{"!this change may send 1 queued message through SMTPConnector/backup instead of SMTPConnector/internet once all connectors work again",
 				"!this change sends mail to the Internet through SMTPConnector/backup instead of SMTPConnector/internet"}},
 
+		"the failed exit is drained, and the backup is down too": {setup: backup, links: []string{"down internet", "down backup"},
+			change: connector("internet", provider+", drain: hard"),
+			want:   []string{"this change may send 1 queued message through SMTPConnector/backup instead of SMTPConnector/internet once all connectors work again"}},
+		"a drain hides the new exit": {setup: connector("third", `addressSpaces: ["SMTP:*;70"], smartHosts: [third.test], drain: hard`) + connector("internet", `addressSpaces: ["SMTP:*;9"], smartHosts: [smtp.provider.test]`),
+			change: connector("third", `addressSpaces: ["SMTP:*"], smartHosts: [third.test], drain: hard`),
+			want:   []string{"this change may send 1 queued message through SMTPConnector/third instead of SMTPConnector/internet once all connectors work again"}},
+
 		"a new backup may take deferred mail": {change: backup,
 			want: []string{"this change may send 1 queued message through SMTPConnector/backup if SMTPConnector/internet fails"}},
 		"the next backup moves up": {setup: backup + third, change: "delete SMTPConnector backup",

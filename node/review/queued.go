@@ -144,7 +144,7 @@ func (f *forecast) follow(server directory.GUID, m queuedMessage, rules simulate
 			}
 			met = append(met, e)
 			example := fmt.Sprintf("mail from %s to %s", cmp.Or(m.envelope.From.String(), "<>"), to)
-			if e.unroutable {
+			if e.unroutable && is.Fate == simulate.Bounced {
 				example += " (" + is.Text + ")"
 			}
 			count := cmp.Or(f.counts[e], &queueCount{example: example})
@@ -168,7 +168,7 @@ func (f *forecast) follow(server directory.GUID, m queuedMessage, rules simulate
 			}
 			var tied []string
 			if len(f.unsettled) > 0 {
-				tied = f.c.after.live.Server(server).Tied(entry, t)
+				tied = f.c.after.live.Server(server).Tied(entry, t, rules)
 			}
 			effects, is := f.effects(on(entry), on(usual), usual != entry, tied)
 			note(cmp.Or(t.Foreign, t.Address.String()), effects, is)
@@ -188,8 +188,8 @@ func (f *forecast) follow(server directory.GUID, m queuedMessage, rules simulate
 	}
 }
 
-// effects lists what the change does to one recipient: now, once all connectors work, and if its exit fails. stored follows
-// the recipient as it is queued, and usual as if it had not failed over. tied is the result of [simulate.Server.Tied].
+// effects lists what the change does to one recipient: now, after the outage, after all drains, and if its exit fails. stored
+// follows the recipient as it is queued, and usual as if it had not failed over. tied is the result of [simulate.Server.Tied].
 func (f *forecast) effects(stored, usual follower, failedOver bool, tied []string) ([]queueEffect, simulate.Outcome) {
 	c := f.c
 	was, is := stored.before(c.before.live), stored.after(c.after.live)
@@ -198,14 +198,20 @@ func (f *forecast) effects(stored, usual follower, failedOver bool, tied []strin
 		now = cmp.Or(c.tieEffect(was, tied, f.unsettled), now)
 	}
 	effects := []queueEffect{now, expiryEffect(was, is)}
-	wasLater, isLater := was, is
-	if c.outage.exists() || failedOver {
-		wasLater, isLater = usual.before(c.before.cluster), usual.after(c.after.cluster)
-		if now.verb == "" || isLater.Fate.Arrives() && c.after.wayOut(isLater.Outcome) != c.after.wayOut(is.Outcome) {
-			effects = append(effects, c.fateEffect(wasLater, isLater, usual).later())
+	present := slices.Concat(tied, []string{is.Hop.Exit})
+	for _, later := range slices.Compact([][2]*simulate.Cluster{{c.before.cluster, c.after.cluster}, {c.before.undrained, c.after.undrained}}) {
+		wasLater, isLater := was, is
+		if failedOver || later != [2]*simulate.Cluster{c.before.live, c.after.live} {
+			wasLater, isLater = usual.before(later[0]), usual.after(later[1])
+			e := c.fateEffect(wasLater, isLater, usual)
+			isNewExit := e.verb == "sends" && (now.verb == "holds" || c.after.wayOut(isLater.Outcome) != c.after.wayOut(is.Outcome))
+			if now.verb == "" || isNewExit {
+				effects = append(effects, e.later())
+			}
 		}
+		effects = append(effects, c.backupEffects(wasLater.Outcome, isLater.Outcome, present)...)
 	}
-	return append(effects, c.backupEffects(wasLater.Outcome, isLater.Outcome, slices.Concat(tied, []string{is.Hop.Exit}))...), is.Outcome
+	return effects, is.Outcome
 }
 
 // sampled reports whether the counts are estimates.

@@ -57,13 +57,17 @@ func (c *comparison) fateEffect(was, is simulate.Prospect, on follower) queueEff
 		if was.OnHold {
 			break
 		}
+		under := ""
+		if is.Hop.Rules != "" {
+			under = " under " + ruleKeys(is.Hop.Rules)
+		}
 		if on.after(c.after.cluster).Fate.Arrives() {
-			return queueEffect{verb: "holds", rest: " without a working route" + c.outage.during, lost: true}
+			return queueEffect{verb: "holds", rest: under + " without a working route" + c.outage.during, lost: true}
 		}
 		if on.after(c.after.undrained).Fate.Arrives() {
-			return queueEffect{verb: "holds", rest: " until a drain ends"}
+			return queueEffect{verb: "holds", rest: under + " until a drain ends"}
 		}
-		return queueEffect{verb: "holds", rest: " without a working route", lost: true}
+		return queueEffect{verb: "holds", rest: under + " without a working route", lost: true}
 	default:
 		return c.exitEffect(was, is, on)
 	}
@@ -71,10 +75,17 @@ func (c *comparison) fateEffect(was, is simulate.Prospect, on follower) queueEff
 }
 
 // exitEffect is for mail that leaves by another way. That is a loss if its own connector no longer takes it, because the
-// other may have another account, or lack a protection.
+// other may have another account, or lack a protection. So it is if a require rule no longer applies.
 func (c *comparison) exitEffect(was, is simulate.Prospect, on follower) queueEffect {
 	from, to := c.before.wayOut(was.Outcome), c.after.wayOut(is.Outcome)
-	if from == to || from == "" || to == "" {
+	switch {
+	case from == to || to == "":
+		return queueEffect{}
+	case is.Fate == simulate.Held && !on.after(c.after.undrained).Fate.Arrives(): // It will never leave that way.
+		return queueEffect{}
+	case from == "" && was.Reason == simulate.ReasonNoRoute:
+		from = "waiting for a route"
+	case from == "":
 		return queueEffect{}
 	}
 	e := queueEffect{verb: "sends"}
@@ -90,10 +101,13 @@ func (c *comparison) exitEffect(was, is simulate.Prospect, on follower) queueEff
 			e.lost = !kept.Fate.Arrives() || kept.Hop.Exit != was.Hop.Exit
 		}
 	}
+	if was.Hop.Rules != is.Hop.Rules {
+		e.lost = slices.ContainsFunc(was.Hop.Rules.List(), func(rule string) bool { return !is.Hop.Rules.Has(rule) })
+	}
 	return e
 }
 
-// later words an effect that the mail meets only if it is still queued when the outage ends.
+// later words an effect that the mail meets only if it is still queued when an outage or a drain ends.
 func (e queueEffect) later() queueEffect {
 	if e.verb == "sends" {
 		e.verb = "may send"

@@ -70,6 +70,7 @@ func sampledQueue(q *queuev1.SampledQueue) *simulate.Queue {
 		ID: q.GetId(), Kind: q.GetKind(), Via: q.GetVia(), Sender: mail.NewSender(q.GetSenderEntries()), Bucket: uint8(q.GetBucket()),
 		Frozen: q.GetFrozenMessages(), Paused: q.GetPaused(), HoldRule: q.GetHoldRule(), HoldInherited: q.GetHoldInherited(),
 		Extended: time.Duration(q.GetExtendedExpirationMs()) * time.Millisecond, Visited: make([]mail.GUID, len(q.GetVisited())),
+		Rules: mail.NewNames(q.GetRequireRules()...), Passed: mail.NewNames(q.GetPassedConnectors()...),
 	}
 	copy(queue.Connector[:], q.GetConnector())
 	for i, guid := range q.GetVisited() {

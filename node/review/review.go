@@ -57,6 +57,7 @@ type check struct {
 // checks lists all parts of a review, and the only exceptions. Within losses and within other warnings, they print in this order.
 func checks() []check {
 	return []check{
+		{run: (*comparison).weakenedRules, instant: true},
 		{run: (*comparison).recentClients},
 		{run: (*comparison).queuedMail},
 		{run: (*comparison).takenAway},

@@ -10,11 +10,11 @@ import (
 // host has deferred, and note the exit that such a message has left among its visited groups.
 
 // backups names the connectors to which the queues move a message that the exit of a hop defers.
-func (s *Server) backups(j journey, dest mail.Destination, hop *mail.Hop) (names []string) {
-	if hop.Connector.IsZero() || hop.Kind == mail.HopMX || hop.Options.Joins || isRedirected(dest, j.env.Visited) {
+func (s *Server) backups(j journey, t mail.Target, hop *mail.Hop) (names []string) {
+	if hop.Connector.IsZero() || hop.Kind == mail.HopMX || hop.Options.Joins || isRedirected(t.Destination, j.env.Visited) {
 		return nil
 	}
-	for _, guid := range s.Routes.Backups(hop.Connector, dest, s.classOf(j)) {
+	for _, guid := range s.Routes.Backups(hop.Connector, t.Destination, s.classOf(j, t)) {
 		names = append(names, s.exitName(guid))
 	}
 	return names

@@ -3,6 +3,7 @@ package simulate
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/border/scanticket"
@@ -44,7 +45,7 @@ func (s *Server) Route(env mail.Envelope, sender mail.Sender, t mail.Target) []O
 	if len(env.Visited) == 0 {
 		env.Visited = []mail.GUID{s.group}
 	}
-	return s.route(nil, journey{env: &env, sender: sender}, t)
+	return s.route(nil, journey{env: &env, sender: sender, queued: true}, t)
 }
 
 // Exit follows a small message of normal priority by routing alone, without mail rules.
@@ -60,7 +61,11 @@ type journey struct {
 	sender  mail.Sender
 	servers int // that it has passed
 	// stored says that the envelope is that of a real message in a queue, so all of its fields are known.
-	stored       bool
+	stored bool
+	// queued says that the message has a queue on this server already.
+	queued bool
+	// matched names the require rules that a node has matched with the whole message, which a simulation does not have.
+	matched      []string
 	withoutRules bool
 	// reportsBy names the arrival rule whose reportsTo the message has.
 	reportsBy string
@@ -100,11 +105,11 @@ const maxServers = 64
 
 // route appends the outcome of one target, which may be decided by a later server.
 func (s *Server) route(list []Outcome, j journey, t mail.Target) []Outcome {
-	class := s.classOf(j)
+	class := s.classOf(j, t)
 	if j.stored {
 		class.Bucket = s.Routes.Bucket(t.Destination, class, j.env.Visited, j.env.Origin)
 	}
-	hop := s.Routes.Hop(t.Destination, class, j.env.Visited)
+	hop := s.hop(j, t.Destination, class)
 	if j.withoutRules {
 		return s.follow(list, j, t, hop, nil)
 	}
@@ -112,8 +117,18 @@ func (s *Server) route(list []Outcome, j journey, t mail.Target) []Outcome {
 	return s.follow(list, j, t, hop, rule)
 }
 
-func (s *Server) classOf(j journey) mail.Class {
-	return mail.Class{Priority: j.env.Priority, System: j.env.System && !j.env.IsProbe(), Size: mail.SizeBound(j.env.Size, s.Routes.SizeLimits()), Sender: j.sender}
+func (s *Server) classOf(j journey, t mail.Target) mail.Class {
+	return mail.Class{Priority: j.env.Priority, System: j.env.System && !j.env.IsProbe(), Size: mail.SizeBound(j.env.Size, s.Routes.SizeLimits()),
+		Sender: j.sender, Rules: s.required(j, t), Passed: j.env.Passed}
+}
+
+// hop asks routing. Some mail that is refused while it is new waits once it is in a queue.
+func (s *Server) hop(j journey, dest mail.Destination, class mail.Class) mail.Hop {
+	hop := s.Routes.Hop(dest, class, j.env.Visited)
+	if j.queued || j.servers > 0 || j.env.HasEntered() || j.env.TakenOver {
+		return hop.ForQueued()
+	}
+	return hop
 }
 
 // follow appends the outcome of a target whose hop and rule are chosen. rule may be nil.
@@ -133,7 +148,9 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 		first := len(list)
 		list = s.resolve(list, journey{env: &env, stored: j.stored})
 		for i := range list[first:] {
-			list[first+i].Rule = cmp.Or(list[first+i].Rule, rule.Name)
+			if o := &list[first+i]; o.Rule == "" || o.Fate.Arrives() { // A redirect to a route may follow.
+				o.Rule = rule.Name
+			}
 		}
 		return list
 	case rule != nil && rule.Effect != mailrule.Reroute:
@@ -142,6 +159,7 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 		return s.pastProgram(list, j, t, hop.Hosts[0])
 	case hop.Kind == mail.HopNode && j.servers < maxServers:
 		next := s.cluster.Server(hop.Server)
+		j = j.withVisited(hop.Marked(j.env.Visited))
 		if j.stored {
 			return next.arrive(list, j, s, t, hop)
 		}
@@ -152,7 +170,7 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 			o.LeavesFrom, o.LeavesTo = s.rewriteAtDeparture(j.env, t.Address, &hop)
 		}
 		if rule == nil && !j.withoutRules {
-			o.Backups = s.backups(j, t.Destination, &hop)
+			o.Backups = s.backups(j, t, &hop)
 		}
 		if hop.Kind == mail.HopLocal {
 			s.cluster.noteQuota(t)
@@ -181,10 +199,15 @@ func (j journey) onTo(next *Server) journey {
 // at adds the group of a server to the visited ones.
 func (j journey) at(s *Server) journey {
 	if visited := j.env.Visited; len(visited) == 0 || visited[len(visited)-1] != s.group {
-		env := *j.env
-		env.Visited = append(visited[:len(visited):len(visited)], s.group)
-		j.env = &env
+		return j.withVisited(append(slices.Clip(visited), s.group))
 	}
+	return j
+}
+
+func (j journey) withVisited(visited []mail.GUID) journey {
+	env := *j.env
+	env.Visited = visited
+	j.env = &env
 	return j
 }
 
@@ -212,6 +235,7 @@ func (s *Server) pastProgram(list []Outcome, j journey, t mail.Target, socket st
 
 // Takes reports whether the server could send mail over a connector, although it may prefer another.
 func (s *Server) Takes(connector mail.GUID, dest mail.Destination, class mail.Class) bool {
-	_, err := s.rerouted(mailrule.Route{Connector: connector}, dest, class, nil)
-	return err == nil
+	dest.Connector = connector
+	hop := s.Routes.Hop(dest, class, nil)
+	return hop.Connector == connector || hop.Travel == connector
 }

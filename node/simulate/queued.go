@@ -24,6 +24,8 @@ type Queue struct {
 	Sender    mail.Sender
 	Bucket    uint8
 	Visited   []mail.GUID
+	// Rules are the require rules that match the mail, and Passed is [mail.Envelope.Passed].
+	Rules, Passed mail.Names
 	// Frozen says that each message waits for a thaw, and Paused that the whole queue waits.
 	Frozen, Paused bool
 	// HoldRule names the rule that holds the mail. HoldInherited says that it may be a rule of another server.
@@ -49,6 +51,8 @@ type Entry struct {
 type RuleChange struct {
 	// changed has the new and edited rules.
 	changed []string
+	// rematched has the require rules whose match has changed.
+	rematched []string
 	// any difference makes a node apply all of its rules again.
 	any bool
 }
@@ -59,7 +63,10 @@ func RuleChangeOf(before, after *directory.Configuration, written []string) Rule
 	for _, r := range slices.Concat(before.MailRules(), after.MailRules()) {
 		was, _ := mailrule.ParseRoute(before, r.Spec.GetTo(), nil)
 		is, _ := mailrule.ParseRoute(after, r.Spec.GetTo(), nil)
-		change.any = change.any || !directory.IsRewrite(r.Spec) && (slices.Contains(written, r.Name) || was.Connector != is.Connector)
+		change.any = change.any || mailrule.Ordered(r) && (slices.Contains(written, r.Name) || was.Connector != is.Connector)
+		if now, _ := after.MailRule(r.Name); directory.Requires(r.Spec) && now.Spec.GetMatch() != r.Spec.GetMatch() {
+			change.rematched = append(change.rematched, r.Name)
+		}
 	}
 	return change
 }
@@ -77,24 +84,17 @@ type Prospect struct {
 func (s *Server) Queued(e *Entry, t mail.Target, change RuleChange) Prospect {
 	planned := t.Destination.Connector
 	t.Destination.Connector = e.Connector
-	env := *e.Envelope
-	if env.Visited = e.Visited; len(env.Visited) == 0 {
-		env.Visited = []mail.GUID{s.group}
-	}
-	if e.Thawed {
-		env.ThawedOn = append(slices.Clip(env.ThawedOn), s.GUID)
-	}
-	j := journey{env: &env, sender: s.rematched(e, t), stored: true}
-	class := s.classOf(j)
+	j := s.journeyOf(e, t, change)
+	class := s.classOf(j, t)
 	class.Bucket = e.Bucket
-	hop := s.Routes.Hop(t.Destination, class, env.Visited)
+	hop := s.hop(j, t.Destination, class)
 	if e.Via != "" {
-		hop = s.Routes.Via(e.Via, class)
+		hop = s.via(e.Via, t.Destination, class)
 	}
 	held := e.Frozen || s.holds(e.Queue)
 	released := !held && e.HoldRule != ""
 	var rule *mailrule.Rule
-	if !held && (change.any || released || j.sender != e.Sender) {
+	if !held && (change.any || released || j.sender != e.Sender || hop.Rules != e.Rules) {
 		rule = s.queuedRule(e, j, t, planned, class, &hop, change)
 	}
 	p := Prospect{Outcome: worst(s.follow(nil, j, t, hop, rule)), OnHold: held || e.Paused && (rule == nil || rule.Effect == mailrule.Reroute)}
@@ -104,13 +104,27 @@ func (s *Server) Queued(e *Entry, t mail.Target, change RuleChange) Prospect {
 	return p
 }
 
+// journeyOf begins the journey of one target of an entry.
+func (s *Server) journeyOf(e *Entry, t mail.Target, change RuleChange) journey {
+	env := *e.Envelope
+	env.Passed = e.Passed
+	if env.Visited = e.Visited; len(env.Visited) == 0 {
+		env.Visited = []mail.GUID{s.group}
+	}
+	if e.Thawed {
+		env.ThawedOn = append(slices.Clip(env.ThawedOn), s.GUID)
+	}
+	matched := slices.DeleteFunc(e.Rules.List(), func(name string) bool { return slices.Contains(change.rematched, name) })
+	return journey{env: &env, sender: s.rematched(e, t), matched: matched, stored: true, queued: true}
+}
+
 // Tied names the connectors among which only their GUIDs choose for a target of an entry. See [route.Route.Tied].
-func (s *Server) Tied(e *Entry, t mail.Target) []string {
+func (s *Server) Tied(e *Entry, t mail.Target, change RuleChange) []string {
 	if e.Via != "" {
 		return nil
 	}
 	t.Destination.Connector = e.Connector
-	return s.Routes.Tied(t.Destination, s.classOf(journey{env: e.Envelope, sender: s.rematched(e, t)}), e.Visited)
+	return s.Routes.Tied(t.Destination, s.classOf(s.journeyOf(e, t, change), t), e.Visited)
 }
 
 // Unrouted follows one recipient of a stored message whose recipients are not looked up yet.
@@ -160,19 +174,19 @@ func (s *Server) queuedRule(e *Entry, j journey, t mail.Target, planned mail.GUI
 		}
 		rule = s.chooseAmong(rules, j.env, t.Address, judge, func(r *mailrule.Rule) (err error) {
 			if r.Effect == mailrule.Reroute {
-				over, err = s.rerouted(r.Route, dest, class, j.env.Visited)
+				over, err = s.rerouted(j, r.Route, dest, class)
 			}
 			return err
 		})
 		return rule, over
 	}
 	rule, over := choose(s.Rules, t.Destination, *hop)
-	if rule != nil && (e.Via != "" || e.Connector != planned) {
+	if rule != nil && rule.Effect != mailrule.Redirect && (e.Via != "" || e.Connector != planned) {
 		// An earlier rule that has redirected the mail goes first, even if it matches only the usual route.
 		usual := t.Destination
 		usual.Connector = planned
 		earlier := s.Rules[:slices.IndexFunc(s.Rules, func(r mailrule.Rule) bool { return r.Name == rule.Name })]
-		first, _ := choose(earlier, usual, s.Routes.Hop(usual, class, j.env.Visited))
+		first, _ := choose(earlier, usual, s.hop(j, usual, class))
 		if first != nil && first.Effect == mailrule.Reroute && first.Route.Host == e.Via && first.Route.Connector == e.Connector {
 			return nil
 		}
@@ -253,7 +267,7 @@ func (s *Server) arrive(list []Outcome, j journey, from *Server, t mail.Target, 
 	}
 	env := *j.env
 	env.Entry, env.FromNode = env.Source(), from.GUID
-	env.Recipients, env.Resolved, env.Connector = []mail.Recipient{{Address: t.Address}}, !t.Destination.Inside(), hop.Travel
+	env.Recipients, env.Resolved, env.Connector = []mail.Recipient{j.env.RecipientFor(t)}, !t.Destination.Inside(), hop.Travel
 	j.env = &env
 	return s.resolve(list, j)
 }

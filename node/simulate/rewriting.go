@@ -42,10 +42,12 @@ func (s *Server) rewriteAtArrival(env *mail.Envelope) (reportsBy string) {
 		to[i] = r.Address
 	}
 	res := s.rewritten(rewrite.Arrival, env, to, new(mail.Hop))
-	env.From = res.Sender
+	env.From, env.RewriteTrail = res.Sender, mail.TrailLost+env.From.String() // Require rules also match the addresses that the client gave.
 	env.Recipients = slices.Clone(env.Recipients)
 	for i, a := range res.Recipients {
-		env.Recipients[i].Address = a
+		if a != to[i] {
+			env.Recipients[i].Address, env.Recipients[i].OriginalTo = a, to[i]
+		}
 	}
 	env.ReportsTo = res.ReportsTo
 	for _, rule := range res.Applied {

@@ -148,7 +148,7 @@ func (s *Server) firstRule(j *journey, t *mail.Target, class mail.Class, hop *ma
 	queued.dest = t.Destination
 	rule := s.choose(j.env, t.Address, written, queued, func(r *mailrule.Rule) (err error) {
 		if r.Effect == mailrule.Reroute {
-			over, err = s.rerouted(r.Route, t.Destination, class, j.env.Visited)
+			over, err = s.rerouted(*j, r.Route, t.Destination, class)
 		}
 		return err
 	})
@@ -158,16 +158,19 @@ func (s *Server) firstRule(j *journey, t *mail.Target, class mail.Class, hop *ma
 	return rule
 }
 
-// rerouted returns the next hop over a rule's host or connector.
-func (s *Server) rerouted(to mailrule.Route, dest mail.Destination, class mail.Class, visited []mail.GUID) (mail.Hop, error) {
+// rerouted returns the next hop over a rule's host or connector. The hop may make the mail wait for that connector.
+func (s *Server) rerouted(j journey, to mailrule.Route, dest mail.Destination, class mail.Class) (mail.Hop, error) {
 	if to.Host != "" {
-		return s.Routes.Via(to.Host, class), nil
+		return s.via(to.Host, dest, class), nil
 	}
 	dest.Connector = to.Connector
-	hop := s.Routes.Hop(dest, class, visited)
-	overConnector := hop.Connector == to.Connector || hop.Travel == to.Connector
-	taken := dest.Place == mail.PlaceForeign && overConnector
-	if !to.Connector.IsZero() && !taken {
+	if to.Connector.IsZero() {
+		return s.hop(j, dest, class), nil
+	}
+	visited := slices.DeleteFunc(slices.Clone(j.env.Visited), func(guid mail.GUID) bool { return guid == to.Connector })
+	hop := s.hop(j.withVisited(append(visited, mail.NoDetour())), dest, class)
+	taken := hop.Connector == to.Connector || hop.Travel == to.Connector || hop.Redirected
+	if dest.Place != mail.PlaceForeign || !taken {
 		return hop, errors.New("the connector does not take the message")
 	}
 	return hop, nil

@@ -41,6 +41,7 @@ func sampledQueue(q *queue.SampledQueue) *queuev1.SampledQueue {
 		Id: q.ID, Kind: q.Kind, Via: k.Via, SenderEntries: k.Class.Sender.IDs(), Bucket: uint32(k.Class.Bucket),
 		FrozenMessages: k.Hold == ondisk.HoldByHand, HoldRule: ondisk.RuleOf(k.Hold), HoldInherited: k.Hold != ondisk.ShownHold(k.Hold),
 		Paused: q.Paused(), ExtendedExpirationMs: q.Extended.Milliseconds(),
+		RequireRules: k.Class.Rules.List(), PassedConnectors: k.Class.Passed.List(),
 	}
 	if !k.Destination.Connector.IsZero() {
 		out.Connector = k.Destination.Connector[:]

@@ -4531,8 +4531,12 @@ type SampledQueue struct {
 	// The time after which the node gives the queue's mail up, if that is longer than configured
 	// because a provider refuses the account. It is in milliseconds, and otherwise 0.
 	ExtendedExpirationMs int64 `protobuf:"varint,12,opt,name=extended_expiration_ms,json=extendedExpirationMs,proto3" json:"extended_expiration_ms,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// The names of the require rules that match the messages.
+	RequireRules []string `protobuf:"bytes,13,rep,name=require_rules,json=requireRules,proto3" json:"require_rules,omitempty"`
+	// The names of the connectors whose hosts have handed the messages back.
+	PassedConnectors []string `protobuf:"bytes,14,rep,name=passed_connectors,json=passedConnectors,proto3" json:"passed_connectors,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *SampledQueue) Reset() {
@@ -4647,6 +4651,20 @@ func (x *SampledQueue) GetExtendedExpirationMs() int64 {
 		return x.ExtendedExpirationMs
 	}
 	return 0
+}
+
+func (x *SampledQueue) GetRequireRules() []string {
+	if x != nil {
+		return x.RequireRules
+	}
+	return nil
+}
+
+func (x *SampledQueue) GetPassedConnectors() []string {
+	if x != nil {
+		return x.PassedConnectors
+	}
+	return nil
 }
 
 // SampledMessage is a waiting message with all of its queues.
@@ -5212,7 +5230,7 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\x06queues\x18\x01 \x03(\v2\x1f.postroad.queue.v1.SampledQueueR\x06queues\x12=\n" +
 	"\bmessages\x18\x02 \x03(\v2!.postroad.queue.v1.SampledMessageR\bmessages\x12\x18\n" +
 	"\apartial\x18\x03 \x01(\bR\apartial\x12\x12\n" +
-	"\x04gaps\x18\x04 \x01(\bR\x04gaps\"\xf6\x02\n" +
+	"\x04gaps\x18\x04 \x01(\bR\x04gaps\"\xc8\x03\n" +
 	"\fSampledQueue\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x1c\n" +
@@ -5226,7 +5244,9 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\x0ehold_inherited\x18\n" +
 	" \x01(\bR\rholdInherited\x12\x16\n" +
 	"\x06paused\x18\v \x01(\bR\x06paused\x124\n" +
-	"\x16extended_expiration_ms\x18\f \x01(\x03R\x14extendedExpirationMs\"\x7f\n" +
+	"\x16extended_expiration_ms\x18\f \x01(\x03R\x14extendedExpirationMs\x12#\n" +
+	"\rrequire_rules\x18\r \x03(\tR\frequireRules\x12+\n" +
+	"\x11passed_connectors\x18\x0e \x03(\tR\x10passedConnectors\"\x7f\n" +
 	"\x0eSampledMessage\x12\x16\n" +
 	"\x06weight\x18\x01 \x01(\x01R\x06weight\x12\x1a\n" +
 	"\benvelope\x18\x02 \x01(\fR\benvelope\x129\n" +
