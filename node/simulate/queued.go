@@ -94,7 +94,8 @@ func (s *Server) Queued(e *Entry, t mail.Target, change RuleChange) Prospect {
 	held := e.Frozen || s.holds(e.Queue)
 	released := !held && e.HoldRule != ""
 	var rule *mailrule.Rule
-	if !held && (change.any || released || j.sender != e.Sender || hop.Rules != e.Rules) {
+	changesQueue := j.sender != e.Sender || hop.Rules != e.Rules
+	if !held && (change.any || released || changesQueue) {
 		rule = s.queuedRule(e, j, t, planned, class, &hop, change)
 	}
 	p := Prospect{Outcome: worst(s.follow(nil, j, t, hop, rule)), OnHold: held || e.Paused && (rule == nil || rule.Effect == mailrule.Reroute)}
