@@ -67,7 +67,7 @@ var rules = []rule{
 	{pkg: "node/inbound/winauth", imports: []string{"store/secretfile"}},
 
 	{pkg: "node/categorize", imports: []string{"node/mail", "proto/", "store/directory", "internal/syntax"}},
-	{pkg: "node/route", imports: []string{"node/mail", "node/mail/provider", "proto/", "routing", "store/directory", "store/directory/document"}},
+	{pkg: "node/route", imports: []string{"node/border/mailrule", "node/mail", "node/mail/provider", "proto/", "routing", "store/directory", "store/directory/document"}},
 	{pkg: "node/route/live", imports: []string{"linkstate", "node/cluster/gossip", "node/cluster/history", "node/cluster/mailports", "node/cluster/topo", "node/mail", "node/route", "proto/", "store/catalog", "store/directory"}},
 	{pkg: "node/queue", imports: []string{"filter", "node/border/mailrule", "node/mail", "node/mail/journey", "node/mail/codes", "node/mail/codec", "node/mail/header", "node/queue/ondisk", "node/queue/quota", "node/queue/schedule", "store/spool"}},
 	{pkg: "node/queue/providers", imports: []string{"node/mail", "node/queue", "node/queue/ondisk", "node/queue/quota", "node/queue/schedule", "proto/", "store/counts", "store/directory"}},
@@ -114,7 +114,7 @@ var rules = []rule{
 	{pkg: "node/border/dane", not: impure},
 	{pkg: "node/border/dkim", imports: []string{"node/mail", "node/mail/header"}, not: impure},
 	{pkg: "node/border/keyring", imports: []string{"node/mail/srs", "proto/", "store/directory"}},
-	{pkg: "node/border/mailrule", imports: []string{"filter", "node/mail", "node/mail/header", "proto/", "store/directory"}, not: impure},
+	{pkg: "node/border/mailrule", imports: []string{"filter", "node/mail", "node/mail/header", "node/mail/rewrite", "proto/", "store/directory"}, not: impure},
 	{pkg: "node/border/milter", imports: []string{"node/cluster/transport", "node/mail", "node/mail/draft", "node/mail/header", "proto/", "store/directory"}},
 	{pkg: "node/border/milter/miltertest"},
 	{pkg: "node/border/mtasts", imports: []string{"internal/dialfault", "node/mail", "store/safefile", "store/textfile"}},
@@ -152,7 +152,7 @@ var rules = []rule{
 	// mail has the types and formats that the stages share.
 	{pkg: "node/mail"},
 	{pkg: "node/mail/access", imports: []string{"node/mail"}, not: impure},
-	{pkg: "node/mail/codec", imports: []string{"node/mail", "proto/"}},
+	{pkg: "node/mail/codec", imports: []string{"node/mail", "node/mail/rewrite", "proto/"}},
 	{pkg: "node/mail/codes", imports: []string{"node/mail"}, not: impure},
 	{pkg: "node/mail/dialog"},
 	{pkg: "node/mail/draft", imports: []string{"internal/nameless", "node/mail/header"}},
@@ -170,12 +170,12 @@ var rules = []rule{
 	{pkg: "node/mail/srs", imports: []string{"node/mail"}, not: impure},
 
 	// admin serves the API. client, view, draw and verify are for every front end.
-	{pkg: "node/admin", imports: []string{"node/cluster/paths", "node/review", "internal/container", "internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/authority/grants", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/observe/livelog", "node/mail", "node/mail/journey", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "store/directory/essential", "store/directory/vocabulary", "store/etcd/protocol", "internal/syntax"}},
+	{pkg: "node/admin", imports: []string{"linkstate", "node/cluster/paths", "node/review", "internal/container", "internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/authority/grants", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/observe/livelog", "node/mail", "node/mail/journey", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "store/directory/essential", "store/directory/vocabulary", "store/etcd/protocol", "internal/syntax"}},
 	{pkg: "node/admin/client", imports: []string{"node/authority/trust", "node/admin/verify", "proto/", "store/directory", "store/directory/vocabulary", "store/directory/document", "store/directory/layout", "internal/syntax"}},
 	{pkg: "node/admin/console", imports: []string{"node/admin/manual", "node/mail/rewrite", "internal/container", "internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/authority/grants", "node/authority/judge", "node/authority/trust", "node/mail", "node/mail/journey", "node/mail/codes", "node/observe/track", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
 	{pkg: "node/admin/doctor", imports: []string{"internal/container", "linkstate", "node/mail/codes", "node/mail/cure", "node/admin/verify", "node/mail", "proto/", "store/directory", "store/directory/vocabulary", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/examine", imports: []string{"internal/container", "filter", "node/", "proto/", "routing", "store/", "internal/syntax"}},
-	{pkg: "node/review", imports: []string{"node/inbound/smtpd", "node/observe/devices", "filter", "node/admin/verify", "node/categorize", "node/cluster/topo", "node/inbound/vserver", "node/mail/", "node/route", "node/simulate", "proto/", "routing", "store/directory", "store/directory/vocabulary", "internal/syntax"}},
+	{pkg: "node/review", imports: []string{"linkstate", "node/inbound/smtpd", "node/observe/devices", "filter", "node/admin/verify", "node/categorize", "node/cluster/topo", "node/inbound/vserver", "node/mail/", "node/route", "node/simulate", "proto/", "routing", "store/directory", "store/directory/vocabulary", "internal/syntax"}},
 	{pkg: "node/admin/manual", imports: []string{"internal/syntax"}, not: impure},
 	{pkg: "node/admin/draw", imports: []string{"proto/", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/operator", imports: []string{"filter", "linkstate", "node/", "proto/", "routing", "store/", "internal/syntax"}},
@@ -185,7 +185,7 @@ var rules = []rule{
 
 	// pipeline connects the stages, and node starts and stops everything.
 	{pkg: "node/pipeline", imports: []string{"internal/container", "filter", "linkstate", "node/border/", "node/authority/", "node/categorize", "node/cluster/", "node/post", "node/inbound/", "node/mail/", "node/notice/channel", "node/outbound/", "node/pipeline/precheck", "node/observe/flow", "node/observe/pressure", "node/observe/webhook", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
-	{pkg: "node/simulate", imports: []string{"node/inbound/smtpd", "filter", "node/border/mailrule", "node/border/scanticket", "node/categorize", "node/cluster/topo", "node/inbound/vserver", "node/mail/", "node/outbound/local", "node/outbound/resolve", "node/pipeline/precheck", "node/route", "proto/", "store/directory"}},
+	{pkg: "node/simulate", imports: []string{"linkstate", "node/inbound/smtpd", "filter", "node/border/mailrule", "node/border/scanticket", "node/categorize", "node/cluster/topo", "node/inbound/vserver", "node/mail/", "node/outbound/local", "node/outbound/resolve", "node/pipeline/precheck", "node/route", "proto/", "store/directory"}},
 	{pkg: "node/pipeline/precheck", imports: []string{"filter", "node/categorize", "node/mail", "node/outbound/local", "node/route", "proto/", "routing", "store/directory", "internal/syntax"}},
 	{pkg: "internal/testnode", imports: []string{"deploy/scenarios", "node/", "proto/", "store/"}},
 	{pkg: "node", imports: []string{"internal/envproxy", "internal/container", "internal/intake", "internal/journald", "linkstate", "node/", "proto/", "routing", "store/", "internal/syntax"}},

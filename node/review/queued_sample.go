@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
 	"github.com/postroad/postroad/node/simulate"
@@ -22,6 +23,14 @@ type queuedMessage struct {
 	weight   float64
 	envelope *mail.Envelope
 	entries  []*simulate.Entry
+}
+
+// hideQuotedAddresses keeps a series of reviews with made-up rules from spelling out the addresses that `queue list` hides.
+func (m queuedMessage) hideQuotedAddresses() {
+	m.envelope.Authentication = syntax.Redact(m.envelope.Authentication, nil)
+	for _, e := range m.entries {
+		e.LastError = syntax.Redact(e.LastError, nil)
+	}
 }
 
 // sampledMessages decodes a sample. whole is false if a part of it cannot be read.
@@ -61,6 +70,7 @@ func sampledQueue(q *queuev1.SampledQueue) *simulate.Queue {
 		ID: q.GetId(), Kind: q.GetKind(), Via: q.GetVia(), Sender: mail.NewSender(q.GetSenderEntries()), Bucket: uint8(q.GetBucket()),
 		Frozen: q.GetFrozenMessages(), Paused: q.GetPaused(), HoldRule: q.GetHoldRule(), HoldInherited: q.GetHoldInherited(),
 		Extended: time.Duration(q.GetExtendedExpirationMs()) * time.Millisecond, Visited: make([]mail.GUID, len(q.GetVisited())),
+		Rules: mail.NewNames(q.GetRequireRules()...), Passed: mail.NewNames(q.GetPassedConnectors()...),
 	}
 	copy(queue.Connector[:], q.GetConnector())
 	for i, guid := range q.GetVisited() {
