@@ -76,7 +76,7 @@ type Decision struct {
 	TooLarge bool
 	// Forbidden: NoRoute because of sender lists alone.
 	Forbidden bool
-	// Guarded: NoRoute because the connector Exit demands TLS and excludes the message.
+	// Guarded: NoRoute, and a connector that demands TLS excludes the message.
 	Guarded bool
 	// Unserved: NoRoute because no connector serves the address.
 	Unserved bool

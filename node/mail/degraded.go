@@ -79,6 +79,9 @@ func NearHopLimit() GUID { return GUID{0: 0xff, 15: 0xdb} }
 // IsMark reports whether an entry of a visited list is such a mark, and names no object.
 func IsMark(g GUID) bool { return g == GUID{0: 0xff, 15: g[15]} }
 
+// ByRule stands among the visited groups of mail that a rule has redirected, and not an administrator.
+func ByRule() GUID { return GUID{0: 0xff, 15: 0xd9} }
+
 // SentBack reports whether a backup has sent mail back to the exit that its destination names.
 func SentBack(to Destination, visited []GUID) bool {
 	return slices.Contains(visited, NoDetour()) && slices.Contains(visited, to.Connector)
@@ -86,7 +89,12 @@ func SentBack(to Destination, visited []GUID) bool {
 
 // Marked returns the visited list of a message with the marks that the next node needs to know.
 func (h *Hop) Marked(visited []GUID) []GUID {
-	var back GUID
+	var back, rule GUID
+	if h.ByRule {
+		rule = ByRule()
+	} else if slices.Contains(visited, ByRule()) { // the rule's redirect has ended here
+		visited = slices.DeleteFunc(slices.Clone(visited), func(g GUID) bool { return g == ByRule() || g == NoDetour() })
+	}
 	if h.SentBack {
 		back = h.Travel
 	} else if i := slices.Index(visited, h.Travel); i >= 0 && h.Around == NoDetour() { // a redirect must not look like a return
@@ -95,7 +103,7 @@ func (h *Hop) Marked(visited []GUID) []GUID {
 	if i := slices.Index(visited, NoDetour()); i >= 0 && !h.Around.IsZero() { // Around replaces it if the mail fails over once more
 		visited = slices.Concat(visited[:i], visited[i+1:])
 	}
-	for _, mark := range [...]GUID{h.RefusedFrom, h.Around, back} {
+	for _, mark := range [...]GUID{h.RefusedFrom, h.Around, back, rule} {
 		if !mark.IsZero() && !slices.Contains(visited, mark) {
 			visited = append(slices.Clip(visited), mark)
 		}

@@ -51,6 +51,8 @@ type Hop struct {
 	AroundIsWell, AroundIsDown bool
 	// SentBack says that a backup has sent the mail back to the exit Travel, which is added to Envelope.Visited on the way.
 	SentBack bool
+	// ByRule says that the mark of that name is added to Envelope.Visited on the way (HopNode, Options.Joins).
+	ByRule bool
 	// Sideways says that the mail goes to the next node in place of leaving here, or fails over, so it may be just as stuck there (HopNode).
 	Sideways bool
 	// HasTaker says that another bridgehead would try the mail if the smart host refused it from here (HopSmartHost).
@@ -176,6 +178,9 @@ func (h Hop) Key() string {
 	}
 	if h.SentBack {
 		key += "|back"
+	}
+	if h.ByRule {
+		key += "|by rule"
 	}
 	if h.Options.RequireTLS {
 		key += "|requiretls"

@@ -24,7 +24,7 @@ type Rules struct {
 	ruled string // identifies the rules that the queues have
 }
 
-// rules returns the mail rules of this server, and the hold rules of the others. A rule that cannot
+// rules returns the mail rules of this server, and the rules of the others that hold or reroute mail. A rule that cannot
 // be read, such as one of a newer version, is logged and left out.
 func (o *Rules) rules(conf *directory.Configuration) (list []queue.Rule) {
 	for _, r := range conf.MailRules() {
@@ -32,7 +32,7 @@ func (o *Rules) rules(conf *directory.Configuration) (list []queue.Rule) {
 			continue
 		}
 		switch rule, err := mailrule.Read(conf, r, o.isSelf); {
-		case err == nil && (rule.On(o.node) || rule.Effect == mailrule.Hold):
+		case err == nil && (rule.On(o.node) || rule.Effect == mailrule.Hold || rule.Effect == mailrule.Reroute):
 			list = append(list, o.forQueue(rule))
 		case err != nil && rule.On(o.node):
 			o.log.Error("rule_not_applied", zap.String("rule", r.Name), zap.Error(err))

@@ -120,7 +120,10 @@ func (o *Action) to(k ondisk.Key) ondisk.Key {
 		k.Part = 0
 		if !o.To.Connector.IsZero() {
 			k = k.PinnedTo(o.To.Connector)
+		} else if k.Redirected() {
+			k = k.Unpinned()
 		}
+		k = k.WithByRule(o.byRule && !o.To.auto())
 	}
 	return k
 }
@@ -361,7 +364,7 @@ func (se *settler) redirected(queue string, w *opened, o *Action) *settled {
 	if s == nil {
 		return nil
 	}
-	if o.Verb == VerbThaw || rematched {
+	if o.Verb == VerbThaw || rematched || o.Verb == VerbRedirect && o.To.auto() {
 		se.ruleSet.applyTo(s)
 	}
 	if len(w.others) > 0 {

@@ -32,7 +32,7 @@
 //   - departures.go remembers whether that message has only moved sideways to another node.
 //   - webhooks.go turns results into delivery events, which are written with them.
 //   - quarantine sets aside messages that are unreadable or cause crashes (quarantine.go, crash.go).
-//   - ruleSet has the mail rules (rules.go, require.go), and controlRecord the control record (control.go, pending.go, unrouted.go).
+//   - ruleSet has the mail rules (rules.go, require.go, recall.go), and controlRecord the control record (control.go, pending.go, unrouted.go).
 //   - reader lists, searches, samples and forecasts (list.go, search.go, sample.go, forecast.go).
 //
 // [Runner.Act] applies an action, and an actionRun is the state of one such call (action.go). For second copies, [Progress]

@@ -109,6 +109,7 @@ func (pl *planner) inheritKey(key ondisk.Key, env *mail.Envelope, t mail.Target,
 		return key, rule
 	}
 	// The redirection is kept even if its connector is unreachable now, because that may end when the owner is back.
+	key = key.WithByRule(key.ByRule() && key.Via == to.Host && key.Destination.Connector == to.Connector)
 	key.Via = to.Host
 	if key.Destination.Place == mail.PlaceForeign {
 		key.Destination.Connector = to.Connector

@@ -24,8 +24,8 @@ type Rule struct {
 	Action Action
 	// AppliesTo reports whether the rule applies on a server. It is nil for a rule of all servers.
 	AppliesTo func(server mail.GUID) bool
-	// Elsewhere marks a hold rule of other servers. It matches nothing here, but keeps holding the
-	// mail that this server has taken over from them.
+	// Elsewhere marks a hold or redirect rule of other servers. It matches nothing here, but keeps its effect on the
+	// mail that this server has got from them.
 	Elsewhere bool
 
 	// rehearsed replaces Action.Match in a [Rehearsal].
@@ -122,18 +122,22 @@ type ruleSet struct {
 
 	// mu is read-locked while a message is planned, so that no rule changes between choosing
 	// its queues and adding it to them.
-	mu    sync.RWMutex
-	list  []Rule
-	holds map[string]int64 // the holds of the rules, each with the time when it expires
+	mu       sync.RWMutex
+	list     []Rule
+	reroutes []Rule           // the rules of all servers that redirect to a route
+	holds    map[string]int64 // the holds of the rules, each with the time when it expires
 }
 
 // set replaces the rules. mu must be locked.
 func (rs *ruleSet) set(all []Rule) {
-	rs.list = nil
+	rs.list, rs.reroutes = nil, nil
 	rs.holds = map[string]int64{}
 	for _, rule := range all {
 		if !rule.Elsewhere {
 			rs.list = append(rs.list, rule)
+		}
+		if rule.Action.Verb == VerbRedirect {
+			rs.reroutes = append(rs.reroutes, rule)
 		}
 		if rule.Action.Verb != VerbFreeze {
 			continue
@@ -292,6 +296,7 @@ func (r *Runner) rulesLoop(ctx context.Context) {
 		}
 		if undecided == nil && ctx.Err() == nil {
 			r.ruleSet.applied.Store(changes)
+			r.recallRedirects(ctx)
 		}
 	}
 }

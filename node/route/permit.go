@@ -72,14 +72,14 @@ func strictTLS(policy directoryv1.TLSPolicy) mail.TLSPolicy {
 }
 
 // redirectOf returns a rule that redirects mail to the connector for which this mail was redirected, and that connector. The mail
-// then waits for it, on any node, until the rule is deleted. A connector that is not meant for the recipient or sender binds nothing.
+// then waits for it, on any node, until the rule is deleted.
 func (s *snapshot) redirectOf(dest mail.Destination, class mail.Class, visited []mail.GUID) (rule, connector string) {
-	if dest.Connector.IsZero() || !slices.Contains(visited, mail.NoDetour()) || mail.SentBack(dest, visited) {
+	if dest.Connector.IsZero() || dest.Unresolved() || !slices.Contains(visited, mail.NoDetour()) || mail.SentBack(dest, visited) {
 		return "", ""
 	}
 	connector = s.connectorName(routing.GUID(dest.Connector))
 	rule = s.config.RedirectTo(connector)
-	if rule == "" || class.Passed.Has(connector) || !s.table.Serves(routing.GUID(dest.Connector), dest.Type, dest.Domain, Plain(class)) {
+	if rule == "" || class.Passed.Has(connector) {
 		return "", ""
 	}
 	return rule, connector
@@ -126,7 +126,7 @@ func (p *permit) enforce(s *snapshot, hop mail.Hop) mail.Hop {
 	case hop.Kind == mail.HopFail, hop.Kind == mail.HopUnreachable:
 	case hop.Kind == mail.HopNode: // Nodes verify each other's certificates, and the next node asks its own permit.
 	case !p.allows(hop.ConnectorName) && !entersGroup:
-		hop = p.wait(s, "the mail may not be sent to "+hop.Name)
+		hop = p.wait(s, "the next hop is not permitted ("+hop.Name+")")
 	case hop.Kind == mail.HopLMTP && p.tls >= mail.TLSRequired && !directory.IsSocket(hop.Hosts[0]):
 		hop = p.wait(s, hop.Name+" cannot use TLS")
 	case hop.Kind == mail.HopSmartHost, hop.Kind == mail.HopMX:

@@ -223,6 +223,7 @@ func (r *Route) Hop(dest mail.Destination, class mail.Class, visited []mail.GUID
 	decision := s.decide(dest, class, visited)
 	hop := s.markDetour(s.handOverIfRefused(r.holds.Load(), s.hopFor(dest, decision), visited), decision, dest, class, visited)
 	hop.Sideways = s.leadsSideways(hop, decision)
+	hop.ByRule = (hop.Kind == mail.HopNode || hop.Options.Joins) && slices.Contains(visited, mail.ByRule())
 	return permit.enforce(s, hop)
 }
 

@@ -157,7 +157,7 @@ func (c *Configuration) idleRedirects() (found []Finding) {
 		}
 		if err := c.redirectFault(r.Spec.GetTo()); err != nil {
 			outcome := "The rule has no effect, so its mail takes the usual route"
-			if errors.Is(err, errDisabled) {
+			if errors.Is(err, errDisabled) || errors.Is(err, errNoAddressSpace) {
 				outcome = "The rule's mail waits"
 			}
 			found = append(found, Finding{Code: CodeRuleAddress, Object: Key{KindMailRule, r.Name}, Field: "to", Servers: r.Spec.GetServers(),

@@ -77,7 +77,7 @@ func (c *Configuration) redirectOfOtherSenders(r redirectRule, s SMTPConnector) 
 		example = mailbox.String()
 	}
 	return ruleFinding(r.Name, r.Spec.GetServers(), "to",
-		fmt.Sprintf("The rule is skipped for every sender that %s does not list in senders, so that mail takes the usual route.",
+		fmt.Sprintf("The rule's mail waits for every sender that %s does not list in senders.",
 			Key{KindSMTPConnector, s.Name}),
 		fmt.Sprintf("Give the mail a listed sender instead, with a rule like `action: rewrite, fields: [sender], addresses: [{to: %s}]`. "+
 			"If the rule is meant only for the listed senders, name them in its match.", example))
@@ -127,7 +127,7 @@ func redirectOfOtherRecipients(r redirectRule, s SMTPConnector) []Finding {
 		return nil
 	}
 	return ruleFinding(r.Name, r.Spec.GetServers(), "to",
-		fmt.Sprintf("The rule has no effect, because %s serves none of its recipients.", Key{KindSMTPConnector, s.Name}),
+		fmt.Sprintf("The rule's mail waits, because %s serves none of its recipients.", Key{KindSMTPConnector, s.Name}),
 		"Add their domain to the addressSpaces of the connector, or name another connector.")
 }
 

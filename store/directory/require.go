@@ -27,6 +27,9 @@ func Demands(r *directoryv1.MailRule) string {
 	return strings.Join(all, " and ")
 }
 
+// ChangesOnTheWay reports whether a comparison tests the queue or the node that has a message.
+func ChangesOnTheWay(is filter.Compare) bool { return ofQueue(is.Field) || is.Field == filter.Node }
+
 // requireRule checks the fields of the action require, which no other action may have.
 func (c *checker) requireRule(r *directoryv1.MailRule, f *filter.Filter) {
 	hasTLS := r.GetTls() != directoryv1.TLSPolicy_TLS_POLICY_UNSPECIFIED
@@ -49,7 +52,7 @@ func (c *checker) requireRule(r *directoryv1.MailRule, f *filter.Filter) {
 		c.failf("expires", "is not allowed with action require, because the protection would end unnoticed; delete the rule when it is no longer needed")
 	}
 	for _, is := range f.Comparisons() {
-		if ofQueue(is.Field) || is.Field == filter.Node {
+		if ChangesOnTheWay(is) {
 			c.failf("match", "has the field %s, which changes on a message's way; use others, such as sender, recipient or header", is.Field)
 		}
 	}

@@ -22,7 +22,11 @@ func NoRedirectOver(name string) error {
 		"change a cost, drain a connector, or redirect to an SMTPConnector, a ForeignConnector or a host", name)
 }
 
-var errDisabled = errors.New("is disabled; enable it, or name another connector")
+// These faults of a connector make the mail of a rule wait.
+var (
+	errDisabled       = errors.New("is disabled; enable it, or name another connector")
+	errNoAddressSpace = errors.New("has no address space, and a redirect works only within one; add it, or name another connector")
+)
 
 // redirectFault says why a redirect to a connector or a host can move no mail, or returns nil.
 func (c *Configuration) redirectFault(to string) error {
@@ -39,7 +43,7 @@ func (c *Configuration) redirectFault(to string) error {
 	case !prefixed:
 		return fmt.Errorf("%s is the name of a connector; write connector:%[1]s, or the host with its port", name)
 	case isSMTP && len(smtp.Spec.GetAddressSpaces()) == 0:
-		return fmt.Errorf("%s has no address space, and a redirect works only within one; add it, or name another connector", Key{KindSMTPConnector, name})
+		return fmt.Errorf("%s %w", Key{KindSMTPConnector, name}, errNoAddressSpace)
 	case smtp.Spec.GetDisabled():
 		return fmt.Errorf("%s %w", Key{KindSMTPConnector, name}, errDisabled)
 	case !isSMTP && foreign.Spec.GetDisabled():

@@ -36,7 +36,7 @@ func TestAReferenceWithoutEffectIsAWarning(t *testing.T) {
 		redirect("connector:wan"):                        "usual route: wan is a RoutingGroupConnector",
 		redirect("internet"):                             "usual route: internet is the name of a connector",
 		redirect("connector:spare"):                      "mail waits: SMTPConnector/spare is disabled",
-		redirect("connector:tunnel"):                     "usual route: SMTPConnector/tunnel has no address space",
+		redirect("connector:tunnel"):                     "mail waits: SMTPConnector/tunnel has no address space",
 		rule("match: connector = WAN, action: hold"):     "",
 		rule("match: connector ~ inter*, action: hold"):  "",
 		rule("match: connector = intrnet, action: hold"): `no connector is called "intrnet"`,

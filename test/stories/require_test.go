@@ -155,7 +155,7 @@ func TestRequiredConnectors(t *testing.T) {
 			w.do(fault)
 			w.send(cfo)
 			w.expect(time.Hour)
-			w.mustSay(w.redirectAll("connector:provider")+w.redirectAll("provider.example:25"), "connector provider does not take", "may not be sent to", "rule finance")
+			w.mustSay(w.redirectAll("connector:provider")+w.redirectAll("provider.example:25"), "connector provider does not take", "is not permitted", "rule finance")
 			w.do("restart")
 			w.do("queue retry")
 			w.expect(time.Hour)
@@ -195,14 +195,14 @@ func TestRequiredConnectors(t *testing.T) {
 		for _, to := range []string{"a@example.net", "a@friend.example", "a@route.example", "a@host.example"} {
 			w.send(cfo, to)
 		}
-		w.expect(time.Hour, "m1 dlp", "m2 dlp")
+		w.expect(time.Hour, "m1 dlp", "m2(other@example.net) dlp")
 	})
 	withProtectedRelay(t, "a journal report is bound too", func(w *protectedRelay) {
 		w.setRule("finance", financeRule)
 		w.setRule("archive", "{action: journal, to: archive@example.net}")
 		w.publish()
 		w.send(cfo, "a@friend.example")
-		w.expect(time.Minute, "m1 dlp", "m1 provider")
+		w.expect(time.Minute, "m1 provider", "m1(archive@example.net) dlp")
 		w.mustSay(w.lastAt("dlp"), "X-MS-Journal-Report")
 	})
 	withProtectedRelay(t, "a bounce has only the header", func(w *protectedRelay) {
@@ -250,6 +250,7 @@ func TestRequiredConnectors(t *testing.T) {
 func TestRequiredTLS(t *testing.T) {
 	withProtectedRelay(t, "only protected mail waits for a host without TLS", func(w *protectedRelay) {
 		w.setRule("finance", "{match: sender = @finance.example, action: require, tls: verified}")
+		w.connectors = w.connectors[:1]
 		w.publish()
 		for n := range 5 {
 			w.send(cfo)
@@ -315,17 +316,38 @@ func TestRedirectsBind(t *testing.T) {
 		w.publish()
 		w.do("host dlp stops")
 		w.send(cfo)
+		w.setRule("unrelated", "{match: size > 1G, action: hold}")
+		w.publish()
 		w.expect(time.Hour)
 		w.do("host dlp recovers")
 		w.expect(time.Hour, "m1 dlp")
 	})
-	withProtectedRelay(t, "not to a connector for other domains", func(w *protectedRelay) {
+	withProtectedRelay(t, "also to a connector for other domains", func(w *protectedRelay) {
 		w.setPartner("")
 		w.setRule("confidential", strings.Replace(toGateway, "dlp", "partner", 1))
 		w.publish()
 		w.send(cfo)
-		w.expect(time.Minute, "m1 provider")
+		w.expect(time.Hour)
+		w.redirectAll("auto")
+		w.expect(time.Hour)
 	})
+	for _, to := range []string{"connector:dlp", "dlp.example:25"} {
+		withProtectedRelay(t, "only while the rule for "+to+" matches", func(w *protectedRelay) {
+			w.do("node edge")
+			w.connectors[1].fields += ", localBridgeheads: [edge]"
+			w.setRule("confidential", "{match: size > 0, action: redirect, to: '"+to+"'}")
+			w.publish()
+			w.do("host dlp at RCPT replies 450 4.2.0 Greylisted")
+			w.send(cfo)
+			w.send(usualSender)
+			w.setRule("confidential", strings.Replace(toGateway, "connector:dlp", to, 1))
+			w.publish()
+			w.expect(time.Hour, "m2 provider")
+			clear(w.extra)
+			w.publish()
+			w.expect(time.Minute, "m1 provider")
+		})
+	}
 	for _, name := range []string{"a-route", "z-route"} {
 		withProtectedRelay(t, "to an address and by "+name, func(w *protectedRelay) {
 			w.do("host provider stops")
@@ -337,10 +359,7 @@ func TestRedirectsBind(t *testing.T) {
 			w.send(cfo, "new@customer.example")
 			w.do("host provider recovers")
 			w.do("host dlp recovers")
-			w.expect(time.Hour, "m1 dlp", "m2 dlp")
-			if pending := w.journal.pending(); len(pending) != 2 {
-				w.t.Errorf("the customer has got mail, except for %v", pending)
-			}
+			w.expect(time.Hour, "m1(qa@example.net) dlp", "m2(qa@example.net) dlp")
 		})
 	}
 }
@@ -349,7 +368,6 @@ func TestAConnectorThatDemandsTLSGuardsItsDomains(t *testing.T) {
 	const limit = "restrictions: {maxMessageSize: 10K}"
 	large := draft{from: usualSender, to: []string{"a@partner.example"}, large: true}
 	for fields, want := range map[string]string{
-		"tls: verified, " + limit:                          "m1 BOUNCE",
 		"tls: verified, fallback: less-specific, " + limit: "m1 provider",
 		limit: "m1 provider",
 	} {
@@ -360,6 +378,15 @@ func TestAConnectorThatDemandsTLSGuardsItsDomains(t *testing.T) {
 			w.expect(time.Minute, want)
 		})
 	}
+	withProtectedRelay(t, "new mail is refused, unless a rule gives it another connector", func(w *protectedRelay) {
+		w.setPartner("tls: verified, " + limit)
+		w.setRule("finance", financeRule)
+		w.publish()
+		text := "Subject: s\r\n\r\n" + strings.Repeat("A page.\r\n", 2400)
+		w.mustSay(fmt.Sprint(w.sendText(99, usualSender, "a@partner.example", text)), "demands TLS")
+		must(w.t, w.sendText(99, cfo, "a@partner.example", text))
+		w.expect(time.Minute, "s dlp")
+	})
 	for _, change := range []string{limit, "disabled: true"} {
 		withProtectedRelay(t, "queued mail waits after "+change, func(w *protectedRelay) {
 			w.setPartner("tls: verified")

@@ -216,9 +216,10 @@ var worldChecks = []Check{
 		Impact: Endangers, Title: "a mail rule does not work as intended",
 		Explanation: "The node looks up each address to which a MailRule redirects. If nobody has the address, " +
 			"or no route leads to it, the redirected mail bounces to its senders. " +
-			"The check also warns of a rule that has no effect, because it redirects to a RoutingGroupConnector, " +
-			"to a connector that has no address space, or to a connector's name without `connector:`. " +
-			"It warns too if a rule's mail can only wait: it is redirected to a disabled connector, or no connector can satisfy a require rule. " +
+			"The check also warns of a rule that has no effect, because it redirects to a RoutingGroupConnector " +
+			"or to a connector's name without `connector:`. " +
+			"It warns too if a rule's mail can only wait: its connector is disabled or has no address space, " +
+			"or no connector can satisfy a require rule. " +
 			"Further warnings concern a redirect of senders or recipients that the connector does not serve, a condition that contradicts itself, " +
 			"and a rewrite rule that the connector's sender policy overrides."},
 	{Code: APIKeyDead, Area: World, Limit: localLimit, Cheap: true, Passed: "Every listed API key works.",

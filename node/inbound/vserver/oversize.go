@@ -56,9 +56,6 @@ func (g *oversizeGuard) WriteTo(w io.Writer) (int64, error) {
 // refusal is called at the end of the content. It returns nil if some recipient can get a message of this size, and
 // otherwise the refusal for the last recipient.
 func (g *oversizeGuard) refusal() (err error) {
-	if g.size <= mail.SizeAlwaysTaken {
-		return nil
-	}
 	size := g.size
 	if g.grown { // The queue judges a message that is too large by less than this room.
 		size -= mail.WithRoomToGrow(size) - size

@@ -18,6 +18,9 @@ import (
 const headerRoom = 4 << 10
 
 func (f *Forecast) Oversize(to mail.Address, size int64) *mail.Outcome {
+	if f.fitsEverywhere(size) {
+		return nil
+	}
 	f.to[0].Address = to
 	r, err := f.Category.Precheck(&f.env)
 	if err != nil {
@@ -29,11 +32,17 @@ func (f *Forecast) Oversize(to mail.Address, size int64) *mail.Outcome {
 	return nil
 }
 
+// fitsEverywhere reports whether neither a host nor a connector can refuse a size.
+func (p *Check) fitsEverywhere(size int64) bool {
+	limits := p.Routes.SizeLimits()
+	return size <= mail.SizeAlwaysTaken && (len(limits) == 0 || size <= limits[0])
+}
+
 // oversize fails a message that is too large for every way that its priority and the spreading of
 // mail can give it. An announced limit does not change the way, because the administrator has not
 // chosen another connector for large mail.
 func (p *Check) oversize(r categorize.Result, size int64) (o *mail.Outcome) {
-	if size <= mail.SizeAlwaysTaken || r.Shared || len(r.Targets) == 0 {
+	if p.fitsEverywhere(size) || r.Shared || len(r.Targets) == 0 {
 		return nil
 	}
 	class := mail.Class{Sender: r.Sender, Size: mail.SizeBound(size, p.Routes.SizeLimits())}

@@ -16,7 +16,7 @@ func (k Key) PinnedTo(exit mail.GUID) Key {
 func (k Key) BackTo(exit mail.GUID) Key { return k.PinnedTo(exit).with(exit) }
 
 func (k Key) with(mark mail.GUID) Key {
-	k.Visited = KeyOf(k.Destination, k.Class, append(k.without(mark).Visited, mark)).Visited
+	k.Visited = KeyOf(mail.Destination{Place: mail.PlaceForeign}, k.Class, append(k.without(mark).Visited, mark)).Visited // local mail too
 	return k
 }
 
@@ -45,6 +45,17 @@ func (k Key) Travelled(nearHopLimit bool) Key {
 // Redirected reports whether an administrator or a rule has chosen the exit.
 func (k Key) Redirected() bool {
 	return k.Via != "" || slices.Contains(k.Visited, mail.NoDetour()) && !mail.SentBack(k.Destination, k.Visited)
+}
+
+// ByRule reports whether a rule has redirected the mail.
+func (k Key) ByRule() bool { return slices.Contains(k.Visited, mail.ByRule()) }
+
+// WithByRule returns the key for which [Key.ByRule] has this result.
+func (k Key) WithByRule(is bool) Key {
+	if is {
+		return k.with(mail.ByRule())
+	}
+	return k.without(mail.ByRule())
 }
 
 // unanswered stands among the visited groups of a queue, where older versions ignore it. It does not travel with the mail.

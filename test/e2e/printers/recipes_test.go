@@ -152,7 +152,7 @@ func TestRecipeForASecondTenant(t *testing.T) {
 
 	t.Log("a redirect cannot send a network to the tenant, and gets a warning")
 	s.write(t, "/rule.yaml", "{kind: MailRule, name: tills, spec: {match: client = 10.1.30.0/24, action: redirect, to: 'connector:shop'}}")
-	harness.Has(t, harness.OneLine(s.prints(t, "postroadctl apply -f /rule.yaml")()), "The rule is skipped", "[rule-address]")
+	harness.Has(t, harness.OneLine(s.prints(t, "postroadctl apply -f /rule.yaml")()), "The rule's mail waits", "[rule-address]")
 	harness.Shows(t, time.Minute, s.prints(t, "postroadctl doctor --check rule-address"), "WARN", "MailRule/tills")
 }
 
