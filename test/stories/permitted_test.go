@@ -109,7 +109,7 @@ func (o outlet) specificity(p parcel) int {
 
 func (s *situation) passage(p parcel) passage {
 	for _, r := range s.matching(p) {
-		if r.to != "" && r.to != tester && (r.named() == nil || s.outlets[r.named()[0]].specificity(p) > 0) { // TEMP
+		if r.to != "" && r.to != tester {
 			return passage{gates: s.redirected(p, r.to), waits: true}
 		}
 	}
