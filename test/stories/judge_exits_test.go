@@ -175,7 +175,7 @@ func (b *logbook) maySuspend(host string, at time.Time) bool {
 	since, deferred := at.Add(-calm), map[string]bool{}
 	for _, s := range b.sightings {
 		if s.host == host && s.content != "" && !s.accepted && !s.at.After(at) {
-			deferred[subjectOf(s.content)] = true
+			deferred[s.content] = true
 		}
 	}
 	return len(deferred) >= 5 || !every(b.during(since, at), func(s scene) bool {
