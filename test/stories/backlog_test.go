@@ -176,7 +176,7 @@ func TestABacklogKeepsToTheRetryBudget(t *testing.T) {
 		},
 	}
 	// These seeds have found faults that the first few miss.
-	for _, seed := range []int{18, 25, 37} {
+	for _, seed := range []int{1, 3, 18, 25, 37} {
 		all[fmt.Sprint("seed-", seed)] = drawBacklog(seed)
 	}
 	for seed := range testsize.Cases(*backlogs) {
@@ -262,6 +262,13 @@ func (b *backlog) judge(w *world, records []*hostRecord, later map[string]bool, 
 	late := slices.DeleteFunc(slices.Clone(events), func(e event) bool { return e.kind != delivery || e.at < recovery })
 	if outage && len(late) > 0 && late[len(late)-1].at > late[0].at+fullSpeed {
 		faults = append(faults, "the backlog leaves slowly: "+lineOf(late))
+	}
+	if b.perSecond > 0 && strings.HasPrefix(b.does.reply, "421") && !strings.Contains(b.does.reply, knownThrottling) && b.stage != atGreeting && b.does.wait == 0 {
+		// The relay should use a third of the rate that a host allows. A tenth of the mail may have met the limit too often.
+		deliveries := slices.DeleteFunc(slices.Clone(events), func(e event) bool { return e.kind != delivery })[b.healthyMail:]
+		if most := b.size * 9 / 10; len(deliveries) > most && deliveries[most].at > deliveries[0].at+time.Duration(3*most/b.perSecond)*time.Second {
+			faults = append(faults, "the host's rate is not used: "+lineOf(deliveries[:most]))
+		}
 	}
 	if left := w.journal.pending(); len(left) > 0 {
 		faults = append(faults, "still queued: "+ranges(left))

@@ -83,6 +83,10 @@ func (c *conn) leaveIfWasteful(now int64) {
 	}
 }
 
+// reservedTokens are not for further connections. A host that limits the rate ends them all at once, and the mail should then go on
+// after a second.
+const reservedTokens = 7
+
 // reconnectAt returns from when the budget allows a link one more connection (Unix ms), or 0.
 func (l *link) reconnectAt(now int64) int64 {
 	b := l.budget()
@@ -90,6 +94,9 @@ func (l *link) reconnectAt(now int64) int64 {
 		return 0
 	}
 	needed := 1
+	if len(l.conns) > 0 {
+		needed += reservedTokens
+	}
 	for c := range l.siblings {
 		if !c.worked { // it may still cost its token
 			needed++
