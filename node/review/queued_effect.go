@@ -46,13 +46,15 @@ func (c *comparison) fateEffect(was, is simulate.Prospect, on follower) queueEff
 		return queueEffect{verb: "bounces", rest: rule + released, lost: true}
 	case is.Fate == simulate.Discarded && !alike:
 		return queueEffect{verb: "discards", rest: rule + released, lost: true}
+	case was.Fate == simulate.Bounced && is.Fate == simulate.Sent:
+		return queueEffect{verb: "sends", rest: " " + c.after.wayOut(is.Outcome) + " instead of bouncing" + released}
 	case is.Fate == simulate.Bounced, is.Fate == simulate.Discarded, was.Fate == simulate.Bounced, was.Fate == simulate.Discarded:
 	case is.Reason == simulate.ReasonRule:
 		if was.Reason != simulate.ReasonRule && !was.OnHold {
 			return queueEffect{verb: "holds", rest: rule, lost: true}
 		}
 	case is.Rule != "" && is.Rule != was.Rule && is.Final != was.Final:
-		return queueEffect{verb: "redirects", rest: " to " + oneLine(is.Final) + rule, lost: true}
+		return queueEffect{verb: "redirects", rest: " to " + oneLine(is.Final) + rule + released, lost: true}
 	case is.Fate == simulate.Held && was.Fate.Arrives():
 		if was.OnHold {
 			break
@@ -69,7 +71,11 @@ func (c *comparison) fateEffect(was, is simulate.Prospect, on follower) queueEff
 		}
 		return queueEffect{verb: "holds", rest: under + " without a working route", lost: true}
 	default:
-		return c.exitEffect(was, is, on)
+		e := c.exitEffect(was, is, on)
+		if e.verb != "" && is.Rule != "" {
+			e.rest += released
+		}
+		return e
 	}
 	return queueEffect{}
 }
@@ -78,14 +84,13 @@ func (c *comparison) fateEffect(was, is simulate.Prospect, on follower) queueEff
 // other may have another account, or lack a protection. So it is if a require rule no longer applies.
 func (c *comparison) exitEffect(was, is simulate.Prospect, on follower) queueEffect {
 	from, to := c.before.wayOut(was.Outcome), c.after.wayOut(is.Outcome)
-	switch {
-	case from == to || to == "":
-		return queueEffect{}
-	case is.Fate == simulate.Held && !on.after(c.after.undrained).Fate.Arrives(): // It will never leave that way.
-		return queueEffect{}
-	case from == "" && was.Reason == simulate.ReasonNoRoute:
+	if (from == to || from == "") && was.Reason == simulate.ReasonNoRoute && !on.before(c.before.undrained).Fate.Arrives() {
 		from = "waiting for a route"
-	case from == "":
+	}
+	if from == to || from == "" || to == "" {
+		return queueEffect{}
+	}
+	if is.Fate == simulate.Held && !on.after(c.after.undrained).Fate.Arrives() { // It will never leave that way.
 		return queueEffect{}
 	}
 	e := queueEffect{verb: "sends"}

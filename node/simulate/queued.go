@@ -95,7 +95,7 @@ func (s *Server) Queued(e *Entry, t mail.Target, change RuleChange) Prospect {
 	released := !held && e.HoldRule != ""
 	var rule *mailrule.Rule
 	changesQueue := j.sender != e.Sender || hop.Rules != e.Rules
-	if !held && (change.any || released || changesQueue) {
+	if e.Frozen || !held && (change.any || released || changesQueue) { // A thaw applies all rules again.
 		rule = s.queuedRule(e, j, t, planned, class, &hop, change)
 	}
 	p := Prospect{Outcome: worst(s.follow(nil, j, t, hop, rule)), OnHold: held || e.Paused && (rule == nil || rule.Effect == mailrule.Reroute)}
@@ -112,7 +112,7 @@ func (s *Server) journeyOf(e *Entry, t mail.Target, change RuleChange) journey {
 	if env.Visited = e.Visited; len(env.Visited) == 0 {
 		env.Visited = []mail.GUID{s.group}
 	}
-	if e.Thawed {
+	if e.Thawed || e.Frozen {
 		env.ThawedOn = append(slices.Clip(env.ThawedOn), s.GUID)
 	}
 	matched := slices.DeleteFunc(e.Rules.List(), func(name string) bool { return slices.Contains(change.rematched, name) })
