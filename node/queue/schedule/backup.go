@@ -77,7 +77,7 @@ func (s *Scheduler) takesMail(h *mail.Hop, now int64) bool {
 		return false
 	case h.Kind == mail.HopNode:
 		return true
-	case limits != nil && limits.account.hindrance(now) >= askedToWait, j != nil && j.told.Avoided():
+	case limits != nil && limits.account.hindrance(now) >= askedToWait, j != nil && (j.told.Avoided() || j.budget.refusesLogins(now)):
 		return false
 	}
 	return l == nil || l.nextTry <= now+firstRetry
@@ -88,7 +88,7 @@ func (s *Scheduler) nextConnector(l *link, e *entry, returns int, now int64) *qu
 	q, own := e.queue, ownExit(&l.hop)
 	cameBack := q.key.Destination.Connector == own && (e.Failed == 0 || e.Returned())
 	switch {
-	case l.judged == nil || l.hop.Options.Joins || s.frozen(q), e.tour != nil && e.tour.rejected && !q.retriesBackup:
+	case l.judged == nil || l.hop.Options.Joins || s.frozen(q) || l.keepsRead(e), e.tour != nil && e.tour.rejected && !q.retriesBackup:
 		return nil
 	case slices.Contains(q.key.Visited, own):
 		if cameBack || s.retriesOf(q).isEarly(e.Ref, now) {
@@ -118,6 +118,8 @@ func (s *Scheduler) chooseWhereToWait(l *link, e *entry, returns int, fate *Fate
 			s.effect(Effect{Kind: EffectReroute})
 		}
 	case !ToBackup(&l.hop) || q.hop.AroundIsWell || s.firstOpen(q, exits[:1], own, returns < MostReturns, now) != nil:
+	case l.keepsRead(e):
+		return
 	default:
 		first := s.firstOpen(q, exits[1:], own, false, now)
 		if first == nil || !q.hasFailedOver() {
@@ -142,11 +144,14 @@ func (s *Scheduler) nextHop(q *queue, route func(ondisk.Key) mail.Hop, now int64
 		k = k.Unpinned()
 	}
 	h := route(k)
+	if next := s.pastWeakHost(q, &h, now); next != nil {
+		return next.hop
+	}
 	own, chosen := ownExit(&h), k.Destination.Connector
 	switch {
 	case h.AroundIsDown: // it need not keep to a backup that is degraded too
 		return route(k.Unpinned())
-	case h.AroundIsWell && q.hasDeferred() && (!k.Unanswered() || len(s.exits(q, own)) == 1):
+	case h.AroundIsWell && (q.hasDeferred() || k.WasRead()) && (!k.Unanswered() || len(s.exits(q, own)) == 1):
 		return route(k.At(own, own))
 	case chosen == own || !slices.Contains(k.Visited, own) || exitOf(&h) == chosen && s.takesMail(&h, now):
 		return h
@@ -162,6 +167,20 @@ func (s *Scheduler) nextHop(q *queue, route func(ondisk.Key) mail.Hop, now int64
 		return route(k.At(own, own))
 	}
 	return h
+}
+
+// pastWeakHost returns the next exit for mail whose rule demands TLS that the host of a hop lacks, or nil. That host takes other
+// mail, so link state does not move the queue.
+func (s *Scheduler) pastWeakHost(q *queue, h *mail.Hop, now int64) *queue {
+	if !h.Options.Stricter || q.key.WasRead() || slices.Contains(q.key.Visited, mail.NoDetour()) {
+		return nil
+	}
+	if l := s.links[h.Key()]; l == nil || !l.tooWeak || l.nextTry <= now {
+		return nil
+	}
+	own, mayTravel := ownExit(h), !slices.Contains(q.key.Visited, mail.Travelled())
+	exits := s.exits(q, own)
+	return s.firstOpen(q, exits[slices.Index(exits, h.Connector)+1:], own, mayTravel, now)
 }
 
 func (q *queue) hasDeferred() bool {
@@ -192,7 +211,7 @@ func (fate *Fate) weighBackup(l *link, q *queue, i int, o *mail.Outcome, f *faul
 		if o.Result == mail.Failed {
 			fate.keep(i, o, f)
 		}
-		*f = fault{early: earlyAttempts, step: f.step, declined: true, overruledOfMessage: f.ofMessage()}
+		*f = fault{early: anyNumber, step: f.step, declined: true, overruledOfMessage: f.ofMessage()}
 	case !refused:
 	case ToBackup(&l.hop) && !q.hop.AroundIsDown:
 		fate.refused = true
@@ -201,7 +220,7 @@ func (fate *Fate) weighBackup(l *link, q *queue, i int, o *mail.Outcome, f *faul
 	case f.culprit != codes.TheRecipient:
 		fate.keep(i, o, f)
 		if o.Backup != mail.NoBackup { // the first host may be back in a moment
-			f.early = earlyAttempts
+			f.early = anyNumber
 		}
 	}
 }

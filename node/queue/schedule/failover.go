@@ -19,6 +19,7 @@ type tour struct {
 	first     bool // this is its first attempt
 	mayResend bool // it has not been sent again after a lost reply
 	rejected  bool // a backup has refused its content, so it waits for its own connector
+	read      bool // see read_mail.go
 	// remark and troubled describe the failure at its own exit in this attempt. remark is empty without one.
 	remark   string
 	troubled bool
@@ -50,8 +51,16 @@ func (e *entry) isNew() bool {
 	if e.tour != nil {
 		return e.tour.first
 	}
-	return e.Attempts == 0 && !e.Returned() && !slices.Contains(e.queue.key.Visited, e.queue.hop.Connector)
+	return e.Attempts == 0 && !e.hasComeBack()
 }
+
+// hasComeBack reports whether another node has sent an entry back, and it has not been tried since.
+func (e *entry) hasComeBack() bool {
+	return e.Attempts == 0 && (e.Returned() || slices.Contains(e.queue.key.Visited, e.queue.hop.Connector))
+}
+
+// isUnderWay reports whether an entry is between two transactions of one attempt at a connector.
+func (e *entry) isUnderWay() bool { return e.tour != nil && len(e.tour.tried) > 0 }
 
 // mayTry reports whether an attempt may go on at an address. The smart hosts behind MX hosts are only for a domain that does not answer.
 func (l *link) mayTry(t *tour, a address) bool {
@@ -93,6 +102,7 @@ func (s *Scheduler) failOver(c *conn, e *entry, o *mail.Outcome, f fault, return
 	l, t := c.link, s.tourAt(c, e, now)
 	e.tour, t.lastErr, fate.unanswered = t, o.Text, o.Unanswered
 	t.rejected = t.rejected || fate.rejected
+	t.read = t.read || o.ToContent && f.step >= nextExit && !f.declined && l.mayBeGateway()
 	recognised := !l.outside() && len(t.tried) == 1 // a node knows a repeated transfer
 	atOnce := !o.Unanswered || t.mayResend && !o.TimedOut || recognised
 	t.mayResend = t.mayResend && !o.Unanswered
@@ -114,7 +124,7 @@ func (s *Scheduler) failOver(c *conn, e *entry, o *mail.Outcome, f fault, return
 		if atOnce {
 			t.resumeAt, fate.follows, fate.LeavesHost = now, true, o
 		}
-	case onlyTry && t.first && c.givesSecondTry(o, f, backup != nil):
+	case onlyTry && t.first && c.givesSecondTry(o, f, backup != nil, now):
 		t.resumeAt = now + firstRetry
 		if backup != nil || e.queue.more { // neither a restart nor a backlog on disk may end the attempt
 			fate.MovesTo, fate.AtOnce = &e.queue.key, true
@@ -135,6 +145,7 @@ func (s *Scheduler) failOver(c *conn, e *entry, o *mail.Outcome, f fault, return
 	t.first = t.first && atOnce
 	if l.outside() && !s.frozen(e.queue) {
 		fate.storeLostReply(l, e)
+		s.storeRead(l, e, fate)
 	}
 }
 
@@ -152,11 +163,11 @@ func (fate *Fate) storeLostReply(l *link, e *entry) {
 
 // givesSecondTry reports whether a new message tries the only address again. Otherwise one error would send it past the gateway.
 // Without a backup, the canary makes the early retries of a backlog.
-func (c *conn) givesSecondTry(o *mail.Outcome, f fault, hasBackup bool) bool {
+func (c *conn) givesSecondTry(o *mail.Outcome, f fault, hasBackup bool, now int64) bool {
 	l := c.link
 	slow := o.TimedOut || o.Stalled || o.RetryAfter > 0
 	worthIt := hasBackup || f.early > 0 && l.addresses.failures < health.FailuresToSuspend
-	healthy := c.hasAddress() && !c.at.Avoided()
+	healthy := c.hasAddress() && !c.at.Avoided() && !l.budget().refusesLogins(now)
 	return worthIt && !slow && l.hasCanary() && healthy
 }
 
@@ -192,7 +203,7 @@ func (s *Scheduler) endAttempt(l *link, e *entry, f fault, returns int, fate *Fa
 	if j := s.judges[ownExit(&l.hop)]; j != nil && t.first {
 		j.deferring.Backup, j.deferring.LaterHost = "", ""
 	}
-	*t = tour{mayResend: t.mayResend, rejected: t.rejected, lastErr: t.lastErr}
+	*t = tour{mayResend: t.mayResend, rejected: t.rejected, read: t.read, lastErr: t.lastErr}
 }
 
 // resume gives an entry that is back in its queue the time at which its attempt goes on.

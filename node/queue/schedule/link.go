@@ -48,9 +48,9 @@ type link struct {
 
 	judged    *judged // nil if its connector is not judged
 	addresses *hosts
-	breaks    int   // connections in a row that a transaction has ended
 	parked    int   // connections that wait at a suspended address, and leave their place in the window to a healthy one
 	arrivedAt int64 // when new mail last came (Unix ms)
+	tooWeak   bool  // its last connection has failed on TLS that only a rule demands
 	former    bool  // its connector has other smart hosts now
 
 	lastErr   string
@@ -217,7 +217,7 @@ func (s *Scheduler) connect(l *link, now int64) {
 func (s *Scheduler) dialAsNeeded(l *link, now int64) {
 	for {
 		more, again := l.wantsMore(now)
-		if at := l.redialAt(now); more && now < at {
+		if at := l.reconnectAt(now); more && now < at {
 			more, again = false, at
 		}
 		if !more {
@@ -259,6 +259,7 @@ func (s *Scheduler) dial(l *link, e *entry, now int64) {
 		s.effect(Effect{Kind: EffectLookUp, Conn: c.id, Hop: l.hop})
 		return
 	}
+	c.claimFailover()
 	s.uplink.reserve(c, e, now)
 	c.paid = s.pay(l, now)
 	l.lastTry = now
@@ -310,6 +311,9 @@ func (cs *connections) fail(l *link, end Ending, f fault, now int64) {
 	}
 	if l.backoff.fail(early, l.regularWait(), now) && !l.demandsMore(end.Refusal) {
 		cs.report(l, false, end.Err, now)
+	}
+	if l.tooWeak = l.demandsMore(end.Refusal) && l.hop.Options.Stricter && l.judged != nil && !l.hop.Options.Joins; l.tooWeak {
+		cs.effect(Effect{Kind: EffectReroute})
 	}
 	l.mayHurry = l.outside() && l.retriesEarly() && f.mayHurry(end.Refusal)
 	if l.judged != nil {
