@@ -159,7 +159,9 @@ func (f *forecast) follow(server directory.GUID, m queuedMessage, rules simulate
 			on := func(e *simulate.Entry) follower {
 				return func(cluster *simulate.Cluster, changed bool, connector mail.GUID) simulate.Prospect {
 					pinned, queue := *e, *e.Queue
-					queue.Connector, pinned.Queue = cmp.Or(connector, queue.Connector), &queue
+					if !connector.IsZero() {
+						queue.Connector, queue.Visited, pinned.Queue = connector, simulate.Redirected(queue.Visited, connector), &queue
+					}
 					if !changed {
 						return cluster.Server(server).Queued(&pinned, t, simulate.RuleChange{})
 					}
@@ -180,7 +182,9 @@ func (f *forecast) follow(server directory.GUID, m queuedMessage, rules simulate
 	for _, to := range m.envelope.Recipients {
 		on := func(cluster *simulate.Cluster, _ bool, connector mail.GUID) simulate.Prospect {
 			env := *m.envelope
-			env.Connector = cmp.Or(connector, env.Connector)
+			if !connector.IsZero() {
+				env.Connector, env.Visited = connector, simulate.Redirected(env.Visited, connector)
+			}
 			return simulate.Prospect{Outcome: cluster.Server(server).Unrouted(env, to)}
 		}
 		effects, is := f.effects(on, on, false, nil)

@@ -21,7 +21,7 @@ type queueEffect struct {
 	unroutable bool
 }
 
-// follower follows one queued recipient in a cluster from before or after the change. connector is chosen for it, unless that is zero.
+// follower follows one queued recipient in a cluster from before or after the change. It is redirected to connector, unless that is zero.
 type follower func(_ *simulate.Cluster, changed bool, connector mail.GUID) simulate.Prospect
 
 func (f follower) before(c *simulate.Cluster) simulate.Prospect { return f(c, false, mail.GUID{}) }

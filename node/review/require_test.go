@@ -88,6 +88,7 @@ func TestTheExitsThatMailMayTake(t *testing.T) {
 		links         []string
 		on            string
 		rule, pinned  string // the require rule and the redirect of the queue
+		byHand        bool
 		passed        string
 		want          []string
 	}{
@@ -125,7 +126,13 @@ func TestTheExitsThatMailMayTake(t *testing.T) {
 		"a redirect to a gateway that is down": {setup: dlp, links: []string{"down dlp"}, change: scan, on: "branch",
 			want: []string{waits + dlpDown + " (MailRule/scan)", "!this change holds 1 queued message without a working route" + dlpDown,
 				"this change may send 1 queued message through SMTPConnector/dlp instead of SMTPConnector/internet once all connectors work again"}},
-		"a redirect has no backup": {setup: dlp + scan, pinned: "dlp", change: ams},
+		"the redirect is deleted": {setup: dlp + scan, pinned: "dlp", change: "delete MailRule scan", on: "branch",
+			want: []string{"!this change sends 1 queued message through SMTPConnector/internet instead of SMTPConnector/dlp"}},
+		"it no longer matches": {setup: dlp + scan, pinned: "dlp", change: ruleFor("scan", "sender = @other.test", "redirect, to: 'connector:dlp'"),
+			want: []string{"!this change sends 1 queued message through SMTPConnector/internet instead of SMTPConnector/dlp"}},
+		"it still matches":                  {setup: dlp + scan, pinned: "dlp", change: ruleFor("scan", "sender = @example.test", "redirect, to: 'connector:dlp'")},
+		"an administrator's redirect stays": {setup: dlp + scan, pinned: "dlp", byHand: true, change: "delete MailRule scan"},
+		"a redirect has no backup":          {setup: dlp + scan, pinned: "dlp", change: ams},
 		"a size limit of a partner with TLS": {setup: partner, change: connector("partner", tls+small),
 			want: []string{"!this change refuses 1 recent client: 10.0.0.7, with 552", "!this change holds 1 queued message without a working route"}},
 		"the same with fallback": {setup: partner, change: connector("partner", tls+small+", fallback: less-specific"),
@@ -143,8 +150,11 @@ func TestTheExitsThatMailMayTake(t *testing.T) {
 			queues := queueUp(t, stored, []waiting{{on: c.on, adjust: func(_ *mail.Envelope, q *queuev1.SampledQueue, _ *queuev1.SampledEntry) {
 				q.RequireRules, q.PassedConnectors = strings.Fields(c.rule), strings.Fields(c.passed)
 				if c.pinned != "" {
-					connector, mark := stored.guid(t, directory.KindSMTPConnector, c.pinned), mail.NoDetour()
-					q.Connector, q.Visited = connector[:], [][]byte{mark[:]}
+					connector, redirected, byRule := stored.guid(t, directory.KindSMTPConnector, c.pinned), mail.NoDetour(), mail.ByRule()
+					q.Connector, q.Visited = connector[:], [][]byte{redirected[:]}
+					if !c.byHand {
+						q.Visited = append(q.Visited, byRule[:])
+					}
 				}
 			}}})
 			clients := sessionsAtMail(sessionFrom("10.0.0.7", func(s *trackingv1.ClientSession) {

@@ -23,14 +23,24 @@ func (s *Server) backups(j journey, t mail.Target, hop *mail.Hop) (names []strin
 // BeforeFailover returns an entry as it was before it failed over, or e itself if it has not.
 func (s *Server) BeforeFailover(e *Entry) *Entry {
 	isExit := func(guid mail.GUID) bool { return s.exitName(guid) != "" }
-	if !slices.ContainsFunc(e.Visited, isExit) || isRedirected(mail.Destination{Connector: e.Connector}, e.Visited) {
+	if e.Via != "" || !slices.ContainsFunc(e.Visited, isExit) || isRedirected(mail.Destination{Connector: e.Connector}, e.Visited) {
 		return e
 	}
+	return e.withUsualRoute(isExit)
+}
+
+// withUsualRoute returns a copy of the entry for which no connector or host is chosen. isMark finds the traces of that choice among the visited.
+func (e *Entry) withUsualRoute(isMark func(mail.GUID) bool) *Entry {
 	entry, queue := *e, *e.Queue
-	queue.Connector = mail.GUID{}
-	queue.Visited = slices.DeleteFunc(slices.Clone(e.Visited), func(guid mail.GUID) bool { return isExit(guid) || guid == mail.NoDetour() })
+	queue.Connector, queue.Via = mail.GUID{}, ""
+	queue.Visited = slices.DeleteFunc(slices.Clone(e.Visited), func(guid mail.GUID) bool { return isMark(guid) || guid == mail.NoDetour() })
 	entry.Queue = &queue
 	return &entry
+}
+
+// Redirected returns the visited list of mail that is redirected to a connector. Routing then keeps to that connector if it can.
+func Redirected(visited []mail.GUID, connector mail.GUID) []mail.GUID {
+	return append(slices.DeleteFunc(slices.Clone(visited), func(guid mail.GUID) bool { return guid == connector }), mail.NoDetour())
 }
 
 // isRedirected reports whether an administrator or a rule has chosen the connector.

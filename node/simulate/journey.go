@@ -236,6 +236,6 @@ func (s *Server) pastProgram(list []Outcome, j journey, t mail.Target, socket st
 // Takes reports whether the server could send mail over a connector, although it may prefer another.
 func (s *Server) Takes(connector mail.GUID, dest mail.Destination, class mail.Class) bool {
 	dest.Connector = connector
-	hop := s.Routes.Hop(dest, class, nil)
+	hop := s.Routes.Hop(dest, class, Redirected(nil, connector))
 	return hop.Connector == connector || hop.Travel == connector
 }

@@ -82,6 +82,9 @@ type Prospect struct {
 
 // Queued follows one target of an entry in this server's queues.
 func (s *Server) Queued(e *Entry, t mail.Target, change RuleChange) Prospect {
+	if change.any && slices.Contains(e.Visited, mail.ByRule()) && !s.stillRedirects(e, t, change) {
+		e = e.withUsualRoute(func(guid mail.GUID) bool { return guid == mail.ByRule() })
+	}
 	planned := t.Destination.Connector
 	t.Destination.Connector = e.Connector
 	j := s.journeyOf(e, t, change)
@@ -162,6 +165,26 @@ func (s *Server) holds(q *Queue) bool {
 	}
 	return slices.ContainsFunc(s.all, func(r mailrule.Rule) bool {
 		return r.Name == q.HoldRule && r.Effect == mailrule.Hold && !r.Over(time.Now()) && (q.HoldInherited || r.On(s.Name))
+	})
+}
+
+// stillRedirects reports whether a rule may still mean a target to go where a rule has redirected it. In doubt, the queues say yes.
+func (s *Server) stillRedirects(e *Entry, t mail.Target, change RuleChange) bool {
+	m := s.filtered(s.journeyOf(e, t, change).env, t.Address)
+	m.stored, m.entry = true, e
+	return slices.ContainsFunc(s.all, func(r mailrule.Rule) bool {
+		sameRoute := r.Effect == mailrule.Reroute && r.Route.Host == e.Via && (e.Via != "" || r.Route.Connector == e.Connector)
+		if !sameRoute || r.Over(time.Now()) {
+			return false
+		}
+		if !r.On(s.Name) || r.TestsQueue() {
+			return true
+		}
+		verdict := r.Filter.Judge(m)
+		if verdict == filter.Unknown {
+			s.cluster.Undecided[r.Name] = true
+		}
+		return verdict != filter.No
 	})
 }
 

@@ -167,8 +167,7 @@ func (s *Server) rerouted(j journey, to mailrule.Route, dest mail.Destination, c
 	if to.Connector.IsZero() {
 		return s.hop(j, dest, class), nil
 	}
-	visited := slices.DeleteFunc(slices.Clone(j.env.Visited), func(guid mail.GUID) bool { return guid == to.Connector })
-	hop := s.hop(j.withVisited(append(visited, mail.NoDetour())), dest, class)
+	hop := s.hop(j.withVisited(Redirected(j.env.Visited, to.Connector)), dest, class)
 	taken := hop.Connector == to.Connector || hop.Travel == to.Connector || hop.Redirected
 	if dest.Place != mail.PlaceForeign || !taken {
 		return hop, errors.New("the connector does not take the message")
