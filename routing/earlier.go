@@ -19,7 +19,7 @@ func (t *Table) Supersedes(chosen GUID, typ, address string, m *Message) bool {
 				binds, falls = binds || open || bar.isRestriction() && t.guards(l, s.conn), falls && n.falls
 			}
 		}
-		if binds && !falls {
+		if binds && !falls || !binds && q.confines(l) != barNone {
 			return true
 		}
 	}

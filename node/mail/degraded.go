@@ -77,7 +77,7 @@ func Travelled() GUID { return GUID{0: 0xff, 15: 0xdc} }
 func NearHopLimit() GUID { return GUID{0: 0xff, 15: 0xdb} }
 
 // IsMark reports whether an entry of a visited list is such a mark, and names no object.
-func IsMark(g GUID) bool { return g == GUID{0: 0xff, 15: g[15]} }
+func IsMark(g GUID) bool { return [3]byte(g[:3]) == [3]byte{0xff} }
 
 // ByRule stands among the visited groups of mail that a rule has redirected, and not an administrator.
 func ByRule() GUID { return GUID{0: 0xff, 15: 0xd9} }

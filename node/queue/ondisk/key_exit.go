@@ -72,11 +72,16 @@ func (k Key) WithUnanswered(is bool) Key {
 	return k.without(unanswered())
 }
 
-// read is a mark like unanswered.
-func read() mail.GUID { return mail.GUID{0: 0xff, 15: 0xda} }
+// readBy is a mark like unanswered, with most of a connector's GUID.
+func readBy(connector mail.GUID) mail.GUID {
+	copy(connector[:], []byte{0xff, 0, 0, 0xda})
+	return connector
+}
 
-// WasRead reports whether a gateway has deferred the mail after reading it.
-func (k Key) WasRead() bool { return slices.Contains(k.Visited, read()) }
+// WasReadBy reports whether a gateway of a connector has deferred the mail after reading it.
+func (k Key) WasReadBy(connector mail.GUID) bool {
+	return slices.Contains(k.Visited, readBy(connector))
+}
 
-// AsRead returns the key for such mail.
-func (k Key) AsRead() Key { return k.with(read()) }
+// ReadBy returns the key for such mail.
+func (k Key) ReadBy(connector mail.GUID) Key { return k.with(readBy(connector)) }

@@ -65,6 +65,9 @@ func (s *Scheduler) firstOpen(q *queue, exits []mail.GUID, own mail.GUID, mayTra
 		if leads && !s.frozen(to) && s.takesMail(&to.hop, now) {
 			return to
 		}
+		if s.endsAt(exits[i], to) {
+			break
+		}
 	}
 	return nil
 }
@@ -151,7 +154,7 @@ func (s *Scheduler) nextHop(q *queue, route func(ondisk.Key) mail.Hop, now int64
 	switch {
 	case h.AroundIsDown: // it need not keep to a backup that is degraded too
 		return route(k.Unpinned())
-	case h.AroundIsWell && (q.hasDeferred() || k.WasRead()) && (!k.Unanswered() || len(s.exits(q, own)) == 1):
+	case h.AroundIsWell && (q.hasDeferred() || k.WasReadBy(own)) && (!k.Unanswered() || len(s.exits(q, own)) == 1):
 		return route(k.At(own, own))
 	case chosen == own || !slices.Contains(k.Visited, own) || exitOf(&h) == chosen && s.takesMail(&h, now):
 		return h
@@ -172,7 +175,7 @@ func (s *Scheduler) nextHop(q *queue, route func(ondisk.Key) mail.Hop, now int64
 // pastWeakHost returns the next exit for mail whose rule demands TLS that the host of a hop lacks, or nil. That host takes other
 // mail, so link state does not move the queue.
 func (s *Scheduler) pastWeakHost(q *queue, h *mail.Hop, now int64) *queue {
-	if !h.Options.Stricter || q.key.WasRead() || slices.Contains(q.key.Visited, mail.NoDetour()) {
+	if !h.Options.Stricter || q.key.WasReadBy(h.Connector) || slices.Contains(q.key.Visited, mail.NoDetour()) {
 		return nil
 	}
 	if l := s.links[h.Key()]; l == nil || !l.tooWeak || l.nextTry <= now {

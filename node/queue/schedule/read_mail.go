@@ -13,18 +13,26 @@ const readText = "it takes no backup unless its connector fails or is drained, b
 
 func (l *link) mayBeGateway() bool { return l.toSmartHost() && l.hop.Options.Preset == "" }
 
-// wasRead reports whether a gateway has deferred the content of an entry, in this attempt or an earlier one.
-func (e *entry) wasRead() bool { return e.tour != nil && e.tour.read || e.queue.key.WasRead() }
-
-// keepsRead reports whether such an entry must stay with the connector of a link, because that has an address in good standing.
+// keepsRead reports whether an entry must stay with the connector of a link, which has read it and has an address in good standing.
 func (l *link) keepsRead(e *entry) bool {
-	return e.wasRead() && l.mayBeGateway() && l.addresses.verdict().Cause == mail.Sound
+	wasRead := e.tour != nil && e.tour.readBy == l.hop.Connector || e.queue.key.WasReadBy(l.hop.Connector)
+	return wasRead && l.mayBeGateway() && l.addresses.verdict().Cause == mail.Sound
+}
+
+// endsAt reports whether mail may not pass an exit that takes none now, because that has read it and has not failed. to is the
+// mail's queue for that exit.
+func (s *Scheduler) endsAt(exit mail.GUID, to *queue) bool {
+	j := s.judges[exit]
+	return to.key.WasReadBy(exit) && exitOf(&to.hop) == exit && (j == nil || j.told.Cause == mail.Sound)
 }
 
 // storeRead makes sure that neither a restart nor a later failure of another kind takes an entry past its gateway.
 func (s *Scheduler) storeRead(l *link, e *entry, fate *Fate) {
-	key, hasBackup := cmp.Or(fate.MovesTo, &e.queue.key), len(s.exits(e.queue, ownExit(&l.hop))) > 1
-	if e.tour.read && e.tour.resumeAt == 0 && hasBackup && !key.WasRead() {
-		fate.MovesTo = new(key.AsRead())
+	key, reader := cmp.Or(fate.MovesTo, &e.queue.key), e.tour.readBy
+	if reader.IsZero() || e.tour.resumeAt != 0 || key.WasReadBy(reader) {
+		return
+	}
+	if exits := s.exits(e.queue, ownExit(&l.hop)); exits[len(exits)-1] != reader {
+		fate.MovesTo = new(key.ReadBy(reader))
 	}
 }

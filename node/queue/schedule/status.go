@@ -53,7 +53,7 @@ func (s *Scheduler) info(q *queue, now int64) Info {
 	i.HeldUp = q.heldUp(now)
 	i.Spam = s.spamIn(q, now)
 	s.explain(q, &i, now)
-	if i.OneByOne && q.key.WasRead() && l.mayBeGateway() {
+	if i.OneByOne && q.key.WasReadBy(l.hop.Connector) && l.mayBeGateway() {
 		i.WaitingFor += "; " + readText
 	}
 	q.explainShares(&i, now)
