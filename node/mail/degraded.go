@@ -92,17 +92,14 @@ func (h *Hop) Marked(visited []GUID) []GUID {
 	var back, rule GUID
 	if h.ByRule {
 		rule = ByRule()
-	} else if slices.Contains(visited, ByRule()) { // the rule's redirect has ended here
-		visited = slices.DeleteFunc(slices.Clone(visited), func(g GUID) bool { return g == ByRule() || g == NoDetour() })
 	}
 	if h.SentBack {
 		back = h.Travel
 	} else if i := slices.Index(visited, h.Travel); i >= 0 && h.Around == NoDetour() { // a redirect must not look like a return
 		visited = slices.Concat(visited[:i], visited[i+1:])
 	}
-	if i := slices.Index(visited, NoDetour()); i >= 0 && !h.Around.IsZero() { // Around replaces it if the mail fails over once more
-		visited = slices.Concat(visited[:i], visited[i+1:])
-	}
+	// The hop says whether these marks still hold.
+	visited = slices.DeleteFunc(slices.Clone(visited), func(g GUID) bool { return g == NoDetour() || g == ByRule() })
 	for _, mark := range [...]GUID{h.RefusedFrom, h.Around, back, rule} {
 		if !mark.IsZero() && !slices.Contains(visited, mark) {
 			visited = append(slices.Clip(visited), mark)

@@ -76,7 +76,7 @@ type Hop struct {
 	TableVersion uint64
 	// Rules are the require rules that apply to the mail.
 	Rules Names
-	// Redirected says that a rule has bound the mail to the connector in its destination.
+	// Redirected says that a rule or an administrator has bound the mail to the connector in its destination.
 	Redirected bool
 	// OnlyNew says that only new mail fails (HopFail); see [Hop.ForQueued].
 	OnlyNew bool

@@ -19,7 +19,7 @@ import (
 // permit says how the mail of a queue may leave the organisation. The zero value allows everything.
 type permit struct {
 	rules    mail.Names // the require rules that apply
-	redirect string     // the name of a rule that has chosen the connector, or ""
+	redirect string     // who has chosen the connector, such as "rule confidential", or ""
 
 	// If limited is set, the mail leaves only over one of connectors.
 	limited    bool
@@ -53,8 +53,11 @@ func (s *snapshot) permitFor(dest mail.Destination, class mail.Class, visited []
 		}
 	}
 	p.rules = mail.NewNames(names...)
-	if rule, connector := s.redirectOf(dest, class, visited); rule != "" {
-		p.redirect = rule
+	if connector := s.redirectOf(dest, visited); connector != "" && !p.passed.Has(connector) {
+		p.redirect = "an administrator"
+		if rule := s.config.RedirectTo(connector); rule != "" && slices.Contains(visited, mail.ByRule()) {
+			p.redirect = "rule " + rule
+		}
 		p.limitTo([]string{connector})
 	}
 	if p.tls >= mail.TLSRequired {
@@ -71,18 +74,14 @@ func strictTLS(policy directoryv1.TLSPolicy) mail.TLSPolicy {
 	return mail.TLSVerified
 }
 
-// redirectOf returns a rule that redirects mail to the connector for which this mail was redirected, and that connector. The mail
-// then waits for it, on any node, until the rule is deleted.
-func (s *snapshot) redirectOf(dest mail.Destination, class mail.Class, visited []mail.GUID) (rule, connector string) {
-	if dest.Connector.IsZero() || dest.Unresolved() || !slices.Contains(visited, mail.NoDetour()) || mail.SentBack(dest, visited) {
-		return "", ""
+// redirectOf names the connector to which a rule or an administrator has redirected mail, on any node. It returns "" for other
+// mail, and if that connector is deleted.
+func (s *snapshot) redirectOf(dest mail.Destination, visited []mail.GUID) (connector string) {
+	if dest.Unresolved() || !slices.Contains(visited, mail.NoDetour()) || mail.SentBack(dest, visited) {
+		return ""
 	}
-	connector = s.connectorName(routing.GUID(dest.Connector))
-	rule = s.config.RedirectTo(connector)
-	if rule == "" || class.Passed.Has(connector) {
-		return "", ""
-	}
-	return rule, connector
+	connector, _ = s.config.ConnectorName(dest.Connector)
+	return connector
 }
 
 // limitTo keeps only the connectors that a list has too.
@@ -122,7 +121,7 @@ func (p *permit) enforce(s *snapshot, hop mail.Hop) mail.Hop {
 	entersGroup := hop.Options.Joins && !hop.Travel.IsZero() && hop.Travel != hop.Connector
 	switch {
 	case hop.Kind == mail.HopFail && p.narrows():
-		hop = p.wait(s, "no permitted connector takes this mail")
+		hop = p.wait(s, "the address spaces or restrictions of the permitted connectors exclude the message")
 	case hop.Kind == mail.HopFail, hop.Kind == mail.HopUnreachable:
 	case hop.Kind == mail.HopNode: // Nodes verify each other's certificates, and the next node asks its own permit.
 	case !p.allows(hop.ConnectorName) && !entersGroup:
@@ -158,7 +157,7 @@ func (p *permit) String() string {
 		all = append(all, "protected by "+p.rules.AsRules())
 	}
 	if p.redirect != "" {
-		all = append(all, "redirected by rule "+p.redirect)
+		all = append(all, "redirected by "+p.redirect)
 	}
 	if p.passed != "" {
 		all = append(all, "handed back by connector "+strings.Join(p.passed.List(), " and "))

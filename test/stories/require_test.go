@@ -309,6 +309,18 @@ func TestRedirectsBind(t *testing.T) {
 			w.expect(time.Hour, "m1 provider", "m2 provider", "m3 provider")
 		})
 	}
+	withProtectedRelay(t, "an administrator's too", func(w *protectedRelay) {
+		w.publish()
+		w.do("host provider at RCPT replies 450 4.2.0 Greylisted")
+		w.send(cfo)
+		w.wait(time.Second)
+		w.do("host dlp stops")
+		w.redirectAll("connector:dlp")
+		w.do("host provider recovers")
+		w.expect(time.Hour)
+		w.redirectAll("auto")
+		w.expect(time.Minute, "m1 provider")
+	})
 	withProtectedRelay(t, "on a node that lacks the rule", func(w *protectedRelay) {
 		w.do("node edge")
 		w.connectors[1].fields += ", localBridgeheads: [edge]"
