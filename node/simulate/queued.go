@@ -97,8 +97,8 @@ func (s *Server) Queued(e *Entry, t mail.Target, change RuleChange) Prospect {
 	held := e.Frozen || s.holds(e.Queue)
 	released := !held && e.HoldRule != ""
 	var rule *mailrule.Rule
-	changesQueue := j.sender != e.Sender || hop.Rules != e.Rules
-	if e.Frozen || !held && (change.any || released || changesQueue) { // A thaw applies all rules again.
+	meetsRules := change.any || released || j.sender != e.Sender || hop.Rules != e.Rules
+	if e.Frozen || !held && meetsRules { // A thaw applies all rules again.
 		rule = s.queuedRule(e, j, t, planned, class, &hop, change)
 	}
 	p := Prospect{Outcome: worst(s.follow(nil, j, t, hop, rule)), OnHold: held || e.Paused && (rule == nil || rule.Effect == mailrule.Reroute)}
