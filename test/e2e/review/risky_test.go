@@ -61,7 +61,7 @@ func knownChanges() []knownChange {
 		{name: "size limit above all mail", command: "patch SMTPConnector shop restrictions.maxMessageSize=25MiB"},
 		{name: "new mailbox", command: "apply -f -",
 			stdin: "{kind: Recipient, name: bruno, spec: {addresses: [bruno@example.test], mailbox: {homeServer: paris-1}}}"},
-		{name: "backup connector", command: "apply -f -",
+		{name: "backup connector", command: "apply -f -", warnings: []string{"1 queued message through SMTPConnector/backup"},
 			stdin: `{kind: SMTPConnector, name: backup, spec: {localBridgeheads: [paris-1], smartHosts: ["` + closedHost + `"], addressSpaces: ["*;10"]}}`},
 	}
 }
