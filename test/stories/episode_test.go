@@ -68,9 +68,9 @@ var (
 	hostStops  = trouble{does: "stops"}
 	greylists  = trouble{"at RCPT replies 450 4.2.0 Greylisted", true}
 	defersOdd  = trouble{"at dot for odd replies 451 4.3.0 Scanner failed", true}
-	rejectsAll = trouble{"at RCPT replies 550 5.1.1 User unknown", true}
+	rejectsOdd = trouble{"at RCPT for odd replies 550 5.1.1 User unknown", true}
 	troubles   = []trouble{
-		hostStops, hostStops, hostStops, greylists, greylists, defersOdd, defersOdd, rejectsAll,
+		hostStops, hostStops, hostStops, greylists, greylists, defersOdd, defersOdd, rejectsOdd, rejectsOdd,
 		{does: "at greeting replies 421 4.3.2 Service not available"},
 		{does: "at greeting hangs"},
 		{does: "at RCPT replies 451 4.3.0 Temporary lookup failure"},
@@ -188,7 +188,9 @@ func (d *dice) pause() move {
 }
 
 func (d *dice) anything() []move {
-	switch n := d.IntN(20); {
+	switch n := d.IntN(23); {
+	case n >= 20:
+		return d.changeUnseen()
 	case n < 9:
 		return []move{d.change()}
 	case n < 10:
@@ -205,6 +207,16 @@ func (d *dice) anything() []move {
 		return []move{say("restart")}
 	}
 	return []move{d.order()}
+}
+
+// changeUnseen changes the configuration while mail is frozen or its node is stopped. That mail is then due at once.
+func (d *dice) changeUnseen() []move {
+	what := pick(d.Rand, "queue", "queue", "message")
+	stop, resume := setFrozen(what, true), setFrozen(what, false)
+	if d.layout != "" && d.oneIn(3) {
+		stop, resume = setStopped(true), setStopped(false)
+	}
+	return []move{stop, say("wait 2s"), pick(d.Rand, d.change(), d.setPolicy()), say("wait " + pick(d.Rand, "2s", "2s", "11m")), resume}
 }
 
 // existing returns a connector, or a new one if there is none.

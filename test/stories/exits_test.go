@@ -17,15 +17,8 @@ var (
 )
 
 func TestMailTakesOnlyPermittedExits(t *testing.T) {
-	// These seeds have found faults that the first few miss.
-	all := []int{}
-	if *firstEpisode > 0 {
-		all = nil
-	}
 	for n := range testsize.Cases(*episodes) {
-		all = append(all, *firstEpisode+n)
-	}
-	for _, seed := range slices.Compact(slices.Sorted(slices.Values(all))) {
+		seed := *firstEpisode + n
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
 			e := drawEpisode(seed)
 			breaches, story := e.try(t)

@@ -178,7 +178,7 @@ func (s *situation) routed(p parcel) (way passage) {
 // works reports whether a host would accept a parcel.
 func (s *situation) works(g gate, p parcel) bool {
 	t, odd := s.troubles[g.host], strings.Contains(strings.Join(p.endings, ""), oddEnding)
-	return !g.drained && s.offers[g.host] >= g.tls && (t.does == "" || t == defersOdd && (!odd || p.to == tester))
+	return !g.drained && s.offers[g.host] >= g.tls && (t.does == "" || (t == defersOdd || t == rejectsOdd) && (!odd || p.to == tester))
 }
 
 // isDue reports whether a parcel must get through one of its exits.

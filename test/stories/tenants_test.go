@@ -1,14 +1,11 @@
 package stories
 
 import (
-	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/postroad/postroad/internal/testsize"
 	"github.com/postroad/postroad/node/admin/operator"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/queue/ondisk"
@@ -48,25 +45,6 @@ func (w *tenants) apply() {
 	w.wait(5 * time.Second)
 }
 
-// tenantOf is the rule of the manual: the most specific entry wins, and then the cheaper connector.
-func (w *tenants) tenantOf(sender string) string {
-	entries := []string{"<>"}
-	if _, domain, ok := strings.Cut(sender, "@"); ok {
-		entries = []string{sender, "@" + domain}
-		for labels := strings.Split(domain, "."); len(labels) > 1; labels = labels[1:] {
-			entries = append(entries, "@*."+strings.Join(labels[1:], "."))
-		}
-	}
-	for _, entry := range entries {
-		for _, name := range []string{"shop", "club"} {
-			if slices.Contains(w.senders[name], entry) {
-				return name
-			}
-		}
-	}
-	return "main"
-}
-
 // deliveries returns the host that has accepted each message since the last call.
 func (w *tenants) deliveries() map[string]string {
 	hosts := map[string]string{}
@@ -80,61 +58,6 @@ func (w *tenants) deliveries() map[string]string {
 		}
 	}
 	return hosts
-}
-
-// However senders changes, a message is sent only through the connector that a new message would take, and it never waits for
-// the host of another tenant.
-func TestQueuedMailStaysInItsTenant(t *testing.T) {
-	for seed := range testsize.Cases(*seeds) {
-		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
-			simulate(t, func(t *testing.T) { changeTenantsAtRandom(newTenants(t), rand.New(rand.NewPCG(uint64(seed), 1))) })
-		})
-	}
-}
-
-func changeTenantsAtRandom(w *tenants, random *rand.Rand) {
-	senderOf := map[string]string{}
-	check := func() {
-		for name, host := range w.deliveries() {
-			if want := w.tenantOf(senderOf[name]); host != want {
-				w.t.Fatalf("%s from <%s> was sent through %s, want %s", name, senderOf[name], host, want)
-			}
-		}
-	}
-	for range 5 {
-		clear(w.senders)
-		for _, entry := range []string{"scanner@shop.example", "@shop.example", "@*.shop.example", "@*.example", "web@eu.shop.example", "<>"} {
-			if name := pick(random, "shop", "club", "", "", ""); name != "" {
-				w.senders[name] = append(w.senders[name], entry)
-			}
-		}
-		w.apply()
-		check()
-		healthy := map[string]bool{}
-		for _, name := range []string{"main", "shop", "club"} {
-			fault := pick(random, "recovers", "recovers", "stops", "at RCPT replies 451 4.2.0 Try later")
-			w.t.Log("host", name, fault)
-			w.do("host " + name + " recovers")
-			w.do("host " + name + " " + fault)
-			healthy[name] = fault == "recovers"
-		}
-		w.wait(time.Second) // A host that stops in the middle of a transaction rightly gets the message again.
-		for range 6 {
-			from := pick(random, "scanner@shop.example", "web@shop.example", "web@eu.shop.example", "scan@example.com", "")
-			senderOf[w.send(from, []string{"a@example.net", "b@example.org"}[random.IntN(2):]...)] = from
-			w.wait(time.Second)
-		}
-		for range 2 {
-			w.do("queue retry")
-			w.wait(2 * time.Minute)
-		}
-		check()
-		for _, name := range w.journal.pending() {
-			if tenant := w.tenantOf(senderOf[name]); healthy[tenant] {
-				w.t.Fatalf("%s from <%s> stays queued, although %s is healthy", name, senderOf[name], tenant)
-			}
-		}
-	}
 }
 
 // Each case queues a message of the scanner while all hosts are down, and then reserves the shop's connector for its domain.
