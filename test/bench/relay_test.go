@@ -88,7 +88,7 @@ func BenchmarkFar(b *testing.B) {
 	cluster := overOneConnection(b, far)
 	relays := both(cluster, startPostfix(b, "unused.test", map[string]string{"sink.test": far.Address()},
 		"initial_destination_concurrency = 1", "default_destination_concurrency_limit = 1"))
-	count := map[string]int{"postroad": 1000, "postfix": 30}
+	count := map[string]int{"postroad": 100, "postfix": 30}
 	rate := make(map[string][]float64)
 	for b.Loop() {
 		for range rounds {
