@@ -223,7 +223,7 @@ func TestChange(t *testing.T) {
 		`{kind: VirtualServer, name: smtp, spec: {server: relay}}`:                                                             "stopped relay",
 		`{kind: SMTPConnector, name: provider, spec: {routingGroup: dmz, addressSpaces: ["*"]}}`:                               "elsewhere host",
 		`{kind: MailRule, name: out, spec: {action: rewrite, stage: departure, addresses: [{to: devices@example.test}]}}`:      "elsewhere sender",
-		`{kind: MailRule, name: over, spec: {match: "sender = a@example.test", action: redirect, to: "connector:direct"}}`:     "same", // it takes only its address space
+		`{kind: MailRule, name: over, spec: {match: "sender = a@example.test", action: redirect, to: "connector:direct"}}`:     "stopped no_route", // the rule binds mail outside its address space too
 		`{kind: SMTPConnector, name: provider, spec: {routingGroup: dmz, addressSpaces: [example.org], smartHosts: [a.test]}}`: "elsewhere host",
 	} {
 		r := start(t, organization(t, change), Options{Before: before})
