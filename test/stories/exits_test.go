@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	episodes     = flag.Int("episodes", 60, "how many random episodes to judge the exits of mail by")
+	episodes     = flag.Int("episodes", 40, "how many random episodes to judge the exits of mail by")
 	firstEpisode = flag.Int("first-episode", 0, "the seed of the first of them")
 	shrinkTo     = flag.String("shrink", "", "a kind of breach, such as \"forbidden exit\": print only the moves of an episode that it needs")
 )

@@ -193,7 +193,8 @@ func (j journey) judgeFailures() *breach {
 			continue
 		}
 		p, scenes := j.as(f.to), j.during(f.when.Add(-takesEffect), f.when)
-		isNew := slices.ContainsFunc(scenes, func(s scene) bool { return (s.message == j.message || s.resends) && f.when.Sub(s.at) < takesEffect })
+		// A redirect to an address makes a new message.
+		isNew := p.to == tester || slices.ContainsFunc(scenes, func(s scene) bool { return (s.message == j.message || s.resends) && f.when.Sub(s.at) < takesEffect })
 		if every(scenes, func(s scene) bool {
 			way := either(isNew, s.routed(p), s.passage(p))
 			return way.waits && !isNew || slices.ContainsFunc(way.gates, func(g gate) bool { return !g.optional })
