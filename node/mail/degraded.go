@@ -77,7 +77,7 @@ func Travelled() GUID { return GUID{0: 0xff, 15: 0xdc} }
 func NearHopLimit() GUID { return GUID{0: 0xff, 15: 0xdb} }
 
 // IsMark reports whether an entry of a visited list is such a mark, and names no object.
-func IsMark(g GUID) bool { return g == GUID{0: 0xff, 15: g[15]} }
+func IsMark(g GUID) bool { return [3]byte(g[:3]) == [3]byte{0xff} }
 
 // ByRule stands among the visited groups of mail that a rule has redirected, and not an administrator.
 func ByRule() GUID { return GUID{0: 0xff, 15: 0xd9} }
@@ -92,17 +92,14 @@ func (h *Hop) Marked(visited []GUID) []GUID {
 	var back, rule GUID
 	if h.ByRule {
 		rule = ByRule()
-	} else if slices.Contains(visited, ByRule()) { // the rule's redirect has ended here
-		visited = slices.DeleteFunc(slices.Clone(visited), func(g GUID) bool { return g == ByRule() || g == NoDetour() })
 	}
 	if h.SentBack {
 		back = h.Travel
 	} else if i := slices.Index(visited, h.Travel); i >= 0 && h.Around == NoDetour() { // a redirect must not look like a return
 		visited = slices.Concat(visited[:i], visited[i+1:])
 	}
-	if i := slices.Index(visited, NoDetour()); i >= 0 && !h.Around.IsZero() { // Around replaces it if the mail fails over once more
-		visited = slices.Concat(visited[:i], visited[i+1:])
-	}
+	// The hop says whether these marks still hold.
+	visited = slices.DeleteFunc(slices.Clone(visited), func(g GUID) bool { return g == NoDetour() || g == ByRule() })
 	for _, mark := range [...]GUID{h.RefusedFrom, h.Around, back, rule} {
 		if !mark.IsZero() && !slices.Contains(visited, mark) {
 			visited = append(slices.Clip(visited), mark)
