@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/rewrite"
 	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
@@ -224,8 +225,8 @@ func (s *sampler) add(p member, st *spool.Stored, recipients int) {
 		m.Entries = append(m.Entries, e)
 	}
 	for i, to := range m.Envelope.Recipients {
-		m.Envelope.Recipients[i] = mail.Recipient{Address: to.Address}
-		s.bytes += sampledRecipientBytes + len(to.Address.Local) + len(to.Address.Domain)
+		m.Envelope.Recipients[i] = mail.Recipient{Address: to.Address, OriginalTo: to.OriginalTo}
+		s.bytes += sampledRecipientBytes + len(to.Address.Local) + len(to.Address.Domain) + len(to.OriginalTo.Local) + len(to.OriginalTo.Domain)
 	}
 	s.bytes += sampledMessageBytes + len(env.From.String()) + len(env.Author.String()) + len(env.MessageID) + len(env.Account) + len(env.Authentication)
 	if len(m.Envelope.Recipients) > 0 {
@@ -294,7 +295,10 @@ func routingFacts(e *mail.Envelope) *mail.Envelope {
 		From: e.From, Author: e.Author, System: e.System, Account: e.Account, Local: e.Local, Trusted: e.Trusted, Authentication: e.Authentication,
 		ClientHost: e.ClientHost, VirtualServer: e.VirtualServer, FromNode: e.FromNode, Entry: e.Entry, Visited: e.Visited, Connector: e.Connector,
 		Resolved: e.Resolved, Scanned: e.Scanned, Filtered: e.Filtered, Redirected: e.Redirected, TakenOver: e.TakenOver,
-		Screened: e.Screened, ThawedOn: e.ThawedOn,
+		Screened: e.Screened, ThawedOn: e.ThawedOn, Required: e.Required,
+	}
+	if e.RewriteTrail != "" { // Require rules also match the sender that the client gave.
+		facts.RewriteTrail = rewrite.Shortened(e.RewriteTrail)
 	}
 	if e.TakenOver && e.Inherited.HasPlan() { // No refuse rule judges it again, and the inherited plan can be large.
 		facts.Screened = math.MaxInt64

@@ -101,7 +101,9 @@ func (r *Rule) On(server string) bool {
 }
 
 // TestsQueue reports whether the verdict of the rule can change on a message's way.
-func (r *Rule) TestsQueue() bool { return slices.ContainsFunc(r.Filter.Comparisons(), directory.ChangesOnTheWay) }
+func (r *Rule) TestsQueue() bool {
+	return slices.ContainsFunc(r.Filter.Comparisons(), directory.ChangesOnTheWay)
+}
 
 // Over reports whether the rule has expired.
 func (r *Rule) Over(now time.Time) bool { return r.Until != 0 && now.UnixMilli() >= r.Until }

@@ -151,10 +151,11 @@ func (s *Scheduler) nextHop(q *queue, route func(ondisk.Key) mail.Hop, now int64
 		return next.hop
 	}
 	own, chosen := ownExit(&h), k.Destination.Connector
+	wantsOwn := h.AroundIsWell && (q.hasDeferred() || k.WasReadBy(own))
 	switch {
 	case h.AroundIsDown: // it need not keep to a backup that is degraded too
 		return route(k.Unpinned())
-	case h.AroundIsWell && (q.hasDeferred() || k.WasReadBy(own)) && (!k.Unanswered() || len(s.exits(q, own)) == 1):
+	case wantsOwn && (!k.Unanswered() || len(s.exits(q, own)) == 1):
 		return route(k.At(own, own))
 	case chosen == own || !slices.Contains(k.Visited, own) || exitOf(&h) == chosen && s.takesMail(&h, now):
 		return h

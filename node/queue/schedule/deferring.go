@@ -9,7 +9,10 @@ import (
 // if the host has deferred all the mail for reasons of its own. The order of the retries must not change the result.
 func (q *queue) excused(now int64) int64 {
 	l, j := q.link, q.link.judged
-	if j == nil || !l.toSmartHost() || j.blamed() || j.told.Avoided() || q.key.WasReadBy(l.hop.Connector) { // a backup would take that mail, so somebody must decide
+	if j == nil || !l.toSmartHost() || j.blamed() || j.told.Avoided() {
+		return 0
+	}
+	if q.key.WasReadBy(l.hop.Connector) { // a backup would take that mail, so somebody must decide
 		return 0
 	}
 	if l.nextTry > now || l.failures > 0 && l.attempting(now) {

@@ -312,7 +312,8 @@ func (cs *connections) fail(l *link, end Ending, f fault, now int64) {
 	if l.backoff.fail(early, l.regularWait(), now) && !l.demandsMore(end.Refusal) {
 		cs.report(l, false, end.Err, now)
 	}
-	if l.tooWeak = l.demandsMore(end.Refusal) && l.hop.Options.Stricter && l.judged != nil && !l.hop.Options.Joins; l.tooWeak {
+	l.tooWeak = l.demandsMore(end.Refusal) && l.hop.Options.Stricter && l.judged != nil && !l.hop.Options.Joins
+	if l.tooWeak {
 		cs.effect(Effect{Kind: EffectReroute})
 	}
 	l.mayHurry = l.outside() && l.retriesEarly() && f.mayHurry(end.Refusal)

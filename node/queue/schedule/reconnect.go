@@ -130,10 +130,14 @@ func (b *retryBudget) noteFailover(e *entry) {
 
 func (e *entry) hasLeftTour() bool { return e.queue.refs[e.ID] != e || !e.isUnderWay() }
 
+func (e *entry) failsOverOn(l *link) bool {
+	return e.state == waiting && e.queue.link == l && !e.hasLeftTour()
+}
+
 // nextFailingOver returns such an entry for which no connection has been dialled yet, or nil.
 func (l *link) nextFailingOver() *entry {
 	for _, e := range l.budget().failingOver {
-		if e.state == waiting && e.queue.link == l && !e.hasLeftTour() {
+		if e.failsOverOn(l) {
 			return e
 		}
 	}
@@ -151,7 +155,7 @@ func (c *conn) claimFailover() {
 // outOfTurn returns the entry that a connection takes before all others, or nil.
 func (c *conn) outOfTurn(now int64) *entry {
 	l, b, e := c.link, c.link.budget(), c.meantFor
-	if e != nil && e.state == waiting && e.queue.link == l && e.at <= now && !e.hasLeftTour() {
+	if e != nil && e.failsOverOn(l) && e.at <= now {
 		return e
 	}
 	if b.turnsFor == 0 || c.session.used && !c.session.accepted {

@@ -141,10 +141,10 @@ func (s *Scheduler) watchLink(l *link, now int64) []Stall {
 // shouldMove reports whether a link has mail due, no busy connection, and nothing to wait for.
 func (cs *connections) shouldMove(l *link, now int64) bool {
 	busy := l.handedOver > 0 || len(l.conns) > l.idle
-	if !l.serving(now) || busy || cs.noRoom(l) || l.paused() || now < l.reconnectAt(now) {
+	if !l.serving(now) || busy || cs.noRoom(l) || l.paused() {
 		return false
 	}
-	if cs.uplink.blocks(l, now) {
+	if cs.uplink.blocks(l, now) || now < l.reconnectAt(now) {
 		return false
 	}
 	for q := range l.queues {
