@@ -15,7 +15,7 @@ func (t *Table) Supersedes(chosen GUID, typ, address string, m *Message) bool {
 			if n := &t.conns[s.conn]; !n.scoped {
 				bar := q.barredIn(l, s.conn)
 				// Only a drain that is strict looks the same on all servers.
-				open := bar == barNone && (t.top.Connectors[s.conn].Drain != DrainHard || t.strictlyDrained(s.conn))
+				open := bar == barNone && (t.top.Connectors[s.conn].Drain != DrainHard || t.top.Connectors[s.conn].StrictDrain)
 				binds, falls = binds || open || bar.isRestriction() && t.guards(l, s.conn), falls && n.falls
 			}
 		}

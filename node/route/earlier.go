@@ -25,11 +25,26 @@ func (s *snapshot) withoutOutdatedChoice(dest mail.Destination, class mail.Class
 		}
 		return s.isDeleted(g)
 	})
-	ownExitHolds := len(current) == len(visited) || slices.ContainsFunc(current, s.isExitConnector)
+	ownExitHolds := slices.ContainsFunc(current, s.isExitConnector) || len(current) == len(visited) && !s.prefersAnother(dest, m, visited)
 	if ownExitHolds && !s.table.Supersedes(routing.GUID(dest.Connector), dest.Type, dest.Domain, &m) {
 		return dest, current
 	}
 	return anew, slices.DeleteFunc(current, func(g mail.GUID) bool { return g == mail.NoDetour() })
+}
+
+// prefersAnother reports whether the exit that an earlier node has chosen is one of this node, and no longer the best for all nodes.
+// Mail that keeps coming back stays, because the other node may not know the better one.
+func (s *snapshot) prefersAnother(dest mail.Destination, m routing.Message, visited []mail.GUID) bool {
+	chosen := s.findConnector(routing.GUID(dest.Connector))
+	if chosen == nil || !s.isExit(chosen) || slices.Contains(visited, mail.Travelled()) {
+		return false
+	}
+	permits := m.Permits
+	m.Permits = func(g routing.GUID) bool {
+		ofAll := g == chosen.GUID || s.findConnector(g).Scope != routing.ScopeGroup
+		return ofAll && (permits == nil || permits(g))
+	}
+	return s.table.Prefers(chosen.GUID, dest.Type, dest.Domain, &m)
 }
 
 // isDeleted reports whether an entry of a visited list names an object that no longer exists.
