@@ -141,7 +141,7 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 	case rule != nil && rule.Effect == mailrule.Redirect:
 		env := *j.env
 		env.Recipients = []mail.Recipient{{Address: rule.Address}}
-		env.Redirected = true
+		env.Entry, env.Redirected = env.Source(), true
 		env.Resolved = false
 		env.Connector = mail.GUID{}
 		env.Visited = []mail.GUID{s.group}

@@ -17,8 +17,14 @@ var (
 )
 
 func TestMailTakesOnlyPermittedExits(t *testing.T) {
+	var seeds []int
+	if *firstEpisode == 0 { // These have found faults that the first few dozen miss.
+		seeds = []int{140, 231, 247, 256}
+	}
 	for n := range testsize.Cases(*episodes) {
-		seed := *firstEpisode + n
+		seeds = append(seeds, *firstEpisode+n)
+	}
+	for _, seed := range slices.Compact(slices.Sorted(slices.Values(seeds))) {
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
 			e := drawEpisode(seed)
 			breaches, story := e.try(t)
