@@ -50,6 +50,7 @@ type Fate struct {
 	follows    bool // its next transaction belongs to this attempt, so nobody hears of a deferral
 	refused    bool // by a backup connector
 	rejected   bool // by a backup, for its content
+	onlyMarked bool // MovesTo leads to the same exit
 	bound      bool // a recipient waits for a filter or a limit of this connector, which a backup would evade
 }
 
@@ -118,6 +119,7 @@ func (s *Scheduler) learnFrom(c *conn, a *Attempt, fates []Fate, lost bool, now 
 // decide finds the fate of one part.
 func (s *Scheduler) decide(c *conn, a *Attempt, p Part, e *entry, faults []fault, fate *Fate, lost bool, now int64) {
 	l, outcomes := c.link, a.Outcomes[p.From:p.To]
+	l.noteRead(e, a.Outcomes, faults)
 	furthest := -1
 	for i := p.From; i < p.To; i++ {
 		o := &a.Outcomes[i]

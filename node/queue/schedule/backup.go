@@ -102,7 +102,10 @@ func (s *Scheduler) nextConnector(l *link, e *entry, returns int, now int64) *qu
 	}
 	exits := s.exits(q, own)
 	// The key names a later exit if that one has turned out to be unusable. An attempt never goes back, so it comes to an end.
-	at := max(slices.Index(exits, l.hop.Connector), slices.Index(exits, q.key.Destination.Connector), 0)
+	at := max(slices.Index(exits, l.hop.Connector), 0)
+	if q.hasFailedOver() {
+		at = max(at, slices.Index(exits, q.key.Destination.Connector))
+	}
 	return s.firstOpen(q, exits[at+1:], own, returns < MostReturns, now)
 }
 
@@ -147,11 +150,11 @@ func (s *Scheduler) nextHop(q *queue, route func(ondisk.Key) mail.Hop, now int64
 		k = k.Unpinned()
 	}
 	h := route(k)
-	if next := s.pastWeakHost(q, &h, now); next != nil {
-		return next.hop
-	}
 	own, chosen := ownExit(&h), k.Destination.Connector
 	wantsOwn := h.AroundIsWell && (q.hasDeferred() || k.WasReadBy(own))
+	if next := s.pastWeakHost(q, &h, now); next != nil && !wantsOwn {
+		return next.hop
+	}
 	switch {
 	case h.AroundIsDown: // it need not keep to a backup that is degraded too
 		return route(k.Unpinned())
@@ -183,6 +186,9 @@ func (s *Scheduler) pastWeakHost(q *queue, h *mail.Hop, now int64) *queue {
 		return nil
 	}
 	own, mayTravel := ownExit(h), !slices.Contains(q.key.Visited, mail.Travelled())
+	if cameBack := q.key.Destination.Connector == own && slices.Contains(q.key.Visited, own); cameBack { // it has only a few trips
+		mayTravel = mayTravel && now >= q.addedAt+s.sender(*h).Retry.First.Milliseconds()
+	}
 	exits := s.exits(q, own)
 	return s.firstOpen(q, exits[slices.Index(exits, h.Connector)+1:], own, mayTravel, now)
 }

@@ -141,6 +141,7 @@ func (s *Scheduler) ClockStep(by, now int64) {
 }
 
 func (s *Scheduler) stepQueue(q *queue, by, now int64) {
+	q.addedAt += by
 	if q.fillSince != 0 {
 		q.fillSince += by
 	}

@@ -39,6 +39,7 @@ type entry struct {
 	sibling       int32        // its index in entries.multi plus one, or 0
 	tour          *tour        // nil until it fails outside the cluster
 	withheld      *withholding // nil unless it waits for the retry budget
+	readBy        mail.GUID    // the connector whose gateway has last read it; see read_mail.go
 	// actions wait here while the entry is in flight or being written.
 	actions []Action
 }

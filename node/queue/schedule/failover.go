@@ -16,10 +16,9 @@ const transactionsPerHost = 2
 
 // tour is what a message that has failed remembers of its exits. It is not stored, and a message without it counts as a retry.
 type tour struct {
-	first     bool      // this is its first attempt
-	mayResend bool      // it has not been sent again after a lost reply
-	rejected  bool      // a backup has refused its content, so it waits for its own connector
-	readBy    mail.GUID // see read_mail.go
+	first     bool // this is its first attempt
+	mayResend bool // it has not been sent again after a lost reply
+	rejected  bool // a backup has refused its content, so it waits for its own connector
 	// remark and troubled describe the failure at its own exit in this attempt. remark is empty without one.
 	remark   string
 	troubled bool
@@ -102,9 +101,6 @@ func (s *Scheduler) failOver(c *conn, e *entry, o *mail.Outcome, f fault, return
 	l, t := c.link, s.tourAt(c, e, now)
 	e.tour, t.lastErr, fate.unanswered = t, o.Text, o.Unanswered
 	t.rejected = t.rejected || fate.rejected
-	if o.ToContent && f.step >= nextExit && !f.declined && l.mayBeGateway() {
-		t.readBy = l.hop.Connector
-	}
 	recognised := !l.outside() && len(t.tried) == 1 // a node knows a repeated transfer
 	atOnce := !o.Unanswered || t.mayResend && !o.TimedOut || recognised
 	t.mayResend = t.mayResend && !o.Unanswered
@@ -205,7 +201,7 @@ func (s *Scheduler) endAttempt(l *link, e *entry, f fault, returns int, fate *Fa
 	if j := s.judges[ownExit(&l.hop)]; j != nil && t.first {
 		j.deferring.Backup, j.deferring.LaterHost = "", ""
 	}
-	*t = tour{mayResend: t.mayResend, rejected: t.rejected, readBy: t.readBy, lastErr: t.lastErr}
+	*t = tour{mayResend: t.mayResend, rejected: t.rejected, lastErr: t.lastErr}
 }
 
 // resume gives an entry that is back in its queue the time at which its attempt goes on.

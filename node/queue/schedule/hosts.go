@@ -171,7 +171,8 @@ func (c *conn) failedToOpen(o *mail.Outcome, f fault, now int64) {
 
 // demandsMore reports whether a connection has failed on a demand for security that the connector's other mail does not make.
 func (l *link) demandsMore(o *mail.Outcome) bool {
-	return (l.hop.Options.RequireTLS || l.hop.Options.Stricter) && o != nil && o.Status.Subject == mail.StatusNoPermission.Subject
+	ofSecurity := o != nil && o.Status.Subject == mail.StatusNoPermission.Subject && o.Status != statusCredentials && !Broken(*o)
+	return ofSecurity && (l.hop.Options.RequireTLS || l.hop.Options.Stricter)
 }
 
 // worksAt reports whether a connection other than c is open to an address, and has not stalled.

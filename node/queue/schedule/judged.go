@@ -23,7 +23,7 @@ type judged struct {
 	links map[*link]struct{}
 	timer timer
 	told  health.Verdict // what the last EffectVerdict said
-	gated bool           // a link has held its mail back for a trial
+	gated bool           // a link has held its mail back for a trial or a token
 	// estimate is that of its latest link, by which trials get their time.
 	estimate *estimate
 	// confirmedAt is the second (Unix time) in which link state was last told of an accepted message.

@@ -219,6 +219,9 @@ func (s *Scheduler) dialAsNeeded(l *link, now int64) {
 		more, again := l.wantsMore(now)
 		if at := l.reconnectAt(now); more && now < at {
 			more, again = false, at
+			if l.judged != nil { // the mail of another link may earn the token sooner
+				l.judged.gated = true
+			}
 		}
 		if !more {
 			s.leaveWaitList(l)

@@ -370,6 +370,7 @@ func (s *Scheduler) allLimits() []*connLimit {
 // applyPolicy recomputes the retry times and deadlines of a queue after its retry policy changed from old.
 func (s *Scheduler) applyPolicy(q *queue, old RetryPolicy, now int64) {
 	q.deadline = 0
+	q.releaseWithheld()
 	for _, e := range slices.Clone(q.window.all()) {
 		// An entry keeps its time if a broken connection or an administrator set it.
 		if e.Failed != 0 && e.ownAt == old.retries(q).ready(e.Ref, now) {

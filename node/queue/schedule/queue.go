@@ -11,6 +11,7 @@ import (
 type queue struct {
 	name    string
 	key     ondisk.Key
+	addedAt int64 // Unix ms
 	hop     mail.Hop
 	link    *link
 	pattern *FreezePattern // the freeze pattern that stops it; nil: none does
@@ -81,7 +82,7 @@ func (s *Scheduler) AddQueue(key ondisk.Key, hop mail.Hop, onDisk bool, now int6
 		}
 		return
 	}
-	q := &queue{name: name, key: key, refs: map[mail.ID]*entry{}, more: onDisk}
+	q := &queue{name: name, key: key, refs: map[mail.ID]*entry{}, more: onDisk, addedAt: now}
 	q.timer = timer{index: -1, queue: q}
 	s.queues[name] = q
 	q.hop = hop
@@ -414,7 +415,7 @@ func (s *Scheduler) needsFill(q *queue, now int64) bool {
 		return false
 	}
 	return q.window.len() == 0 || now >= s.began+startGrace && s.hidesNotices(q, now) ||
-		q.link.serving(now) && (q.window.len() < s.stride(q)/2 || q.early && q.window.front().at > now)
+		q.link.serving(now) && (q.waitingInOrder() < s.stride(q)/2 || q.early && q.window.front().at > now)
 }
 
 // hidesNotices reports whether a queue that is not being sent has mail on disk for which its window has room. Only entries in

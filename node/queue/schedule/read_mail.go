@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
 // A smart host may be a scanner or a DLP gateway. A message whose content it defers is the one that most needs the scan, so that
@@ -13,9 +14,19 @@ const readText = "it takes no backup unless its connector fails or is drained, b
 
 func (l *link) mayBeGateway() bool { return l.toSmartHost() && l.hop.Options.Preset == "" }
 
+// noteRead records that a gateway has deferred the content of a transaction, in which an entry had any part. A refusal of our
+// account says nothing about the content.
+func (l *link) noteRead(e *entry, outcomes []mail.Outcome, faults []fault) {
+	for i := range outcomes {
+		if outcomes[i].ToContent && faults[i].culprit != codes.TheAccount && l.mayBeGateway() {
+			e.readBy = l.hop.Connector
+		}
+	}
+}
+
 // keepsRead reports whether an entry must stay with the connector of a link, which has read it and has an address in good standing.
 func (l *link) keepsRead(e *entry) bool {
-	wasRead := e.tour != nil && e.tour.readBy == l.hop.Connector || e.queue.key.WasReadBy(l.hop.Connector)
+	wasRead := e.readBy == l.hop.Connector || e.queue.key.WasReadBy(l.hop.Connector)
 	return wasRead && l.mayBeGateway() && l.addresses.verdict().Cause == mail.Sound
 }
 
@@ -28,11 +39,12 @@ func (s *Scheduler) endsAt(exit mail.GUID, to *queue) bool {
 
 // storeRead makes sure that neither a restart nor a later failure of another kind takes an entry past its gateway.
 func (s *Scheduler) storeRead(l *link, e *entry, fate *Fate) {
-	key, reader := cmp.Or(fate.MovesTo, &e.queue.key), e.tour.readBy
-	if reader.IsZero() || e.tour.resumeAt != 0 || key.WasReadBy(reader) {
+	key, reader := cmp.Or(fate.MovesTo, &e.queue.key), e.readBy
+	goesOnInMemory := e.tour.resumeAt != 0 && key.Name() == e.queue.name
+	if reader.IsZero() || goesOnInMemory || key.WasReadBy(reader) {
 		return
 	}
 	if exits := s.exits(e.queue, ownExit(&l.hop)); exits[len(exits)-1] != reader {
-		fate.MovesTo = new(key.ReadBy(reader))
+		fate.MovesTo, fate.onlyMarked = new(key.ReadBy(reader)), fate.MovesTo == nil
 	}
 }

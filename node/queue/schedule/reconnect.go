@@ -47,7 +47,8 @@ func (c *conn) loseSession(now int64) {
 	if c.replaced { // otherwise it has asked us to wait, and another address would evade that
 		c.at.Logins.Spend(now)
 	}
-	if nextWaits := !c.replaced || b.tokens.Left(now) == 0; nextWaits && c.session.used {
+	keepsFailing := b.tokens.Left(now) == 0 || !c.replaced && c.link.failures > 0
+	if keepsFailing && c.session.used {
 		b.turnsFor = health.MostTokens
 	}
 }
@@ -194,10 +195,25 @@ func (s *Scheduler) keepNewest(e *entry, now int64) {
 	}
 	oldest := q.newest[0]
 	q.newest = slices.Delete(q.newest, 0, 1)
-	if q.refs[oldest.ID] == oldest && oldest.state == waiting && oldest.liesBeyondCursor() {
+	if oldest.isKeptAsNewest() {
 		s.withdraw(oldest)
 		s.leaveOnDisk(oldest)
 	}
+}
+
+// waitingInOrder counts the entries of the window, without those that keepNewest has let in.
+func (q *queue) waitingInOrder() int {
+	n := q.window.len()
+	for _, e := range q.newest {
+		if e.isKeptAsNewest() {
+			n--
+		}
+	}
+	return n
+}
+
+func (e *entry) isKeptAsNewest() bool {
+	return e.queue.refs[e.ID] == e && e.state == waiting && e.liesBeyondCursor()
 }
 
 // isUntried reports whether an entry has not failed at its present connector.

@@ -38,7 +38,7 @@ func (s *Scheduler) holdRefused(c *conn, a *Attempt, faults []fault, fates []Fat
 			s.accepted(c.id, a.Serial, p.Queue, p.Ref.ID, from, &a.Outcomes[accepted], now)
 		}
 		// Mail that goes on to another exit is not held, unless all its exits have failed before.
-		leaves := fates[n].follows || fates[n].MovesTo != nil && (ToBackup(&c.link.hop) || p.Ref.Failed == 0)
+		leaves := fates[n].follows || fates[n].MovesTo != nil && !fates[n].onlyMarked && (ToBackup(&c.link.hop) || p.Ref.Failed == 0)
 		for i := p.From; i < p.To; i++ {
 			o, f := &a.Outcomes[i], faults[i]
 			var held Held
