@@ -69,7 +69,7 @@ var rules = []rule{
 	{pkg: "node/categorize", imports: []string{"node/mail", "proto/", "store/directory", "internal/syntax"}},
 	{pkg: "node/route", imports: []string{"node/border/mailrule", "node/mail", "node/mail/provider", "proto/", "routing", "store/directory", "store/directory/document"}},
 	{pkg: "node/route/live", imports: []string{"linkstate", "node/cluster/gossip", "node/cluster/history", "node/cluster/mailports", "node/cluster/topo", "node/mail", "node/route", "proto/", "store/catalog", "store/directory"}},
-	{pkg: "node/queue", imports: []string{"filter", "node/border/mailrule", "node/mail", "node/mail/journey", "node/mail/codes", "node/mail/codec", "node/mail/header", "node/queue/ondisk", "node/queue/quota", "node/queue/schedule", "store/spool"}},
+	{pkg: "node/queue", imports: []string{"filter", "node/border/mailrule", "node/mail", "node/mail/journey", "node/mail/codes", "node/mail/codec", "node/mail/header", "node/mail/rewrite", "node/queue/ondisk", "node/queue/quota", "node/queue/schedule", "store/spool"}},
 	{pkg: "node/queue/providers", imports: []string{"node/mail", "node/queue", "node/queue/ondisk", "node/queue/quota", "node/queue/schedule", "proto/", "store/counts", "store/directory"}},
 	{pkg: "node/queue/schedule", imports: []string{"filter", "internal/syntax", "node/mail", "node/mail/codes", "node/queue/health", "node/queue/ondisk", "node/queue/quota"}, not: impure},
 	{pkg: "node/queue/ondisk", imports: []string{"node/mail"}, not: impure},

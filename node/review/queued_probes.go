@@ -13,6 +13,9 @@ func (c *comparison) mayBounceOn(servers []directory.Server, because string) {
 	if c.changesProbes(servers, losesRoute) {
 		c.mayBounce = true
 		c.lossf("this change may bounce queued mail, because it takes a route away and %s", because)
+	} else if c.changesProbes(servers, waitsForRoute) {
+		c.mayBounce = true // when it expires
+		c.lossf("this change may leave queued mail waiting, because it takes a route away and %s", because)
 	}
 }
 
@@ -45,6 +48,11 @@ func (c *comparison) changesProbes(servers []directory.Server, differs func(was,
 }
 
 func losesRoute(was, is []simulate.Outcome) bool { return hasNoRoute(is) && !hasNoRoute(was) }
+
+func waitsForRoute(was, is []simulate.Outcome) bool {
+	isRefusedIfNew := func(o simulate.Outcome) bool { return o.Hop.Kind == mail.HopUnreachable && o.Hop.OnlyNew }
+	return slices.ContainsFunc(is, isRefusedIfNew) && !slices.ContainsFunc(was, isRefusedIfNew)
+}
 
 func takesOtherExits(was, is []simulate.Outcome) bool {
 	return !slices.EqualFunc(was, is, func(a, b simulate.Outcome) bool {

@@ -111,7 +111,7 @@ func TestReviewOfAFileWhileTheNodeCannotAnswer(t *testing.T) {
 	}{
 		"a harmless change does not wait": {codes.Unavailable, harmlessFile, "", 1},
 		"a risky change waits":            {codes.Unavailable, bouncingFile, "the scanner is refused", 2},
-		"an older node":                   {codes.Unimplemented, bouncingFile, "may bounce queued mail", 1},
+		"an older node":                   {codes.Unimplemented, bouncingFile, "may leave queued mail waiting", 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n, _, apply := besideNode(t, c.refusal)

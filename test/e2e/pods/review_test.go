@@ -180,7 +180,7 @@ func TestReviewOfTheHook(t *testing.T) {
 	text, err := json.Marshal(settings)
 	harness.Must(t, err)
 	c.write(folder+"new/settings.yaml", string(text))
-	harness.Must(t, c.exec(0, "postroad", "steward", "check").Says(0, "this change may bounce queued mail"))
+	harness.Must(t, c.exec(0, "postroad", "steward", "check").Says(0, "it takes a route away"))
 	c.setValues(hve)
 	awaitOutput(c.pods[0].steward, 0, bouncesOne)
 }

@@ -49,8 +49,8 @@ func TestReconfigureWhileTheNodeIsStopped(t *testing.T) {
 	reconfigure("--provider-secret-file /provider.secret", 0, "Replaced")
 
 	t.Log("only the change that takes a route away needs --force")
-	reconfigure(toHVE, 1, "may bounce queued mail", "nothing was changed", "systemctl start postroad", "--force")
-	reconfigure(toHVE+" --force", 0, "may bounce queued mail", "SMTPConnector/internet changed")
+	reconfigure(toHVE, 1, "it takes a route away", "nothing was changed", "systemctl start postroad", "--force")
+	reconfigure(toHVE+" --force", 0, "it takes a route away", "SMTPConnector/internet changed")
 	reconfigure("--provider gmail --provider-secret-file /provider.secret", 0, skipped, "!may bounce", "SMTPConnector/internet changed")
 
 	resume()

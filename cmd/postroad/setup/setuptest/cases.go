@@ -51,7 +51,7 @@ func cases() map[string][]step {
 			{want: tuned + "maxMessageSize=50MiB"},
 			{objects: spec("postmaster: bob@example.com"), want: org + "postmaster=bob@example.com secondCopy.mode=require"},
 		},
-		"a lost route": {{}, {warns: "may bounce queued mail", objects: "{kind: SMTPConnector, name: internet, spec: {routingGroup: office, " +
+		"a lost route": {{}, {warns: "may leave queued mail waiting", objects: "{kind: SMTPConnector, name: internet, spec: {routingGroup: office, " +
 			"smartHosts: ['[192.0.2.1]'], addressSpaces: ['SMTP:*'], restrictions: {maxMessageSize: 1MiB}}}"}},
 		"networks at the first start":        {{networks: "172.16.0.0/8", warns: "lets 172.0.0.0/8"}},
 		"more and fewer networks":            {{networks: lan}, {networks: lan + ",172.16.0.0/8", warns: "lets 172.0.0.0/8"}, {networks: lan, warns: "may refuse clients"}},
