@@ -351,7 +351,10 @@ func (fullMailbox) Recipient(to mail.Address) *mail.Outcome {
 	return nil
 }
 
-func (fullMailbox) Oversize(mail.Address, int64) *mail.Outcome {
+func (fullMailbox) Oversize(_ mail.Address, size int64) *mail.Outcome {
+	if size < 1<<10 { // The guard takes 64 KiB off the size of scanned mail.
+		return nil
+	}
 	return &mail.Outcome{Result: mail.Failed, Status: mail.StatusTooLarge, Text: "Too large for its route"}
 }
 
