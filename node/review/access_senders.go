@@ -124,10 +124,10 @@ func (s *survey) sendOver(ctx context.Context, h *host, c caller, from forgery, 
 	if o.Fate != simulate.Sent {
 		return simulate.Outcome{}
 	}
-	to := over.to
-	to.Destination.Connector = over.backup
+	to, env := over.to, *t.Envelope
+	to.Destination.Connector, env.Visited = over.backup, simulate.Redirected(env.Visited, over.backup)
 	lists := mail.NewSender(h.stage.lasting.SenderLists().Address(t.Envelope.From.Key()))
-	if outcomes := h.server.Route(*t.Envelope, lists, to); len(outcomes) > 0 && outcomes[0].Hop.Connector == over.backup {
+	if outcomes := h.server.Route(env, lists, to); len(outcomes) > 0 && outcomes[0].Hop.Connector == over.backup {
 		return outcomes[0]
 	}
 	return simulate.Outcome{}
