@@ -36,7 +36,7 @@ func TestHighVolumeEmailBesideASecondConnector(t *testing.T) {
 	l := harness.Listen(t, "127.0.0.1:0")
 	hve.Serve(t, l, standin.NewAuthority(t))
 	inside := func(space string) string {
-		return fmt.Sprintf(`- {kind: SMTPConnector, name: inside, spec: {routingGroup: oslo, addressSpaces: ["SMTP:%s"], preset: microsoft365-hve, `+
+		return fmt.Sprintf(`- {kind: SMTPConnector, name: inside, spec: {routingGroup: oslo, addressSpaces: ["SMTP:%s"], preset: microsoft365-hve, fallback: less-specific, `+
 			`smartHosts: ["%s"], tls: required, credentials: {user: %s, passwordFile: %s}}}`+"\n", space, smartHost(l), account, passwordFile)
 	}
 	rule := func(connector, sender string) string {
