@@ -200,7 +200,7 @@ func TestThePreviousReleaseKnowsGraphAndSenderPolicies(t *testing.T) {
 	w := newWorld(t)
 	c := harness.Up(t, oneRelay+secondServer)
 	c.Terminate(c.Node("second").PID)
-	c.StartNodeWith(harness.Previous(t, "postroad"), "second")
+	c.StartNodeAsPrevious("second")
 	applied := c.AtNode("relay", strings.Replace(w.connector(), "preset:", "localBridgeheads: [second], preset:", 1), "apply", "-f", "-").OK(t)
 	harness.Has(t, harness.OneLine(applied.Stdout+applied.Stderr), "!does not know it")
 

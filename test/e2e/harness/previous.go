@@ -24,3 +24,10 @@ func WithPrevious(t testing.TB, f func()) {
 	*programs = filepath.Dir(Previous(t, "postroad"))
 	f()
 }
+
+// StartNodeAsPrevious starts a stopped node with the previous release. That would refuse the node's spool, so the node gets an empty one.
+func (c *Cluster) StartNodeAsPrevious(name string) int {
+	c.t.Helper()
+	Must(c.t, os.RemoveAll(filepath.Join(c.Data, "nodes", name, "spool")))
+	return c.StartNodeWith(Previous(c.t, "postroad"), name)
+}

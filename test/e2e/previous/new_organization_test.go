@@ -36,8 +36,8 @@ func mayStopBesideOldMembers(p pair) {
 	}
 }
 
-// The previous release must either refuse the spool of this one, or read it whole. Both have the same format, so it
-// recovers all queued mail from a padded log. After a change of the format, expect the refusal here.
+// The previous release must either refuse the spool of this one, or read it whole. The format has changed, so it refuses,
+// and this release then recovers all queued mail from a padded log.
 func spoolIsNotMisread(t *testing.T, p pair) {
 	const to = "later-killed@partner.test"
 	ids := []string{"first@desk.test", "second@desk.test", "third@desk.test"}
@@ -49,7 +49,12 @@ func spoolIsNotMisread(t *testing.T, p pair) {
 		t.Error("the kill has left no padded log")
 	}
 
-	p.start(p.here, previous)
+	p.here.Install(t, "/usr/bin/postroad", previous.program(t, "postroad"))
+	older := harness.StartOn(t, p.here.Host, filepath.Join(t.TempDir(), "older"), p.here.Command(p.here.line))
+	older.Await(within, func() error { return harness.Matches(older.Output(), "a newer version wrote it") })
+	older.Stop()
+
+	p.start(p.here, current)
 	p.settle()
 	p.checkVersions(3)
 	p.drain()

@@ -206,7 +206,7 @@ func TestMailFlowsWithThePreviousRelease(t *testing.T) {
 		t.Run("as-"+old, func(t *testing.T) {
 			within(t, false, func(s *sites, r *rand.Rand) {
 				s.Terminate(s.running[old])
-				s.start(old, harness.Previous(t, "postroad"))
+				s.running[old] = s.StartNodeAsPrevious(old)
 				s.resumes(r)
 				s.repeats(r)
 			})
