@@ -82,6 +82,10 @@ func IsMark(g GUID) bool { return [3]byte(g[:3]) == [3]byte{0xff} }
 // ByRule stands among the visited groups of mail that a rule has redirected, and not an administrator.
 func ByRule() GUID { return GUID{0: 0xff, 15: 0xd9} }
 
+// Chosen stands among the visited groups of a queue whose exit another node has chosen. Old spools have an administrator's
+// redirects without any mark, and those must hold.
+func Chosen() GUID { return GUID{0: 0xff, 15: 0xd8} }
+
 // SentBack reports whether a backup has sent mail back to the exit that its destination names.
 func SentBack(to Destination, visited []GUID) bool {
 	return slices.Contains(visited, NoDetour()) && slices.Contains(visited, to.Connector)

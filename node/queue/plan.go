@@ -152,6 +152,9 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 			class.Bucket = pl.c.Router.Bucket(t.Destination, class, env.Visited, env.Origin)
 			key = ondisk.KeyOf(t.Destination, class, env.Visited)
 			key.Held = held
+			if !env.Connector.IsZero() && t.Destination.Place == mail.PlaceForeign {
+				key = key.Chosen()
+			}
 			if env.Returns >= schedule.MostReturns && t.Destination.Place == mail.PlaceForeign {
 				key = key.Travelled(env.Hops >= roundHops)
 			}

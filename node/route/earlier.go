@@ -25,6 +25,10 @@ func (s *snapshot) withoutOutdatedChoice(dest mail.Destination, class mail.Class
 		}
 		return s.isDeleted(g)
 	})
+	hasFailedOver := len(current) < len(visited) || slices.ContainsFunc(current, s.isExitConnector)
+	if !hasFailedOver && !slices.Contains(visited, mail.Chosen()) {
+		return dest, visited
+	}
 	ownExitHolds := slices.ContainsFunc(current, s.isExitConnector) || len(current) == len(visited) && !s.prefersAnother(dest, m, visited)
 	if ownExitHolds && !s.table.Supersedes(routing.GUID(dest.Connector), dest.Type, dest.Domain, &m) {
 		return dest, current

@@ -159,7 +159,7 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 		return s.pastProgram(list, j, t, hop.Hosts[0])
 	case hop.Kind == mail.HopNode && j.servers < maxServers:
 		next := s.cluster.Server(hop.Server)
-		j = j.withVisited(hop.Marked(j.env.Visited))
+		j = j.withVisited(append(hop.Marked(j.env.Visited), mail.Chosen()))
 		if j.stored {
 			return next.arrive(list, j, s, t, hop)
 		}

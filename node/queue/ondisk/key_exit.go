@@ -34,6 +34,9 @@ func (k Key) At(exit, own mail.GUID) Key {
 	return k.Unpinned().with(own)
 }
 
+// Chosen returns the key for mail whose exit another node has chosen.
+func (k Key) Chosen() Key { return k.with(mail.Chosen()) }
+
 // Travelled returns the key for mail that has come back several times.
 func (k Key) Travelled(nearHopLimit bool) Key {
 	if nearHopLimit {
