@@ -214,7 +214,7 @@ func (pl *planner) refusedAsNew(env *mail.Envelope, k ondisk.Key) *mail.Outcome 
 		return nil
 	}
 	hop := pl.c.Router.Hop(k.Destination, k.Class, k.Visited)
-	if hop.Kind != mail.HopFail || !hop.OnlyNew {
+	if hop.Kind != mail.HopFail || !hop.OnlyNew || pl.ruleSet.met != nil { // A Rehearsal lets routing explain the failure.
 		return nil
 	}
 	o := mail.Fail(hop.Status, hop.Reason)

@@ -122,6 +122,8 @@ func (p *permit) enforce(s *snapshot, hop mail.Hop) mail.Hop {
 	switch {
 	case hop.Kind == mail.HopFail && p.narrows():
 		hop = p.wait(s, "the address spaces or restrictions of the permitted connectors exclude the message")
+	case hop.Status == mail.StatusNoRoute && p.narrows(): // A new connector would not help, as the hop's reason may say.
+		hop.Reason = "no permitted connector has a route for the message"
 	case hop.Kind == mail.HopFail, hop.Kind == mail.HopUnreachable:
 	case hop.Kind == mail.HopNode: // Nodes verify each other's certificates, and the next node asks its own permit.
 	case !p.allows(hop.ConnectorName) && !entersGroup:

@@ -96,6 +96,11 @@ func TestLoginsNeedTokensAfterALostSession(t *testing.T) {
 	}
 	gatewayCases{
 		"listings say so": func(g *gateway) { lose(g, Ref{}); g.wantWait(budgetText + ", which allows a connection at") },
+		"and name a require rule": func(g *gateway) {
+			lose(g, Ref{})
+			g.queues[g.name()].hop.Rules = "finance"
+			g.wantWait("protected by rule finance")
+		},
 		"time brings one": func(g *gateway) {
 			lose(g, Ref{})
 			g.idleFor(health.TokenEvery - 250)

@@ -56,6 +56,9 @@ func (s *Scheduler) info(q *queue, now int64) Info {
 	if i.OneByOne && q.key.WasReadBy(l.hop.Connector) && l.mayBeGateway() {
 		i.WaitingFor += "; " + readText
 	}
+	if i.State == Retry && q.hop.Rules != "" {
+		i.WaitingFor += "; the mail is protected by " + q.hop.Rules.AsRules()
+	}
 	q.explainShares(&i, now)
 	for st := range l.sites {
 		st.explain(&i)
