@@ -4,4 +4,6 @@ modules:
 lint:
   use: [STANDARD]
 breaking:
-  use: [FILE]
+  # A field may become optional, because its encoding stays the same.
+  use: [FILE, FIELD_WIRE_JSON_COMPATIBLE_CARDINALITY]
+  except: [FIELD_SAME_CARDINALITY]

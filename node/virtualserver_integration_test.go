@@ -55,7 +55,7 @@ func TestVirtualServerOfALiveNode(t *testing.T) {
 			v.Authentication = &directoryv1.ServerAuthentication{Required: true}
 		}, rcpt("a@outside.example", "alice@example.test"), "530 5.7.0"},
 		{"anti-spoofing", func(v *directoryv1.VirtualServer) {
-			v.SenderPolicy = &directoryv1.SenderPolicy{RefuseOwnDomains: true}
+			v.SenderPolicy = &directoryv1.SenderPolicy{RefuseOwnDomains: new(true)}
 		}, rcpt("bob@example.test", "alice@example.test"), "550 5.7.1"},
 		{"recipient filter", func(v *directoryv1.VirtualServer) {
 			v.RecipientFilter = &directoryv1.RecipientFilter{Refused: []string{"alice@example.test"}}

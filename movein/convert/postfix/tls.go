@@ -76,7 +76,7 @@ func (v *smtpClient) convertMTASTS(dane bool) {
 	const name = "smtp_tls_policy_maps"
 	overriding := v.policies
 	if i := slices.IndexFunc(v.list(name), mtaSTSResolver().MatchString); i >= 0 {
-		v.outbound().MtaSts = true
+		v.outbound().MtaSts = new(true)
 		v.router.requiresTLS = true
 		overriding = overriding[:i]
 		v.trustedAuthorities()

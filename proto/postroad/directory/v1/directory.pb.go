@@ -34,6 +34,8 @@ const (
 	Security_SECURITY_UNSPECIFIED Security = 0
 	// All protections are on.
 	Security_SECURITY_STRICT Security = 1
+	// Each protection has its own setting. Write this to leave strict mode.
+	Security_SECURITY_OFF Security = 2
 )
 
 // Enum value maps for Security.
@@ -41,10 +43,12 @@ var (
 	Security_name = map[int32]string{
 		0: "SECURITY_UNSPECIFIED",
 		1: "SECURITY_STRICT",
+		2: "SECURITY_OFF",
 	}
 	Security_value = map[string]int32{
 		"SECURITY_UNSPECIFIED": 0,
 		"SECURITY_STRICT":      1,
+		"SECURITY_OFF":         2,
 	}
 )
 
@@ -4773,7 +4777,7 @@ type SenderPolicy struct {
 	// Stops forged mail that claims to come from a colleague. A client may use a sender address in
 	// your own domains only if it has authenticated or is allowed to relay. Domains that are marked
 	// as shared are not protected.
-	RefuseOwnDomains bool `protobuf:"varint,1,opt,name=refuse_own_domains,json=refuseOwnDomains,proto3" json:"refuse_own_domains,omitempty"`
+	RefuseOwnDomains *bool `protobuf:"varint,1,opt,name=refuse_own_domains,json=refuseOwnDomains,proto3,oneof" json:"refuse_own_domains,omitempty"`
 	// The IP addresses and networks that are exempt from refuseOwnDomains, in addition to
 	// relay.networks.
 	// Default: none. Example: [198.51.100.7].
@@ -4827,8 +4831,8 @@ func (*SenderPolicy) Descriptor() ([]byte, []int) {
 }
 
 func (x *SenderPolicy) GetRefuseOwnDomains() bool {
-	if x != nil {
-		return x.RefuseOwnDomains
+	if x != nil && x.RefuseOwnDomains != nil {
+		return *x.RefuseOwnDomains
 	}
 	return false
 }
@@ -7181,7 +7185,7 @@ type Outbound struct {
 	Dane bool `protobuf:"varint,85,opt,name=dane,proto3" json:"dane,omitempty"`
 	// Turns on MTA-STS. A mail host must satisfy the MTA-STS policy of the recipient's domain. Where
 	// DANE applies, it takes precedence.
-	MtaSts bool `protobuf:"varint,86,opt,name=mta_sts,json=mtaSts,proto3" json:"mta_sts,omitempty"`
+	MtaSts *bool `protobuf:"varint,86,opt,name=mta_sts,json=mtaSts,proto3,oneof" json:"mta_sts,omitempty"`
 	// Trusts the DNSSEC validation of name servers that are not on a loopback address. Set this only
 	// if nobody on the network can forge their answers.
 	TrustDnsServers bool `protobuf:"varint,87,opt,name=trust_dns_servers,json=trustDnsServers,proto3" json:"trust_dns_servers,omitempty"`
@@ -7305,8 +7309,8 @@ func (x *Outbound) GetDane() bool {
 }
 
 func (x *Outbound) GetMtaSts() bool {
-	if x != nil {
-		return x.MtaSts
+	if x != nil && x.MtaSts != nil {
+		return *x.MtaSts
 	}
 	return false
 }
@@ -12737,15 +12741,16 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x0fhold_for_anyone\x18\t \x01(\bR\rholdForAnyone\x12?\n" +
 	"\x0emin_deliver_by\x18\n" +
 	" \x01(\v2\x19.google.protobuf.DurationR\fminDeliverBy\x12!\n" +
-	"\fstrict_hello\x18\v \x01(\bR\vstrictHello\"\x8c\x02\n" +
-	"\fSenderPolicy\x12,\n" +
-	"\x12refuse_own_domains\x18\x01 \x01(\bR\x10refuseOwnDomains\x12(\n" +
+	"\fstrict_hello\x18\v \x01(\bR\vstrictHello\"\xa8\x02\n" +
+	"\fSenderPolicy\x121\n" +
+	"\x12refuse_own_domains\x18\x01 \x01(\bH\x00R\x10refuseOwnDomains\x88\x01\x01\x12(\n" +
 	"\x10own_domains_from\x18\x02 \x03(\tR\x0eownDomainsFrom\x12,\n" +
 	"\x12own_addresses_only\x18\x03 \x01(\bR\x10ownAddressesOnly\x12$\n" +
 	"\x0erefuse_null_mx\x18\x04 \x01(\bR\frefuseNullMx\x12.\n" +
 	"\x13use_primary_address\x18\x05 \x01(\bR\x11usePrimaryAddress\x12 \n" +
 	"\vany_address\x18\xfc\x02 \x01(\bR\n" +
-	"anyAddress\"\xb9\x01\n" +
+	"anyAddressB\x15\n" +
+	"\x13_refuse_own_domains\"\xb9\x01\n" +
 	"\x14SenderAuthentication\x12C\n" +
 	"\n" +
 	"on_failure\x18\x01 \x01(\x0e2$.postroad.directory.v1.SenderFailureR\tonFailure\x12'\n" +
@@ -12927,7 +12932,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\fdelay_notice\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\vdelayNotice\x129\n" +
 	"\n" +
 	"expiration\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"expiration\"\xb7\a\n" +
+	"expiration\"\xc8\a\n" +
 	"\bOutbound\x12'\n" +
 	"\x0fmax_connections\x18\x01 \x01(\x05R\x0emaxConnections\x127\n" +
 	"\x18max_connections_per_link\x18\x02 \x01(\x05R\x15maxConnectionsPerLink\x12\x12\n" +
@@ -12937,8 +12942,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\fidle_timeout\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\vidleTimeout\x122\n" +
 	"\x03tls\x18\x06 \x01(\x0e2 .postroad.directory.v1.TLSPolicyR\x03tls\x12!\n" +
 	"\fimplicit_tls\x18[ \x01(\bR\vimplicitTls\x12\x12\n" +
-	"\x04dane\x18U \x01(\bR\x04dane\x12\x17\n" +
-	"\amta_sts\x18V \x01(\bR\x06mtaSts\x12*\n" +
+	"\x04dane\x18U \x01(\bR\x04dane\x12\x1c\n" +
+	"\amta_sts\x18V \x01(\bH\x00R\x06mtaSts\x88\x01\x01\x12*\n" +
 	"\x11trust_dns_servers\x18W \x01(\bR\x0ftrustDnsServers\x12%\n" +
 	"\x0eexempt_domains\x18X \x03(\tR\rexemptDomains\x12C\n" +
 	"\btimeouts\x18\n" +
@@ -12952,7 +12957,9 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\vcredentials\x18\x10 \x01(\v2*.postroad.directory.v1.OutboundCredentialsR\vcredentials\x12\x1f\n" +
 	"\vprefer_ipv4\x18\x11 \x01(\bR\n" +
 	"preferIpv4\x12=\n" +
-	"\x1bmax_messages_per_connection\x18\x12 \x01(\x05R\x18maxMessagesPerConnection\"\xf3\x02\n" +
+	"\x1bmax_messages_per_connection\x18\x12 \x01(\x05R\x18maxMessagesPerConnectionB\n" +
+	"\n" +
+	"\b_mta_sts\"\xf3\x02\n" +
 	"\x10OutboundTimeouts\x123\n" +
 	"\aconnect\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\aconnect\x125\n" +
 	"\bgreeting\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bgreeting\x12-\n" +
@@ -13367,10 +13374,11 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\vConsoleUser\x126\n" +
 	"\x04role\x18\x01 \x01(\x0e2\".postroad.directory.v1.ConsoleRoleR\x04role\x12\x1a\n" +
 	"\bpassword\x18\x02 \x01(\tR\bpassword\x124\n" +
-	"\x04keys\x18\x03 \x01(\v2 .postroad.directory.v1.ScramKeysR\x04keys*9\n" +
+	"\x04keys\x18\x03 \x01(\v2 .postroad.directory.v1.ScramKeysR\x04keys*K\n" +
 	"\bSecurity\x12\x18\n" +
 	"\x14SECURITY_UNSPECIFIED\x10\x00\x12\x13\n" +
-	"\x0fSECURITY_STRICT\x10\x01*\x87\x01\n" +
+	"\x0fSECURITY_STRICT\x10\x01\x12\x10\n" +
+	"\fSECURITY_OFF\x10\x02*\x87\x01\n" +
 	"\x0eSecondCopyMode\x12 \n" +
 	"\x1cSECOND_COPY_MODE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14SECOND_COPY_MODE_OFF\x10\x01\x12\x1b\n" +
@@ -13952,6 +13960,8 @@ func file_postroad_directory_v1_directory_proto_init() {
 		(*LocalDelivery_Maildir)(nil),
 		(*LocalDelivery_Lmtp)(nil),
 	}
+	file_postroad_directory_v1_directory_proto_msgTypes[24].OneofWrappers = []any{}
+	file_postroad_directory_v1_directory_proto_msgTypes[49].OneofWrappers = []any{}
 	file_postroad_directory_v1_directory_proto_msgTypes[52].OneofWrappers = []any{}
 	file_postroad_directory_v1_directory_proto_msgTypes[68].OneofWrappers = []any{
 		(*ForeignConnector_DropDirectory)(nil),
