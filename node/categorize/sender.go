@@ -9,10 +9,8 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// maxSenderIDs bounds what is kept of a sender. It takes more than so many lists
-// that have nothing else in common for one of them to be passed over, and those
-// that reject are the last.
-const maxSenderIDs = 32
+// maxSenderIDs is how many entries of sender lists fit into the name of a queue. The mail of a sender who needs more waits.
+const maxSenderIDs = 64
 
 // cachedSenders bounds the senders whose answer is remembered.
 const cachedSenders = 8192
@@ -87,7 +85,11 @@ func (c *Categorizer) Sender(from mail.Address) (mail.Sender, error) {
 	if err != nil {
 		return "", fmt.Errorf("looking up the sender %s: %w", from, err)
 	}
-	found = mail.NewSender(needed(s.lists.Lists, ids))
+	if ids = needed(s.lists.Lists, ids); len(ids) > maxSenderIDs {
+		return "", fmt.Errorf("the sender %s matches %d different entries in the connectors' senders, acceptFrom and rejectFrom, and at most %d "+
+			"are supported; let those lists name the sender by the same entry", from, len(ids), maxSenderIDs)
+	}
+	found = mail.NewSender(ids)
 	s.known.put(key, found)
 	return found, nil
 }
@@ -183,7 +185,7 @@ func needed(lists [][]uint64, ids []uint64) []uint64 {
 		return func(id uint64) bool { return slices.Contains(set, id) }
 	}
 	for _, list := range lists {
-		if slices.ContainsFunc(kept, has(list)) || len(kept) == maxSenderIDs {
+		if slices.ContainsFunc(kept, has(list)) {
 			continue
 		}
 		if i := slices.IndexFunc(ids, has(list)); i >= 0 {

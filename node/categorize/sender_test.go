@@ -207,3 +207,18 @@ func BenchmarkSender(b *testing.B) {
 	run("no lists", 0)
 	run("1000 lists of 1000 people", 1000)
 }
+
+func TestNoListIsIgnored(t *testing.T) {
+	from := mail.Address{Local: "pat", Domain: "example.test"}
+	for _, lists := range []int{33, 64, 65} {
+		objs := []*directoryv1.Object{recipient("pat", false, []string{from.String()}, nil)}
+		for i := range lists {
+			group := fmt.Sprint("g", i)
+			objs = append(objs, recipient(group, true, []string{group + "@example.test"}, []string{"pat"}), restricted("c"+group, nil, []string{group}))
+		}
+		got, err := categorize.New(listBook(t, objs...), mail.GUID{}).Sender(from)
+		if fits := lists <= 64; fits != (err == nil) || fits && len(got.IDs()) != lists {
+			t.Errorf("%d lists: %d entries, %v", lists, len(got.IDs()), err)
+		}
+	}
+}
