@@ -30,10 +30,21 @@ func (s *Server) checkNewRequireRules(ctx context.Context, req *directoryv1.Appl
 		return nil
 	}
 	nodes, missing := s.reviewedNodes().Statuses(ctx)
-	if req.GetForce() || req.GetDryRun() { // the review warns of these nodes
-		missing = nil
+	var silent []string
+	if !req.GetForce() && !req.GetDryRun() { // the review warns of these nodes
+		silent = append(slices.Sorted(maps.Keys(s.joinedOf(missing))), cutOff(nodes)...)
 	}
-	return directory.Invalid(unenforceable(added, nodes, slices.Sorted(maps.Keys(s.joinedOf(missing)))))
+	return directory.Invalid(unenforceable(added, nodes, silent))
+}
+
+// cutOff names the nodes that answer, but would not get a change.
+func cutOff(nodes []*nodev1.StatusResponse) (names []string) {
+	for _, n := range nodes {
+		if !n.GetDirectoryConnected() || n.GetDirectoryRefused() != "" {
+			names = append(names, n.GetName())
+		}
+	}
+	return names
 }
 
 // unenforceable returns an error for each new rule that a node lacks the version for, or may not hear of.
@@ -44,7 +55,7 @@ func unenforceable(added []directory.Change, nodes []*nodev1.StatusResponse, sil
 				"cannot be enforced by these nodes, because their version does not know it: %s; upgrade them first", strings.Join(gaps[0].Nodes, ", ")))
 		} else if len(silent) > 0 {
 			problems = append(problems, directory.NewProblem(rule.Key(), "action",
-				"may not be enforced by these nodes, which do not answer: %s; try again when they are back, or use `postroadctl apply --force`",
+				"may not be enforced by these nodes, which do not answer or do not follow etcd: %s; try again when they are back, or use `postroadctl apply --force`",
 				strings.Join(silent, ", ")))
 		}
 	}

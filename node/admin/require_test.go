@@ -19,7 +19,10 @@ func TestEveryNodeMustKnowANewRequireRule(t *testing.T) {
 	for want, got := range map[string][]directory.Problem{
 		"[]":                    unenforceable(added, []*nodev1.StatusResponse{current}, nil),
 		"does not know it: old": unenforceable(added, []*nodev1.StatusResponse{current, previous}, nil),
-		"do not answer: away":   unenforceable(added, []*nodev1.StatusResponse{current}, []string{"away"}),
+		"follow etcd: away;":    unenforceable(added, []*nodev1.StatusResponse{current}, []string{"away"}),
+		"follow etcd: cut, refusing;": unenforceable(added, nil, cutOff([]*nodev1.StatusResponse{
+			{Name: "cut"}, {Name: "healthy", DirectoryConnected: true}, {Name: "refusing", DirectoryConnected: true, DirectoryRefused: "reverted"},
+		})),
 	} {
 		if !strings.Contains(fmt.Sprint(got), want) {
 			t.Errorf("got %v, want %q", got, want)
