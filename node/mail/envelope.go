@@ -176,8 +176,8 @@ type Envelope struct {
 	// BeforeScanner is how a scanned message first entered the organisation, or zero if that is not known.
 	// Only rewrite rules read it, and it gives no right.
 	BeforeScanner FirstArrival
-	// Required are the require rules that apply whatever their match says: they matched before a scanner had the message, or they
-	// match the message that this journal report contains.
+	// Required are the require rules that apply whatever their match says: they matched before a scanner, a rewrite rule or a
+	// redirect changed the message, or they match the message that this journal report contains. See also [LostOrigin].
 	Required Names
 	// Passed are the connectors whose hosts have handed the message back.
 	Passed Names

@@ -22,6 +22,9 @@ func NewNames(names ...string) Names {
 	return Names(text)
 }
 
+// With returns the union of two sets.
+func (n Names) With(other Names) Names { return NewNames(append(n.List(), other.List()...)...) }
+
 // List returns the names in order.
 func (n Names) List() []string {
 	return strings.FieldsFunc(string(n), func(r rune) bool { return r == ',' })

@@ -9,6 +9,9 @@ import (
 // acceptance removes it, and only a scanner's is believed.
 const ProtectedField = "X-Postroad-Protected"
 
+// LostOrigin stands in [Envelope.Required] if a scanner has returned our mail without the [ProtectedField]. No rule can have this name.
+const LostOrigin Names = "?"
+
 // FormatProtected returns the value of the [ProtectedField].
 func FormatProtected(required, passed Names) string {
 	return url.Values{"rules": {string(required)}, "passed": {string(passed)}}.Encode()

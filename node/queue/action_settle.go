@@ -31,10 +31,11 @@ type Item struct {
 	Exempt     bool          // no rule may hold it
 
 	*details
-	note   *ondisk.Note // who froze it and why
-	failed int64        // when it was deferred last, Unix ms
-	ruled  bool         // a rule asks, which sees the judged size and not the stored one
-	shared *entryFacts  // nil unless the entry has several recipients
+	note    *ondisk.Note // who froze it and why
+	failed  int64        // when it was deferred last, Unix ms
+	ruled   bool         // a rule asks, which sees the judged size and not the stored one
+	require bool         // that rule is a require rule
+	shared  *entryFacts  // nil unless the entry has several recipients
 }
 
 // Recipient returns the address of Target as listings show it.

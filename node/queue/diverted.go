@@ -62,7 +62,11 @@ func (c *Config) redirections(env *mail.Envelope, list []diversion, stay []mail.
 			d.copy = list[k].copy
 			continue
 		}
-		in, err := c.Copy(Redirection(env, d.targets[0], to), &content{store: c.Store, id: spool.ID(env.ID), size: env.Size})
+		var in spool.Incoming
+		protected, err := c.forRedirect(env, list, to)
+		if err == nil {
+			in, err = c.Copy(Redirection(protected, d.targets[0], to), &content{store: c.Store, id: spool.ID(env.ID), size: env.Size})
+		}
 		if err != nil {
 			discard(copies)
 			return nil, err

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
@@ -155,6 +156,9 @@ func (r itemRecord) state() string {
 }
 
 func (r itemRecord) Text(f filter.Field) ([]string, bool) {
+	if r.require && mailrule.Lost(r.Envelope, f) {
+		return nil, false
+	}
 	if text, ok := messageText(f, r); ok {
 		return text, true
 	}

@@ -24,7 +24,7 @@ func required(rules mailrule.Requirements, env *mail.Envelope, t mail.Target, d 
 
 // requiredItem is one recipient as a require rule sees it, which is without a queue.
 func requiredItem(env *mail.Envelope, t mail.Target, to string, d *details) Item {
-	return Item{Envelope: env, Target: t, Recipients: []string{to}, details: d, ruled: true}
+	return Item{Envelope: env, Target: t, Recipients: []string{to}, details: d, ruled: true, require: true}
 }
 
 // requiredIn is like required for a target in a queue.
@@ -102,6 +102,19 @@ func (c *Config) forReport(env *mail.Envelope, targets []mail.Target) *mail.Enve
 		return headerOnly(env)
 	}
 	return env
+}
+
+// forRedirect returns the envelope from which a message is redirected to an address. It keeps the rules of all targets that go there.
+func (c *Config) forRedirect(env *mail.Envelope, list []diversion, to mail.Address) (*mail.Envelope, error) {
+	rules, d, e := c.Requirements(), &details{c: c, id: env.ID}, *env
+	for _, diverted := range list {
+		for _, t := range diverted.targets {
+			if diverted.action.Address.Key() == to.Key() {
+				e.Required = e.Required.With(requiredIn(ondisk.Key{Destination: t.Destination}, rules, env, t, d))
+			}
+		}
+	}
+	return &e, d.err
 }
 
 // forJournal returns the envelope for a journal report, which has the rules that would apply if the archive were a recipient.

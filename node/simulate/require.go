@@ -37,6 +37,9 @@ func (m addressed) Text(f filter.Field) ([]string, bool) {
 	if f == filter.Recipient {
 		return []string{m.to}, true
 	}
+	if mailrule.Lost(m.Envelope, f) {
+		return nil, false
+	}
 	return m.filtered.Text(f)
 }
 

@@ -197,6 +197,28 @@ func TestRequiredConnectors(t *testing.T) {
 		}
 		w.expect(time.Hour, "m1 dlp", "m2(other@example.net) dlp")
 	})
+	withProtectedRelay(t, "nor does a rule that removes the field which they test", func(w *protectedRelay) {
+		w.setRule("secret", "{match: header.Sensitivity = secret, action: require, connectors: [dlp]}")
+		w.setRule("tidy", "{action: rewrite, stage: arrival, headers: [{remove: Sensitivity}]}")
+		w.publish()
+		must(w.t, w.sendText(99, cfo, "a@example.net", "Sensitivity: secret\r\nSubject: a\r\n\r\nText\r\n"))
+		must(w.t, w.sendText(99, cfo, "a@example.net", "Sensitivity: none\r\nSubject: b\r\n\r\nText\r\n"))
+		w.expect(time.Minute, "a dlp", "b provider")
+	})
+	withProtectedRelay(t, "nor does a redirect to an address that they do not match", func(w *protectedRelay) {
+		w.setRule("bank", "{match: recipient = @bank.example, action: require, connectors: [dlp]}")
+		w.publish()
+		w.do("host provider stops")
+		w.do("host dlp stops")
+		w.send(cfo, "queued@bank.example")
+		w.setRule("staging", "{match: recipient ~ *, action: redirect, to: qa@example.org}")
+		w.publish()
+		w.send(cfo, "a@example.net", "new@bank.example")
+		w.send(cfo, "a@example.net")
+		w.do("host provider recovers")
+		w.do("host dlp recovers")
+		w.expect(time.Hour, "m1(qa@example.org) dlp", "m2(qa@example.org) dlp", "m3(qa@example.org) provider")
+	})
 	withProtectedRelay(t, "a journal report is bound too", func(w *protectedRelay) {
 		w.setRule("finance", financeRule)
 		w.setRule("archive", "{action: journal, to: archive@example.net}")
@@ -284,6 +306,15 @@ func TestMailThatIsHandedBack(t *testing.T) {
 		if text := w.lastAt("provider"); strings.Contains(text, "X-Postroad-Protected") {
 			w.t.Errorf("the recipient sees the field:\n%s", text)
 		}
+	})
+	withProtectedRelay(t, "a scanner that drops the field frees no mail", func(w *protectedRelay) {
+		w.extra["port"] = scannerPort
+		w.setRule("finance", "{match: client = 198.51.100.99 and recipient != @friend.example, action: require, connectors: [dlp]}")
+		w.publish()
+		must(w.t, w.sendText(scanner, cfo, "a@example.net", "Subject: a\r\n\r\nText\r\n"))
+		must(w.t, w.sendText(scanner, cfo, "b@friend.example", "Subject: b\r\n\r\nText\r\n"))
+		must(w.t, w.sendText(scanner, cfo, "c@example.net", "X-Postroad-Protected: passed=&rules=\r\nSubject: c\r\n\r\nText\r\n"))
+		w.expect(time.Minute, "a dlp", "b provider", "c provider")
 	})
 	withProtectedRelay(t, "only a scanner is believed", func(w *protectedRelay) {
 		w.extra["port"] = scannerPort

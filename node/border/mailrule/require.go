@@ -85,6 +85,12 @@ func (r *Rule) judgeEach(senders []*mail.Envelope, recipients []string, judge Ju
 	return best
 }
 
+// Lost reports whether a require rule cannot know a field, because only the scanner that has returned the message is known.
+func Lost(env *mail.Envelope, f filter.Field) bool {
+	ofOrigin := []filter.Field{filter.Account, filter.Client, filter.VirtualServer, filter.Submitter, filter.Authentication}
+	return slices.Contains(ofOrigin, f) && env.Required.Has(string(mail.LostOrigin))
+}
+
 // asEachSender returns an envelope for the present sender, for the author of a list's copy, and for the sender that the client gave.
 func asEachSender(env *mail.Envelope) (all []*mail.Envelope) {
 	senders := []mail.Address{env.From, env.SentBy()}

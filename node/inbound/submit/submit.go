@@ -186,6 +186,8 @@ func (t *Submitter) write(body io.Writer, s *mail.Submission, content io.Reader)
 	e.Subject = h.subjectText()
 	if h.protections > 0 && e.Scanned && e.FromNode.IsZero() {
 		e.Required, e.Passed = mail.ParseProtected(string(h.protected))
+	} else if e.Scanned && e.Trusted && e.FromNode.IsZero() {
+		e.Required = mail.LostOrigin
 	}
 	if e.SentSize == 0 {
 		e.SentSize = read

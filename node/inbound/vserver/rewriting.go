@@ -7,6 +7,7 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/border/authenticate"
+	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/draft"
 	"github.com/postroad/postroad/node/mail/header"
@@ -69,6 +70,11 @@ func RewriteNew(conf *directory.Configuration, server string, e *mail.Envelope, 
 	res := conf.Rewrites().Apply(rewrite.Arrival, m)
 	if len(res.Steps) == 0 {
 		return
+	}
+	for _, r := range mailrule.RequirementsOf(conf).Rules {
+		if m.EscapesWith(res.Header, r.Filter) { // The queues see only the new header.
+			e.Required = e.Required.With(mail.Names(r.Name))
+		}
 	}
 	e.RewriteTrail = res.Trail(m)
 	e.Rewritten = &mail.Rewritten{From: e.From, Recipients: old, Summary: res.Summary()}

@@ -94,6 +94,17 @@ func (r *record) Text(f filter.Field) ([]string, bool) {
 	return nil, false
 }
 
+// EscapesWith reports whether a condition matches a recipient less surely once the message has another header.
+func (m Message) EscapesWith(changed header.Fields, condition *filter.Filter) bool {
+	after := m
+	after.Header = changed
+	was, is := &record{Message: &m}, &record{Message: &after}
+	return slices.ContainsFunc(m.Recipients, func(to mail.Address) bool {
+		was.recipient, is.recipient = &to, &to
+		return condition.Judge(is) < condition.Judge(was)
+	})
+}
+
 // withFirst returns the values of a field about the source. A scanned message has entered twice, and a rule may
 // name either entry.
 func withFirst(last, first string) []string {
