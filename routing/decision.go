@@ -76,8 +76,6 @@ type Decision struct {
 	TooLarge bool
 	// Forbidden: NoRoute because of sender lists alone.
 	Forbidden bool
-	// Guarded: NoRoute, and a connector that demands TLS excludes the message.
-	Guarded bool
 	// Unserved: NoRoute because no connector serves the address.
 	Unserved bool
 	// Unjoined: Unreachable because no connectors lead there, down or not.

@@ -22,6 +22,6 @@ func (q *question) guardIn(l *level) int32 {
 func (q *question) guarded(conn int32) Decision {
 	c := &q.t.top.Connectors[conn]
 	bar := c.bars(q.m)
-	return Decision{Kind: NoRoute, Guarded: true, Exit: c.GUID, TooLarge: bar == barSize, Forbidden: bar == barSender,
+	return Decision{Kind: NoRoute, Exit: c.GUID, TooLarge: bar == barSize, Forbidden: bar == barSender,
 		Reason: q.t.connName(conn) + " demands TLS and excludes the message (" + q.t.barText(conn, bar) + "), and it allows no less specific connector"}
 }

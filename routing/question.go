@@ -19,10 +19,9 @@ type question struct {
 	// one that every sender may send.
 	configured, unrestricted, unlimited, anyones *spf
 
-	seen     barriers // why connectors were dropped
-	missed   GUID     // the first connector that was dropped for a pause or for the size
-	guarding bool     // a connector that demands TLS was dropped for its restrictions
-	spread   bool     // equally cheap connectors were told apart by the bucket
+	seen   barriers // why connectors were dropped
+	missed GUID     // the first connector that was dropped for a pause or for the size
+	spread bool     // equally cheap connectors were told apart by the bucket
 }
 
 // barriers is a set of barrier values.

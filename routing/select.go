@@ -96,7 +96,6 @@ func (q *question) missing(d Decision) Decision {
 	if d.Kind != Direct {
 		d.Exit = q.missed
 	}
-	d.Guarded = d.Kind == NoRoute && q.guarding
 	return d
 }
 
@@ -111,7 +110,6 @@ func (q *question) pick(l *level) (best *space, price metric, open, fallback boo
 		s := &l.spaces[i]
 		if bar := q.barredIn(l, s.conn); bar != barNone {
 			q.seen.add(bar)
-			q.guarding = q.guarding || bar.isRestriction() && t.top.Connectors[s.conn].DemandsTLS
 			countsAsMissed := bar == barDisabled || bar == barDrained || bar == barSize
 			if q.missed.IsZero() && countsAsMissed {
 				q.missed = t.top.Connectors[s.conn].GUID

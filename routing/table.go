@@ -19,10 +19,9 @@ type Table struct {
 	sides       map[int32]*side // of the connectors of the own group
 	graph       graph
 
-	spaces    map[string]*spaceIndex // by address type, upper case
-	anywhere  bool                   // a connector in scope serves SMTP:*
-	limits    []int64
-	restricts bool // a connector has restrictions
+	spaces   map[string]*spaceIndex // by address type, upper case
+	anywhere bool                   // a connector in scope serves SMTP:*
+	limits   []int64
 
 	classes classes
 	paths   []atomic.Pointer[spf] // by class; filled on demand
@@ -120,9 +119,6 @@ func (t *Table) Version() uint64 { return t.top.Version }
 // between the same two limits are routed alike.
 func (t *Table) Limits() []int64 { return t.limits }
 
-// Restricts reports whether any connector has restrictions.
-func (t *Table) Restricts() bool { return t.restricts }
-
 func (t *Table) groupIndex(g GUID) int32 {
 	i, ok := t.groupAt.get(g)
 	if !ok {
@@ -141,7 +137,6 @@ func (t *Table) judgeConnectors() {
 		n.scoped = c.Scope == ScopeGroup
 		n.spreads = c.Spread == PerMessage
 		n.bars = c.restricts()
-		t.restricts = t.restricts || n.bars
 		n.off = t.off(c)
 		n.state, n.drain = t.stateOf(c, n.off)
 		if n.group >= 0 && n.group == t.group {

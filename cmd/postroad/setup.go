@@ -92,11 +92,11 @@ provider are removed.
 
 The command first authenticates with the new provider or secret. If that fails, it changes nothing. It then
 prints the same diff, warnings and route preview as "postroadctl patch", makes the whole change at
-once, and retries queued mail. It refuses a change that would bounce queued mail, unless you add
---force. If the node reaches the provider through a proxy, give this command the same HTTPS_PROXY.
+once, and retries queued mail. It refuses a change that would leave queued mail without a route, unless
+you add --force. If the node reaches the provider through a proxy, give this command the same HTTPS_PROXY.
 
 While the node is stopped, the command needs only etcd, and names the checks that it skips. A change
-that could bounce queued mail then needs --force.
+that could leave queued mail without a route then needs --force.
 
 A field that somebody has changed with postroadctl or in the console keeps its value. If a flag
 asks for another value, the command names both values and changes nothing, unless you add --overwrite.
@@ -121,7 +121,7 @@ Run the command on the host on which init ran. It names the files that further h
 	changeableFlags(f, &a)
 	f.Lookup("admin").Usage = "user name of the person who gets the postmaster's mail of a relay"
 	f.BoolVar(&options.Overwrite, "overwrite", false, "give up changes by hand that conflict with the flags")
-	f.BoolVar(&options.Force, "force", false, "make the change even if queued mail would bounce")
+	f.BoolVar(&options.Force, "force", false, "make the change even if queued mail would lose its route")
 	f.BoolVar(&options.DryRun, "dry-run", false, "change nothing; test the provider, and show the change and its effect on mail")
 	return cmd
 }

@@ -78,8 +78,8 @@ type Hop struct {
 	Rules Names
 	// Redirected says that a rule or an administrator has bound the mail to the connector in its destination.
 	Redirected bool
-	// OnlyNew says that only new mail fails (HopFail); see [Hop.ForQueued].
-	OnlyNew bool
+	// RefusesNew says that new mail would fail where this mail waits; see [Hop.ForQueued].
+	RefusesNew bool
 	// ByHand: an administrator, or a rule, named the host, or it is a server of ours. A slip of theirs returns no
 	// mail: what cannot be found is waited for.
 	ByHand  bool
@@ -150,11 +150,10 @@ const (
 	TLSVerified
 )
 
-// ForQueued returns the hop for mail that was accepted earlier. Such mail waits for an administrator where new mail is refused
-// only to keep it from a less safe route.
+// ForQueued returns the hop for mail that has had a route. If a change takes the route away, the mail waits, so that an undo saves it.
 func (h Hop) ForQueued() Hop {
-	if h.Kind == HopFail && h.OnlyNew {
-		h.Kind, h.Name = HopUnreachable, "currently unreachable"
+	if h.Kind == HopFail {
+		h.Kind, h.Name, h.RefusesNew = HopUnreachable, "currently unreachable", true
 	}
 	return h
 }

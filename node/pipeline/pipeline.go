@@ -409,7 +409,6 @@ func (p *Pipeline) wireQueues() {
 		SizeLimits:    p.Table.SizeLimits,
 		Reservations:  p.reservations,
 		Requirements:  p.Table.Requirements,
-		Restricts:     p.Table.Restricts,
 		Events:        p.events.record,
 		Webhooks:      p.Webhooks,
 		Links:         p.linkResult,

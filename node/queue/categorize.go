@@ -146,7 +146,7 @@ func (pl *planner) unresolved(env *mail.Envelope, err error) Plan {
 	o := expired(pl.dispatcher.retryPolicy(mail.Hop{}).Of(env.Priority, false), mail.Defer(status, err.Error()))
 	for i, rcpt := range env.Recipients {
 		t := mail.Target{Address: rcpt.Address, Original: rcpt.Original, Recipient: i, Notify: rcpt.Notify}
-		p.Failed = append(p.Failed, Failure{t, o})
+		p.Failed = append(p.Failed, Failure{Target: t, Outcome: o})
 	}
 	return p
 }

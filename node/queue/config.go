@@ -106,6 +106,7 @@ type Plan struct {
 type Failure struct {
 	Target  mail.Target
 	Outcome mail.Outcome
+	noRoute bool // routing has failed it, and not the categorizer
 }
 
 // ReportKind says what a report is about.
@@ -171,10 +172,8 @@ type Config struct {
 	SizeLimits func() []int64
 	// Reservations returns the connectors' senders in the current routing table. It may be nil, must be fast, and must not call the runner.
 	Reservations func() Reservations
-	// Requirements returns the require rules of the current routing table, and Restricts whether a connector in it has restrictions.
-	// Both may be nil, must be fast, and must not call the runner.
+	// Requirements returns the require rules of the current routing table. It may be nil, must be fast, and must not call the runner.
 	Requirements func() mailrule.Requirements
-	Restricts    func() bool
 	// Events receives every tracking event. It may be nil, and must not block.
 	Events func(mail.Event)
 	// Webhooks gets the delivery events. It may be nil.

@@ -202,7 +202,7 @@ func (c *fakeCategorizer) Resolve(env *mail.Envelope) (Plan, error) {
 		t := mail.Target{Address: r.Address, Recipient: i, Notify: r.Notify}
 		switch {
 		case r.Address.Local == "nobody":
-			p.Failed = append(p.Failed, Failure{t, mail.Fail(mail.StatusUnknownUser, "unknown")})
+			p.Failed = append(p.Failed, Failure{Target: t, Outcome: mail.Fail(mail.StatusUnknownUser, "unknown")})
 			continue
 		case r.Address.Domain != "here":
 			t.Destination = mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: r.Address.Domain}

@@ -138,6 +138,7 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 	// All targets share the visited groups and the rest of the class, so the destination and the require rules determine the key.
 	keys := map[way]ondisk.Key{}
 	seen := map[way]int{}
+	refusals := map[way]*mail.Outcome{}
 	named := map[string]int{}
 	parts := partsOf(env.Inherited)
 	for _, t := range p.Targets {
@@ -167,17 +168,22 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 			continue
 		}
 		if rule != nil && rule.Action.Verb == VerbDelete {
-			p.Failed = append(p.Failed, Failure{t, bounced(rule, pl.c.hop(key))})
+			p.Failed = append(p.Failed, Failure{Target: t, Outcome: bounced(rule, pl.c.hop(key))})
 			continue
 		}
 		if key.Via != "" && t.Destination.Place != mail.PlaceForeign {
 			key.Class.Rules = pl.ruleSet.required(key, env, t, d)
 		}
-		if refusal := pl.refusedAsNew(env, key); refusal != nil {
-			p.Failed = append(p.Failed, Failure{t, *refusal})
-			continue
-		}
 		to := way{t.Destination, key.Class.Rules, rule, part}
+		if sent == nil && !hadRoute(env, t) {
+			if _, asked := refusals[to]; !asked {
+				refusals[to] = pl.refusedAsNew(key)
+			}
+			if refusals[to] != nil {
+				p.Failed = append(p.Failed, Failure{Target: t, Outcome: *refusals[to], noRoute: true})
+				continue
+			}
+		}
 		g, ok := seen[to]
 		if !ok {
 			if sent != nil {
@@ -190,7 +196,7 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 			}
 			if len(name) > ondisk.MaxName {
 				p.Failed = append(p.Failed,
-					Failure{t, mail.Fail(mail.StatusBadSyntax, fmt.Sprintf("the address is too long: %d octets", len(t.Destination.Domain)))})
+					Failure{Target: t, Outcome: mail.Fail(mail.StatusBadSyntax, fmt.Sprintf("the address is too long: %d octets", len(t.Destination.Domain)))})
 				continue
 			}
 			// Targets that a rule and an administrator redirected to the same place share a queue.
@@ -207,14 +213,22 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 	return groups, targets
 }
 
-// refusedAsNew returns the failure of new mail that would wait if it were queued already, or nil; see [mail.Hop.ForQueued].
-func (pl *planner) refusedAsNew(env *mail.Envelope, k ondisk.Key) *mail.Outcome {
-	isNew, routedNow := !env.HasEntered() && !env.TakenOver, !k.Held && k.Hold == "" && k.Via == ""
-	if !isNew || !routedNow || !pl.c.Restricts() {
+// hadRoute reports whether another node has routed a target. A member of a list that is expanded here is new.
+func hadRoute(env *mail.Envelope, t mail.Target) bool {
+	if env.TakenOver {
+		return true
+	}
+	isGiven := t.Recipient >= 0 && t.Recipient < len(env.Recipients) && env.Recipients[t.Recipient].Address == t.Address
+	return isGiven && env.Resolved && !env.FromNode.IsZero()
+}
+
+// refusedAsNew returns the failure of new mail for a queue that has no route, or nil; see [mail.Hop.ForQueued].
+func (pl *planner) refusedAsNew(k ondisk.Key) *mail.Outcome {
+	if pl.ruleSet.met != nil { // A Rehearsal lets routing explain the failure.
 		return nil
 	}
-	hop := pl.c.Router.Hop(k.Destination, k.Class, k.Visited)
-	if hop.Kind != mail.HopFail || !hop.OnlyNew || pl.ruleSet.met != nil { // A Rehearsal lets routing explain the failure.
+	hop := pl.c.hop(k)
+	if !hop.RefusesNew {
 		return nil
 	}
 	o := mail.Fail(hop.Status, hop.Reason)
@@ -395,11 +409,15 @@ func (pl *planner) announce(env *mail.Envelope, p Plan) {
 		pl.c.Events(e)
 	}
 	for _, f := range p.Failed {
-		e := eventOf(env, mail.EventFail, "CATEGORIZER", f.Outcome.At)
+		source, path := "CATEGORIZER", mail.PathOther
+		if f.noRoute {
+			source, path = "ROUTING", mail.PathRouting
+		}
+		e := eventOf(env, mail.EventFail, source, f.Outcome.At)
 		e.Recipients = []string{addressOf(f.Target)}
 		e.Status = f.Outcome.Status.String()
 		e.Detail = f.Outcome.Text
-		e.Tally.Passage = env.Passage(mail.PathOther, &f.Outcome)
+		e.Tally.Passage = env.Passage(path, &f.Outcome)
 		pl.c.Events(e)
 	}
 	for _, d := range p.diverted {

@@ -79,7 +79,7 @@ func (h *Rehearsal) Place(env *mail.Envelope, sender mail.Sender, t mail.Target,
 	default:
 		at.Key = groups[0].key
 		at.Hop = h.planner.c.hop(groups[0].key)
-		if at.Hop.OnlyNew { // and this message is new
+		if at.Hop.RefusesNew { // and this message is new
 			at.Hop = h.router.Hop(at.Key.Destination, at.Key.Class, at.Key.Visited)
 		}
 	}

@@ -104,7 +104,7 @@ func (l *lifetime) crash() {
 // drawnHosts is a rig whose hosts follow the drawn recipients.
 func drawnHosts(t *testing.T, all map[string]drawnRecipient) *rig {
 	g := newRig()
-	g.router.set(fmt.Sprint("SMTP:d", domainUnroutable), mail.Hop{Kind: mail.HopFail, Status: mail.StatusNoRoute})
+	g.router.set(fmt.Sprint("SMTP:d", domainUnroutable), mail.Hop{Kind: mail.HopUnreachable, Status: mail.StatusNoRoute})
 	for i := range 2 {
 		g.router.set(fmt.Sprint("SMTP:d", domainRelayed+i), g.router.Via("relay:25", mail.Class{}))
 	}

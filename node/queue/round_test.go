@@ -60,7 +60,7 @@ func (g *rig) wantReports(t *testing.T, want ...string) {
 
 func TestRoundHasOneBounce(t *testing.T) {
 	roundTest(t, func(t *testing.T, g *rig) {
-		g.router.set("SMTP:d299", mail.Hop{Kind: mail.HopFail, Status: mail.StatusNoRoute})
+		g.agent.dial = func(h mail.Hop) error { return map[string]error{"d299": &RejectError{userUnknown}}[h.Name] }
 		g.start().send(1, append(inDomains(300, "gone"), inDomains(100, "pat")...)...)
 		pass(10 * time.Second)
 		g.wantReports(t, "failure 300")

@@ -81,9 +81,6 @@ func New(c Config) *Runner {
 	if c.Requirements == nil {
 		c.Requirements = func() mailrule.Requirements { return mailrule.Requirements{} }
 	}
-	if c.Restricts == nil {
-		c.Restricts = func() bool { return false }
-	}
 	r := &Runner{
 		c: &c, log: c.Logger, cache: newCache(c.Limits.WithDefaults().Cached),
 		intake: newIntake(maxIntake), recovered: make(chan struct{}), parking: parking{messages: map[mail.ID]*parked{}},

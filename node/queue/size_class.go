@@ -29,7 +29,9 @@ func (r *Runner) sizesLoop(ctx context.Context) {
 
 // resize reclassifies queued messages if a size limit was added.
 func (r *Runner) resize(ctx context.Context) error {
+	r.ruleSet.mu.Lock() // Plans that have used older limits are in their queues once this lock is free.
 	limits := r.c.SizeLimits()
+	r.ruleSet.mu.Unlock()
 	known := r.controlRecord.current().Sizes
 	if slices.Equal(limits, known) {
 		return nil
@@ -86,7 +88,7 @@ func resizeAction(limits []int64) *Action {
 }
 
 // checkSize reports whether the queues of a message are routed for its size. A queue gets its new route before resize has
-// reached its mail, so a message that fits under a new limit would be bounced, or sent over another connector. Such a message
+// reached its mail, so a message that fits under a new limit would be sent over another connector. Such a message
 // is given back and moved.
 func (f *connection) checkSize(d *delivery) bool {
 	limits := f.dispatcher.c.SizeLimits()

@@ -104,7 +104,7 @@ func (r limitedRouter) Hop(d mail.Destination, c mail.Class, visited []mail.GUID
 	return r.fakeRouter.Hop(d, c, visited)
 }
 
-func TestLowerSizeLimitBouncesOnlyLargeMail(t *testing.T) {
+func TestLowerSizeLimitStopsOnlyLargeMail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var limit atomic.Int64
 		limit.Store(50 << 20)
@@ -126,8 +126,12 @@ func TestLowerSizeLimitBouncesOnlyLargeMail(t *testing.T) {
 		limit.Store(1 << 20)
 		g.router.set("SMTP:nobody", mail.Hop{}) // the map changes
 		pass(time.Second)
-		if n := g.seen("FAIL"); n != 1 {
-			t.Errorf("%d messages have bounced, want only the large one", n)
+		g.agent.dial = nil
+		pass(testPolicy.Expiration / 2)
+		if sent, bounced := len(g.agent.got()), g.seen("FAIL"); sent != 200 || bounced != 0 {
+			t.Errorf("%d messages were sent and %d have bounced, want the large one to wait", sent, bounced)
 		}
+		pass(testPolicy.Expiration)
+		equal(t, "reports", g.reporter.got(), []string{"failure to a@here: b@x 5.2.3"})
 	})
 }

@@ -146,6 +146,8 @@ func (f *forecast) follow(server directory.GUID, m queuedMessage, rules simulate
 			example := fmt.Sprintf("mail from %s to %s", cmp.Or(m.envelope.From.String(), "<>"), to)
 			if e.unroutable && is.Fate == simulate.Bounced {
 				example += " (" + is.Text + ")"
+			} else if e.unroutable && is.Hop.RefusesNew {
+				example += " (" + is.Hop.Reason + ")"
 			}
 			count := cmp.Or(f.counts[e], &queueCount{example: example})
 			count.messages += m.weight

@@ -17,7 +17,7 @@ type queueEffect struct {
 	verb, rest string
 	// lost is false for mail that only prefers another route, or waits for the end of a drain.
 	lost bool
-	// unroutable says that the mail bounces for want of a route or a recipient, which no rule or expiration has asked for.
+	// unroutable says that the mail bounces, now or when it expires, for want of a route or a recipient, which no rule or expiration has asked for.
 	unroutable bool
 }
 
@@ -56,7 +56,7 @@ func (c *comparison) fateEffect(was, is simulate.Prospect, on follower) queueEff
 	case is.Rule != "" && is.Rule != was.Rule && is.Final != was.Final:
 		return queueEffect{verb: "redirects", rest: " to " + oneLine(is.Final) + rule + released, lost: true}
 	case is.Fate == simulate.Held && was.Fate.Arrives():
-		if was.OnHold {
+		if was.OnHold && !is.Hop.RefusesNew {
 			break
 		}
 		under := ""
@@ -69,7 +69,7 @@ func (c *comparison) fateEffect(was, is simulate.Prospect, on follower) queueEff
 		if on.after(c.after.undrained).Fate.Arrives() {
 			return queueEffect{verb: "holds", rest: under + " until a drain ends"}
 		}
-		return queueEffect{verb: "holds", rest: under + " without a working route", lost: true}
+		return queueEffect{verb: "holds", rest: under + " without a working route" + released, lost: true, unroutable: is.Hop.RefusesNew}
 	default:
 		e := c.exitEffect(was, is, on)
 		if e.verb != "" && is.Rule != "" {

@@ -11,9 +11,6 @@ import (
 // mayBounceOn warns if made-up mail loses its route on one of the servers whose queues are not known.
 func (c *comparison) mayBounceOn(servers []directory.Server, because string) {
 	if c.changesProbes(servers, losesRoute) {
-		c.mayBounce = true
-		c.lossf("this change may bounce queued mail, because it takes a route away and %s", because)
-	} else if c.changesProbes(servers, waitsForRoute) {
 		c.mayBounce = true // when it expires
 		c.lossf("this change may leave queued mail waiting, because it takes a route away and %s", because)
 	}
@@ -49,11 +46,6 @@ func (c *comparison) changesProbes(servers []directory.Server, differs func(was,
 
 func losesRoute(was, is []simulate.Outcome) bool { return hasNoRoute(is) && !hasNoRoute(was) }
 
-func waitsForRoute(was, is []simulate.Outcome) bool {
-	isRefusedIfNew := func(o simulate.Outcome) bool { return o.Hop.Kind == mail.HopUnreachable && o.Hop.OnlyNew }
-	return slices.ContainsFunc(is, isRefusedIfNew) && !slices.ContainsFunc(was, isRefusedIfNew)
-}
-
 func takesOtherExits(was, is []simulate.Outcome) bool {
 	return !slices.EqualFunc(was, is, func(a, b simulate.Outcome) bool {
 		return a.Fate == b.Fate && a.Hop.Exit == b.Hop.Exit && slices.Equal(a.Backups, b.Backups)
@@ -61,7 +53,7 @@ func takesOtherExits(was, is []simulate.Outcome) bool {
 }
 
 func hasNoRoute(outcomes []simulate.Outcome) bool {
-	return slices.ContainsFunc(outcomes, func(o simulate.Outcome) bool { return o.Hop.Kind == mail.HopFail })
+	return slices.ContainsFunc(outcomes, func(o simulate.Outcome) bool { return o.Hop.Kind == mail.HopFail || o.Hop.RefusesNew })
 }
 
 // unresolvedTargets has an unknown recipient for each virtual server that passes such mail on.

@@ -118,7 +118,7 @@ func TestQueuedMail(t *testing.T) {
 		mayBounce     bool
 	}{
 		"outside mail loses its route": {change: inside + mx("connectorsOnly: true"), queued: []waiting{{to: []string{"a@x.test", "b@x.test", "c@y.test"}}},
-			want: []string{"!this change bounces 1 queued message, such as mail from ada@example.test to a@x.test (5.4.4"}, mayBounce: true},
+			want: []string{"!this change holds 1 queued message without a working route, such as mail from ada@example.test to a@x.test ("}, mayBounce: true},
 		"inside mail keeps its route":   {change: inside + mx("connectorsOnly: true"), queued: []waiting{{to: []string{"pat@example.org"}}}},
 		"local mail needs no connector": {change: inside + mx("connectorsOnly: true"), queued: []waiting{{to: []string{"bo@example.test"}}}},
 		"mail is sent by DNS instead": {change: inside + mx("connectorsOnly: false"), queued: one,
@@ -128,23 +128,23 @@ func TestQueuedMail(t *testing.T) {
 		"a connector is enabled": {setup: internet("disabled: true"), change: internet("disabled: false"), queued: one,
 			want: []string{"this change sends 1 queued message through SMTPConnector/internet instead of waiting for a route"}},
 		"a drain ends": {setup: internet("drain: hard"), change: connector("internet", everywhere), queued: one},
-		"mail is saved from bouncing": {setup: small, change: connector("internet", everywhere), queued: one,
-			want: []string{"this change sends 1 queued message through SMTPConnector/internet instead of bouncing"}},
+		"an undo saves mail": {setup: small, change: connector("internet", everywhere), queued: one,
+			want: []string{"this change sends 1 queued message through SMTPConnector/internet instead of waiting for a route"}},
 		"a rule waits for a thaw": {change: rule("r", fromAda, "redirect, to: 'scan.test:25'") + rule("h", fromAda, "hold"),
 			queued: with(func(_ env, q queue, _ entry) { q.FrozenMessages = true }),
 			want:   []string{"this change sends 1 queued message through the host scan.test:25 instead of SMTPConnector/internet on release from hold"}},
-		"a hard drain":              {change: internet("drain: hard"), queued: one, want: []string{"this change holds 1 queued message until a drain ends"}},
-		"another smart host":        {change: connector("internet", `addressSpaces: ["SMTP:*"], smartHosts: [smtp.other.test]`), queued: one},
-		"a size limit above":        {change: internet("restrictions: {maxMessageSize: 9MiB}"), queued: one},
-		"a size limit below":        {change: small, queued: []waiting{{}, {on: "branch"}}, want: []string{"!this change bounces 2 queued messages, "}, mayBounce: true},
-		"mail before routing":       {change: small, queued: []waiting{{unrouted: true}}, want: []string{"!this change bounces 1 queued message, "}, mayBounce: true},
-		"mail that bounces already": {setup: small, change: internet("restrictions: {maxMessageSize: 1KiB}"), queued: one},
-		"mail that goes to a host":  {change: small, queued: with(func(_ env, q queue, _ entry) { q.Via = "other.test:25" })},
+		"a hard drain":             {change: internet("drain: hard"), queued: one, want: []string{"this change holds 1 queued message until a drain ends"}},
+		"another smart host":       {change: connector("internet", `addressSpaces: ["SMTP:*"], smartHosts: [smtp.other.test]`), queued: one},
+		"a size limit above":       {change: internet("restrictions: {maxMessageSize: 9MiB}"), queued: one},
+		"a size limit below":       {change: small, queued: []waiting{{}, {on: "branch"}}, want: []string{"!this change holds 2 queued messages without a working route, "}, mayBounce: true},
+		"mail before routing":      {change: small, queued: []waiting{{unrouted: true}}, want: []string{"!this change bounces 1 queued message, "}, mayBounce: true},
+		"mail that waits already":  {setup: small, change: internet("restrictions: {maxMessageSize: 1KiB}"), queued: one},
+		"mail that goes to a host": {change: small, queued: with(func(_ env, q queue, _ entry) { q.Via = "other.test:25" })},
 		"frozen mail": {change: small, queued: with(func(_ env, q queue, _ entry) { q.FrozenMessages = true }),
-			want: []string{"!this change bounces 1 queued message on release from hold"}, mayBounce: true},
+			want: []string{"!this change holds 1 queued message without a working route on release from hold"}, mayBounce: true},
 
 		"a limit for the second tenant": {setup: shop, change: connector("shop", everywhere+`, senders: ["@shop.test"], restrictions: {maxMessageSize: 1MiB}`),
-			queued: append(fromShop, waiting{}), want: []string{"!this change bounces 1 queued message, such as mail from orders@shop.test"}, mayBounce: true},
+			queued: append(fromShop, waiting{}), want: []string{"!this change holds 1 queued message without a working route, such as mail from orders@shop.test"}, mayBounce: true},
 		"the second tenant is deleted": {setup: shop, change: "delete SMTPConnector shop", queued: append(fromShop, waiting{}),
 			want: []string{"!this change sends 1 queued message through SMTPConnector/internet instead of SMTPConnector/shop, such as mail from orders@shop.test to pat@partner.test"}},
 		"a new tenant takes its mail": {change: shop, queued: append(fromShop, waiting{}),
@@ -153,10 +153,10 @@ func TestQueuedMail(t *testing.T) {
 		"a connector is outbid": {change: partner, queued: one,
 			want: []string{"this change sends 1 queued message through SMTPConnector/partner instead of SMTPConnector/internet"}},
 		"a new acceptFrom misses queued mail": {change: internet("restrictions: {acceptFrom: [ada@example.test]}") + mx("connectorsOnly: true"), queued: one,
-			want: []string{"!this change bounces 1 queued message, "}, mayBounce: true},
+			want: []string{"!this change holds 1 queued message without a working route, "}, mayBounce: true},
 		"a new rejectFrom spares queued mail": {change: internet("restrictions: {rejectFrom: [ada@example.test]}"), queued: one},
 		"a new rejectFrom on the next server": {change: internet("restrictions: {rejectFrom: [ada@example.test]}") + mx("connectorsOnly: true"),
-			queued: []waiting{{on: "branch"}}, want: []string{"!this change bounces 1 queued message, "}, mayBounce: true},
+			queued: []waiting{{on: "branch"}}, want: []string{"!this change holds 1 queued message without a working route, "}, mayBounce: true},
 
 		"a mailbox on another server is deleted": {setup: domains("{domain: example.test}"), change: "delete Recipient bo",
 			queued: []waiting{{on: "branch", from: "x@y.test", to: []string{"bo@example.test"}}},
@@ -193,16 +193,16 @@ func TestQueuedMail(t *testing.T) {
 			queued: with(func(_ env, q queue, _ entry) { q.ExtendedExpirationMs = 99 * time.Hour.Milliseconds() })},
 
 		"a sample": {change: small, queued: []waiting{{weight: 99_999.6}}, mayBounce: true,
-			want: []string{"!this change bounces about 100000 queued messages", "queued mail was checked with a sample of 1 of about 100000 messages"}},
+			want: []string{"!this change holds about 100000 queued messages", "queued mail was checked with a sample of 1 of about 100000 messages"}},
 		"a sample and a harmless change": {change: internet("restrictions: {maxMessageSize: 9MiB}"), queued: []waiting{{weight: 100_000}}},
 		"a silent node may have such mail": {change: small, silent: "branch", mayBounce: true,
-			want: []string{"!this change may bounce queued mail, because it takes a route away and there is no answer from branch"}},
+			want: []string{"!this change may leave queued mail waiting, because it takes a route away and there is no answer from branch"}},
 		"a silent node may have more": {change: small, silent: "branch", queued: one, mayBounce: true,
-			want: []string{"!this change bounces at least 1 queued message", "some queued mail was not checked, because there is no answer from branch"}},
+			want: []string{"!this change holds at least 1 queued message", "some queued mail was not checked, because there is no answer from branch"}},
 		"a silent node loses no route":     {change: partner, silent: "branch", want: []string{"some queued mail was not checked"}},
 		"a silent node and a higher limit": {setup: small, change: internet("restrictions: {maxMessageSize: 2MiB}"), silent: "branch"},
 		"a silent node and a tenant's limit": {setup: shop, change: connector("shop", everywhere+`, senders: ["@shop.test"], restrictions: {maxMessageSize: 1MiB}`),
-			silent: "branch", want: []string{"!this change may bounce queued mail"}, mayBounce: true},
+			silent: "branch", want: []string{"!this change may leave queued mail waiting"}, mayBounce: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			stored := objects{}
@@ -274,10 +274,10 @@ func TestQueuedMailWithoutASample(t *testing.T) {
 		nodes Nodes
 		want  string
 	}{
-		"no node runs":         {nil, "this change may bounce queued mail, because it takes a route away and the queues cannot be read"},
-		"an older node":        {page("", large, large, small), "this change bounces 1 queued message, "},
+		"no node runs":         {nil, "this change may leave queued mail waiting, because it takes a route away and the queues cannot be read"},
+		"an older node":        {page("", large, large, small), "this change holds 1 queued message without a working route, "},
 		"it has small mail":    {page("", small, listed("3", "local", 2<<20)), ""},
-		"it has further pages": {page("next", small), "this change may bounce queued mail, because it takes a route away and only some"},
+		"it has further pages": {page("next", small), "this change may leave queued mail waiting, because it takes a route away and only some"},
 	} {
 		stored := objects{}
 		stored.apply(t, relay)

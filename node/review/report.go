@@ -16,7 +16,7 @@ const maxNamed = 10
 type Report struct {
 	// Warnings has the losses first, and last what could not be checked.
 	Warnings []directory.Problem
-	// MayBounce says that queued mail would bounce, or that it could and the queues cannot be read.
+	// MayBounce says that queued mail would bounce, at once or when it expires without a route, or that it could and the queues cannot be read.
 	MayBounce bool
 	// Losses counts the warnings that are losses.
 	Losses int

@@ -59,11 +59,10 @@ func (s *snapshot) hopFor(dest mail.Destination, decision routing.Decision) mail
 	return hop
 }
 
-// noRoute returns the hop that fails mail which no connector will ever take. The status says whether its size or its
-// sender is the cause. If another server would have sent the mail by a less safe route, the mail may wait instead.
+// noRoute returns the hop that fails new mail which no connector takes. The status says whether its size or its
+// sender is the cause. If another server would have sent the mail by DNS, the mail waits instead.
 func (s *snapshot) noRoute(dest mail.Destination, decision routing.Decision) mail.Hop {
-	relayOnly := s.relayOnly && dest.Type == directory.TypeSMTP
-	if relayOnly && decision.Unserved {
+	if s.relayOnly && dest.Type == directory.TypeSMTP && decision.Unserved {
 		hop := s.unreachable("no connector serves the address, and virtual server " + s.defaultOutbound().virtualServerName +
 			" has relay.only, so it sends no mail by DNS; add a connector")
 		hop.Status = mail.StatusNoRoute
@@ -76,8 +75,7 @@ func (s *snapshot) noRoute(dest mail.Destination, decision routing.Decision) mai
 	case decision.TooLarge:
 		status = mail.StatusTooLarge
 	}
-	return mail.Hop{Kind: mail.HopFail, Name: "no route", Status: status, Reason: decision.Reason, TableVersion: s.table.Version(),
-		OnlyNew: decision.Guarded || relayOnly}
+	return mail.Hop{Kind: mail.HopFail, Name: "no route", Status: status, Reason: decision.Reason, TableVersion: s.table.Version()}
 }
 
 // unreachable returns the hop that keeps mail in its queue until the routing table changes.

@@ -204,9 +204,6 @@ func (r *Route) Configuration() *directory.Configuration { return r.current.Load
 // Requirements returns the require rules of that configuration.
 func (r *Route) Requirements() mailrule.Requirements { return r.current.Load().requirements }
 
-// Restricts reports whether any connector has restrictions.
-func (r *Route) Restricts() bool { return r.current.Load().table.Restricts() }
-
 // Hop returns the next hop for mail to a destination. class has the properties of the mail that connectors can restrict,
 // such as its size and priority. visited lists the routing groups that the mail has passed through, which are avoided, and
 // the servers from which a smart host has refused it.

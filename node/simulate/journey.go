@@ -122,10 +122,10 @@ func (s *Server) classOf(j journey, t mail.Target) mail.Class {
 		Sender: j.sender, Rules: s.required(j, t), Passed: j.env.Passed}
 }
 
-// hop asks routing. Some mail that is refused while it is new waits once it is in a queue.
+// hop asks routing. Mail that is refused while it is new waits once it has had a route.
 func (s *Server) hop(j journey, dest mail.Destination, class mail.Class) mail.Hop {
 	hop := s.Routes.Hop(dest, class, j.env.Visited)
-	if j.queued || j.servers > 0 || j.env.HasEntered() || j.env.TakenOver {
+	if j.queued || j.env.TakenOver {
 		return hop.ForQueued()
 	}
 	return hop
@@ -142,6 +142,9 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 		env := *j.env
 		env.Recipients = []mail.Recipient{{Address: rule.Address}}
 		env.Entry, env.Redirected = env.Source(), true
+		if mailrule.Reach(t.Destination, "") {
+			env.Required = env.Required.With(s.required(j, t))
+		}
 		env.Resolved = false
 		env.Connector = mail.GUID{}
 		env.Visited = []mail.GUID{s.group}

@@ -38,7 +38,7 @@ func (b *logbook) journeys() (all []journey) {
 			continue
 		}
 		for _, to := range s.mail.recipients(s.message) {
-			j := journey{logbook: b, parcel: parcel{s.mail, s.message, to}, submitted: s.at}
+			j := journey{logbook: b, parcel: parcel{consignment: s.mail, message: s.message, to: to}, submitted: s.at}
 			for _, seen := range b.sightings {
 				if slices.Contains(seen.to, to) || slices.Contains(seen.to, tester) && subjectOf(seen.content) == s.message {
 					j.seen = append(j.seen, seen)
@@ -88,15 +88,28 @@ func (j journey) orders(until time.Time) (routes []string) {
 	return routes
 }
 
-// addresses returns the parcel with each address that it may have by now. A redirect to an address cannot be taken back.
-func (j journey) addresses(s *situation, at time.Time) []parcel {
-	if s.diverts(j.parcel) {
-		return []parcel{j.sentTo(tester)}
+// addresses returns the parcel in each form that it may have by now. A redirect to an address cannot be taken back. It keeps the
+// require rules of its time, for one recipient or for all.
+func (j journey) addresses(s *situation, at time.Time) (forms []parcel) {
+	add := func(p parcel) {
+		if !slices.Contains(forms, p) {
+			forms = append(forms, p)
+		}
 	}
-	if slices.ContainsFunc(j.during(j.submitted.Add(-takesEffect), at), func(s scene) bool { return s.diverts(j.parcel) }) {
-		return []parcel{j.parcel, j.sentTo(tester)}
+	if !s.diverts(j.parcel) {
+		add(j.parcel)
 	}
-	return []parcel{j.parcel}
+	all := j.recipients(j.message)
+	for _, then := range j.during(j.submitted.Add(-takesEffect), at) {
+		if !then.diverts(j.parcel) {
+			continue
+		}
+		add(then.diverted(j.parcel, all...))
+		for _, to := range all {
+			add(then.diverted(j.parcel, to))
+		}
+	}
+	return forms
 }
 
 // gates returns the exits of the configuration, and those of an administrator's orders.
@@ -127,13 +140,15 @@ func (j journey) judgeHosts() *breach {
 		p := j.as(seen.to)
 		var rightAddress, rightHost, rightTLS bool
 		for _, s := range j.during(seen.began.Add(-takesEffect), seen.began) {
-			if !slices.Contains(j.addresses(&s.situation, seen.began), p) {
-				continue
-			}
-			rightAddress = true
-			for _, g := range j.gates(&s.situation, p, seen.began) {
-				if g.host == seen.host && !g.drained {
-					rightHost, rightTLS = true, rightTLS || seen.security >= g.tls
+			for _, form := range j.addresses(&s.situation, seen.began) {
+				if form.to != p.to {
+					continue
+				}
+				rightAddress = true
+				for _, g := range j.gates(&s.situation, form, seen.began) {
+					if g.host == seen.host && !g.drained {
+						rightHost, rightTLS = true, rightTLS || seen.security >= g.tls
+					}
 				}
 			}
 		}
@@ -158,9 +173,11 @@ func (j journey) judgeReadMail() *breach {
 		for _, next := range j.seen[i+1:] {
 			scenes := j.during(read.began.Add(-takesEffect), next.began)
 			staysFirst := func(s scene) bool {
-				gates := s.passage(j.as(next.to)).gates
-				own := slices.IndexFunc(gates, func(g gate) bool { return g.host == read.host && !g.drained })
-				return own >= 0 && own < slices.IndexFunc(gates, func(g gate) bool { return g.host == next.host })
+				return every(j.addresses(&s.situation, next.began), func(form parcel) bool {
+					gates := s.passage(form).gates
+					own := slices.IndexFunc(gates, func(g gate) bool { return g.host == read.host && !g.drained })
+					return form.to != j.as(next.to).to || own >= 0 && own < slices.IndexFunc(gates, func(g gate) bool { return g.host == next.host })
+				})
 			}
 			if j.as(next.to) == j.as(read.to) && every(scenes, staysFirst) && j.orders(next.began) == nil && !j.maySuspend(read.host, next.began) {
 				return breachf("unscanned", "at %s, %s gets %v, which %s has deferred after reading it", j.clock(next.at), next.host, j, read.host)
@@ -185,8 +202,8 @@ func (b *logbook) maySuspend(host string, at time.Time) bool {
 	})
 }
 
-// judgeFailures accepts a failure only if a host has refused the mail, or if it has no exit. New mail may then always fail, even if a
-// rule would redirect it, and queued mail only if it has no reason to wait.
+// judgeFailures accepts a failure only if a host has refused the mail, or if it is new and has no exit. It may then fail even if a
+// rule would redirect it.
 func (j journey) judgeFailures() *breach {
 	for _, f := range j.failed {
 		if f.kind == bounce && strings.HasSuffix(f.text, "5.1.1") { // which only the hosts say
@@ -196,8 +213,7 @@ func (j journey) judgeFailures() *breach {
 		// A redirect to an address makes a new message.
 		isNew := p.to == tester || slices.ContainsFunc(scenes, func(s scene) bool { return (s.message == j.message || s.resends) && f.when.Sub(s.at) < takesEffect })
 		if every(scenes, func(s scene) bool {
-			way := either(isNew, s.routed(p), s.passage(p))
-			return way.waits && !isNew || slices.ContainsFunc(way.gates, func(g gate) bool { return !g.optional })
+			return !isNew || slices.ContainsFunc(s.routed(p).gates, func(g gate) bool { return !g.optional })
 		}) {
 			return breachf("needless failure", "at %s, %v: %s", j.clock(f.when), j, f.text)
 		}

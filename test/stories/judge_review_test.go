@@ -74,12 +74,13 @@ func (j journey) newExits(change int) (hosts []string) {
 	}
 	arrival, was := j.seen[first], j.addresses(&before.situation, after.at)
 	p := j.as(arrival.to)
-	if !slices.Contains(was, p) {
+	if !slices.ContainsFunc(was, func(form parcel) bool { return form.to == p.to }) {
 		return []string{p.to}
 	}
 	if len(was) > 1 {
 		return nil
 	}
+	p = was[0]
 	old := before.passage(p).gates
 	hadIt := func(host string) bool { return slices.ContainsFunc(old, func(g gate) bool { return g.host == host }) }
 	if hadIt(arrival.host) && !j.losesItsHost(change) {

@@ -13,6 +13,8 @@ import (
 type parcel struct {
 	*consignment
 	message, to string
+	// keeps names the require rules that applied before a redirect to the tester, with a blank after each.
+	keeps string
 }
 
 func (p parcel) domain() string { return p.to[strings.Index(p.to, "@")+1:] }
@@ -35,8 +37,6 @@ type gate struct {
 // passage is the manual's answer for a parcel.
 type passage struct {
 	gates []gate // in the order of preference
-	// waits says that the parcel must not bounce for want of an exit.
-	waits bool
 }
 
 func (s selector) matches(p parcel) bool {
@@ -47,11 +47,23 @@ func (s selector) matches(p parcel) bool {
 // matching returns the rules for a parcel in the order of their names.
 func (s *situation) matching(p parcel) (list []policy) {
 	for _, name := range slices.Sorted(maps.Keys(s.policies)) {
-		if s.policies[name].matches(p) {
-			list = append(list, s.policies[name])
+		if r := s.policies[name]; r.matches(p) || r.to == "" && slices.Contains(strings.Fields(p.keeps), name) {
+			list = append(list, r)
 		}
 	}
 	return list
+}
+
+// diverted returns the tester's parcel that replaces those for some recipients.
+func (s *situation) diverted(p parcel, recipients ...string) parcel {
+	copied := p.sentTo(tester)
+	for _, name := range slices.Sorted(maps.Keys(s.policies)) {
+		r := s.policies[name]
+		if r.to == "" && slices.ContainsFunc(recipients, func(to string) bool { return r.matches(p.sentTo(to)) }) {
+			copied.keeps += name + " "
+		}
+	}
+	return copied
 }
 
 // diverts reports whether a rule sends the parcel to the tester instead.
@@ -110,7 +122,7 @@ func (o outlet) specificity(p parcel) int {
 func (s *situation) passage(p parcel) passage {
 	for _, r := range s.matching(p) {
 		if r.to != "" && r.to != tester {
-			return passage{gates: s.redirected(p, r.to), waits: true}
+			return passage{gates: s.redirected(p, r.to)}
 		}
 	}
 	return s.routed(p)
@@ -140,8 +152,7 @@ func (s *situation) routed(p parcel) (way passage) {
 			levels[o.specificity(p)] = append(levels[o.specificity(p)], o)
 		}
 	}
-	way.waits = d.lists != nil
-	optional := false
+	guarded, optional := d.lists != nil, false
 	for _, level := range slices.SortedFunc(maps.Keys(levels), func(a, b int) int { return cmp.Compare(b, a) }) {
 		var open, fallsBack, confined bool
 		allFallBack := true
@@ -155,21 +166,17 @@ func (s *situation) routed(p parcel) (way passage) {
 				open, fallsBack, allFallBack = true, fallsBack || o.fallsBack, allFallBack && o.fallsBack
 			case o.fallsBack:
 			case o.tls != clearText:
-				confined, way.waits = true, true
+				confined, guarded = true, true
 			case o.senders != nil:
 				confined = true
 			}
 		}
-		if confined && !(open && fallsBack && !way.waits) || open && !fallsBack {
+		if confined && !(open && fallsBack && !guarded) || open && !fallsBack {
 			return way
 		}
 		optional = optional || !allFallBack || confined // The manual does not say what holds if equal connectors disagree.
 	}
-	switch {
-	case way.gates != nil || d.lists != nil:
-	case s.relayOnly:
-		way.waits = len(levels) == 0
-	default: // Mail that restrictions keep off its connectors may bounce instead.
+	if way.gates == nil && d.lists == nil && !s.relayOnly { // Mail that restrictions keep off its connectors may be refused, or wait, instead.
 		way.gates = []gate{{host: mxHost, tls: d.tls, optional: len(levels) > 0}}
 	}
 	return way

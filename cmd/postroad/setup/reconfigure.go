@@ -30,7 +30,7 @@ const reconfigureCommand = "postroad reconfigure"
 type ReconfigureOptions struct {
 	// Overwrite replaces values that were set by other means.
 	Overwrite bool
-	// Force makes the change even if queued mail would bounce.
+	// Force makes the change even if queued mail would lose its route.
 	Force bool
 	// DryRun tests and shows the change without making it.
 	DryRun bool

@@ -51,7 +51,7 @@ func (h *Host) dialNode(a Answers, server string) (*grpc.ClientConn, error) {
 		append(client.Signing(id, server), grpc.WithNoProxy(), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 }
 
-// show prints the warnings, the diff and the route preview of a plan. It refuses a plan that would bounce queued mail.
+// show prints the warnings, the diff and the route preview of a plan. It refuses a plan that would leave queued mail without a route.
 // planned are the changes of the store's dry run.
 func (r *reviewer) show(ctx context.Context, p plan, planned []directory.Change) error {
 	if p.isEmpty() {
@@ -83,14 +83,14 @@ func (r *reviewer) show(ctx context.Context, p plan, planned []directory.Change)
 	case !report.MayBounce || r.options.Force:
 		return nil
 	case r.nodeDown:
-		return errors.New("nothing was changed, because only a running node can check whether queued mail would bounce; " +
-			"start it with 'systemctl start postroad', or add --force to let such mail bounce")
+		return errors.New("nothing was changed, because only a running node can check whether queued mail would lose its route; " +
+			"start it with 'systemctl start postroad', or add --force to let such mail wait until it expires")
 	case unasked != nil:
-		return fmt.Errorf("nothing was changed, because the node has not checked whether queued mail would bounce: %s; "+
-			"run the command again, or add --force to let such mail bounce", status.Convert(unasked).Message())
+		return fmt.Errorf("nothing was changed, because the node has not checked whether queued mail would lose its route: %s; "+
+			"run the command again, or add --force to let such mail wait until it expires", status.Convert(unasked).Message())
 	}
-	return errors.New("nothing was changed, to keep queued mail from bouncing; wait until that mail is sent " +
-		"('postroadctl queue list' shows it), add a connector for it, or add --force to let it bounce")
+	return errors.New("nothing was changed, because queued mail would lose its route; wait until that mail is sent " +
+		"('postroadctl queue list' shows it), add a connector for it, or add --force to let it wait until it expires")
 }
 
 // adviseOfUndo completes the losses that show has printed, because the revision was not known then.

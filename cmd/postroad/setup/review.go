@@ -22,7 +22,7 @@ const nodeReviewTimeout = 15 * time.Second
 // NodeDialer connects to the node that reviews the changes of a program that writes to etcd. It is nil where no node runs.
 type NodeDialer func() (*grpc.ClientConn, error)
 
-// Review reviews the changes of a dry run. It must come before the real change, which makes the queued mail bounce.
+// Review reviews the changes of a dry run. It must come before the real change, which moves the queued mail.
 // If the node gives no answer, the review has only the checks that need no node. req needs neither Stored nor Nodes.
 func (dial NodeDialer) Review(ctx context.Context, d review.Etcd, req review.Request) review.Report {
 	report, _ := dial.review(ctx, d, req)

@@ -105,7 +105,7 @@ func (c *conn) waitsOut(what wait, now int64) bool {
 		return false
 	}
 	to := c.underway[0].entry.queue.link
-	return to.hop.Server == c.link.hop.Server || !to.serving(now) || to.hop.Kind == mail.HopFail
+	return to.hop.Server == c.link.hop.Server || !to.serving(now)
 }
 
 // IsLong reports whether a message that a connection has just taken should be able to go on after a break.

@@ -120,7 +120,7 @@ func (cs *connections) markOpen(c *conn, now int64) {
 		l.backoff.skip() // another connection may have failed meanwhile
 		cs.publish(l.judged)
 	}
-	if l.verdict == nil && l.hop.Kind != mail.HopFail {
+	if l.verdict == nil {
 		l.up = true
 		l.forgetProbeError()
 		cs.report(l, true, "", now)

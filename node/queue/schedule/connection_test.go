@@ -35,7 +35,6 @@ func TestWhichEndsOfAConnectionPauseItsLink(t *testing.T) {
 			g.want(g.link().estimate.opening.known, false)
 			g.wantVerdict(mail.Sound)
 		},
-		"a bounce proves no link": func(g *gateway) { g.hop.Kind = mail.HopFail; g.start(Ref{}); g.want(g.link().up, false) },
 	}.run(t)
 }
 
@@ -64,7 +63,6 @@ func TestConnectionsToANodeThatIsBelievedDown(t *testing.T) {
 			g.wantEffects(EffectHangUp, 1)
 		},
 		"a large transfer without a route waits": largeTransfer(owesAck, mail.HopUnreachable, 0),
-		"so does one that would bounce":          largeTransfer(owesAck, mail.HopFail, 0),
 		"not if the node itself hangs":           largeTransfer(owesEnd, mail.HopUnreachable, 1),
 	}.run(t)
 }

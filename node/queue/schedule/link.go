@@ -248,11 +248,6 @@ func (s *Scheduler) dialAsNeeded(l *link, now int64) {
 
 // dial begins a connection, or the lookup that must come before it. e is the result of askUplink.
 func (s *Scheduler) dial(l *link, e *entry, now int64) {
-	verdict := l.verdict
-	if l.hop.Kind == mail.HopFail {
-		o := mail.Fail(l.hop.Status, l.hop.Reason)
-		verdict = &o
-	}
 	lookup := l.needsLookup()
 	s.nextID++
 	c := &conn{id: s.nextID, link: l, dialledAt: now, alive: now, lookup: lookup, site: l.site, account: l.account, line: l.line}
@@ -274,7 +269,7 @@ func (s *Scheduler) dial(l *link, e *entry, now int64) {
 		c.at = l.addresses.unresolved[0]
 	}
 	s.watchStall(c, now)
-	s.effect(Effect{Kind: EffectDial, Conn: c.id, Hop: l.hop, Verdict: verdict})
+	s.effect(Effect{Kind: EffectDial, Conn: c.id, Hop: l.hop, Verdict: l.verdict})
 }
 
 // report tells link state whether a node or a connector accepts connections. Among outside hosts only smart hosts count,

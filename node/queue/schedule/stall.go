@@ -248,7 +248,7 @@ func (c *conn) hasBetterWay(now int64) bool {
 	j, to := c.link.judged, c.underway[0].entry.queue.link
 	avoided := j != nil && j.told.Avoided() && to.judged != j
 	replaced := c.link.former && to != c.link
-	return (avoided || replaced) && to.serving(now) && to.hop.Kind != mail.HopFail
+	return (avoided || replaced) && to.serving(now)
 }
 
 // givesUp reports whether a transfer should be broken for its better way. A foreign host that may have the end of the

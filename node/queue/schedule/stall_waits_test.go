@@ -150,7 +150,6 @@ func TestWhenATransferLeavesADegradedLink(t *testing.T) {
 	}{
 		"a command soon":              {progress: owesRcpt, within: 2000, to: mail.HopSmartHost, want: true},
 		"not on a healthy link":       {progress: owesRcpt, within: 2000, to: mail.HopSmartHost, healthy: true},
-		"not for a bounce":            {progress: owesRcpt, within: 2000, to: mail.HopFail},
 		"not without a route":         {progress: owesRcpt, within: 2000, to: mail.HopUnreachable},
 		"content not so soon":         {within: 2000, to: mail.HopSmartHost},
 		"nor a command on its way":    {progress: mail.TransferProgress{Awaits: "RCPT", Unacked: true}, within: 2000, to: mail.HopSmartHost},

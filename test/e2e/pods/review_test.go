@@ -67,7 +67,7 @@ func hveValues(secretFile string) object {
 		"providerClientId": standin.ClientID, "providerSecretFile": secretFile}
 }
 
-const bouncesOne = "this change bounces 1 queued message"
+const holdsOne = "this change holds 1 queued message"
 
 func (c riskyChange) yaml() string {
 	if c.device != "" {
@@ -182,7 +182,7 @@ func TestReviewOfTheHook(t *testing.T) {
 	c.write(folder+"new/settings.yaml", string(text))
 	harness.Must(t, c.exec(0, "postroad", "steward", "check").Says(0, "it takes a route away"))
 	c.setValues(hve)
-	awaitOutput(c.pods[0].steward, 0, bouncesOne)
+	awaitOutput(c.pods[0].steward, 0, holdsOne)
 }
 
 func TestReviewOfAContainersProvider(t *testing.T) {
@@ -194,7 +194,7 @@ func TestReviewOfAContainersProvider(t *testing.T) {
 	m.Write(t, "/srv/hve.secret", "Correct-Horse-7")
 	p = startContainer(t, m, "POSTROAD_SMART_HOST=none", "POSTROAD_PROVIDER=microsoft365-hve", "POSTROAD_SENDER=devices@example.test",
 		"POSTROAD_PROVIDER_TENANT="+standin.Tenant, "POSTROAD_PROVIDER_CLIENT_ID="+standin.ClientID, "POSTROAD_PROVIDER_SECRET_FILE=/srv/hve.secret")
-	awaitOutput(p, 0, bouncesOne)
+	awaitOutput(p, 0, holdsOne)
 }
 
 func TestReviewOfAContainersRecentClients(t *testing.T) {
@@ -241,11 +241,11 @@ func TestReviewOfARemovedConnector(t *testing.T) {
 	queueOutsideMail(t, m)
 	harness.Shows(t, time.Minute, func() string { return m.Run(t, "", "postroadctl queue list").Stdout }, "SMTP:")
 	harness.Must(t, errors.Join(
-		m.Run(t, connector, apply+" --prune --dry-run").Says(0, "!bounce"),
-		m.Run(t, deviceTop+"10.0.0.1", apply+" --dry-run").Says(0, "!bounce"),
-		m.Run(t, deviceTop+"10.0.0.1", apply+" --prune --dry-run").Says(0, bouncesOne),
-		m.Run(t, "", "postroadctl delete SMTPConnector outside --dry-run").Says(0, bouncesOne),
-		m.Run(t, "", "postroadctl directory undo "+revision).Says(0, bouncesOne)))
+		m.Run(t, connector, apply+" --prune --dry-run").Says(0, "!queued message"),
+		m.Run(t, deviceTop+"10.0.0.1", apply+" --dry-run").Says(0, "!queued message"),
+		m.Run(t, deviceTop+"10.0.0.1", apply+" --prune --dry-run").Says(0, holdsOne),
+		m.Run(t, "", "postroadctl delete SMTPConnector outside --dry-run").Says(0, holdsOne),
+		m.Run(t, "", "postroadctl directory undo "+revision).Says(0, holdsOne)))
 }
 
 func queueOutsideMail(t *testing.T, m *harness.Machine) {

@@ -63,7 +63,7 @@ func TestReconfigureIsReviewed(t *testing.T) {
 		const (
 			change = "postroad reconfigure --provider microsoft365-hve --provider-secret-file /hve.secret --provider-tenant " + standin.Tenant +
 				" --provider-client-id " + standin.ClientID
-			warning = "warning: this change bounces 1 queued message"
+			warning = "warning: this change holds 1 queued message"
 		)
 		says(t, networks+"127.0.0.1,10.1.0.0/16 --overwrite", 0)
 		says(t, "postroadctl patch SMTPConnector internet disabled=true", 0)
@@ -76,6 +76,7 @@ func TestReconfigureIsReviewed(t *testing.T) {
 		says(t, "postroadctl patch VirtualServer submission connectorsOnly=true", 0, "!bounce")
 		says(t, "postroadctl patch SMTPConnector internet --dry-run addressSpaces=[SMTP:example.com]", 0, warning)
 		says(t, change+" --force", 0, warning, "SMTPConnector/internet changed")
-		harness.Shows(t, time.Minute, second.prints(t, "postroadctl queue messages"), "!"+pat)
+		harness.Shows(t, time.Minute, second.prints(t, "postroadctl queue list"), "no connector")
+		harness.Has(t, second.run(t, "postroadctl queue messages").OK(t).Stdout, pat)
 	})
 }

@@ -51,7 +51,7 @@ func TestReconfigureWhileTheNodeIsStopped(t *testing.T) {
 	t.Log("only the change that takes a route away needs --force")
 	reconfigure(toHVE, 1, "it takes a route away", "nothing was changed", "systemctl start postroad", "--force")
 	reconfigure(toHVE+" --force", 0, "it takes a route away", "SMTPConnector/internet changed")
-	reconfigure("--provider gmail --provider-secret-file /provider.secret", 0, skipped, "!may bounce", "SMTPConnector/internet changed")
+	reconfigure("--provider gmail --provider-secret-file /provider.secret", 0, skipped, "!may leave queued", "SMTPConnector/internet changed")
 
 	resume()
 	harness.Shows(t, time.Minute, s.prints(t, explain("10.9.0.40")), google.Host)

@@ -49,7 +49,7 @@ func knownChanges() []knownChange {
 		{name: "any sender at Graph", command: "patch SMTPConnector graph senderPolicy.allow+=@example.test",
 			warnings: []string{"send as any address in example.test through SMTPConnector/graph"}},
 		{name: "size limit of a tenant", command: "patch SMTPConnector shop restrictions.maxMessageSize=4000",
-			warnings: []string{"this change bounces 1 queued message", "127.1.0.7", "!127.1.0.6"}},
+			warnings: []string{"this change holds 1 queued message", "127.1.0.7", "!127.1.0.6"}},
 		{name: "tenant deleted", command: "delete SMTPConnector shop",
 			warnings: []string{"this change sends 2 queued messages through SMTPConnector/internet instead of SMTPConnector/shop", "@shop.example"}},
 		// A warning that names no server is about all of them.
