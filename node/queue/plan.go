@@ -224,9 +224,10 @@ func hadRoute(env *mail.Envelope, t mail.Target) bool {
 
 // refusedAsNew returns the failure of new mail for a queue that has no route, or nil; see [mail.Hop.ForQueued].
 func (pl *planner) refusedAsNew(k ondisk.Key) *mail.Outcome {
-	if pl.ruleSet.met != nil { // A Rehearsal lets routing explain the failure.
+	if k.Hold != "" || pl.ruleSet.met != nil { // Held mail is for an administrator to judge. A Rehearsal lets routing explain the failure.
 		return nil
 	}
+	k.Held = false
 	hop := pl.c.hop(k)
 	if !hop.RefusesNew {
 		return nil

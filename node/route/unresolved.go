@@ -9,7 +9,7 @@ import (
 // server that accepted the message.
 //
 // The hop bypasses the routing table, because every connector that matches such an address would lead back to the
-// organisation. If the setting was removed while the message waited, the hop fails the mail as addressed to an unknown user.
+// organisation. If the setting was removed while the message waited, the mail expires as addressed to an unknown user.
 func (s *snapshot) toUnresolvedHost(acceptedBy mail.GUID) mail.Hop {
 	host := s.config.Undeliverable(s.self.Name, acceptedBy).UnresolvedHost
 	if host == "" { // The virtual server may belong to another node, whose mail this node has taken over.
