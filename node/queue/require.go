@@ -110,7 +110,7 @@ func (c *Config) forRedirect(env *mail.Envelope, list []diversion, to mail.Addre
 	for _, diverted := range list {
 		for _, t := range diverted.targets {
 			if diverted.action.Address.Key() == to.Key() {
-				e.Required = e.Required.With(requiredIn(ondisk.Key{Destination: t.Destination}, rules, env, t, d))
+				e.Required = e.Required.With(required(rules, env, t, d))
 			}
 		}
 	}

@@ -142,9 +142,7 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 		env := *j.env
 		env.Recipients = []mail.Recipient{{Address: rule.Address}}
 		env.Entry, env.Redirected = env.Source(), true
-		if mailrule.Reach(t.Destination, "") {
-			env.Required = env.Required.With(s.required(j, t))
-		}
+		env.Required = env.Required.With(s.required(j, t))
 		env.Resolved = false
 		env.Connector = mail.GUID{}
 		env.Visited = []mail.GUID{s.group}

@@ -198,12 +198,27 @@ func TestRequiredConnectors(t *testing.T) {
 		w.expect(time.Hour, "m1 dlp", "m2(other@example.net) dlp")
 	})
 	withProtectedRelay(t, "nor does a rule that removes the field which they test", func(w *protectedRelay) {
-		w.setRule("secret", "{match: header.Sensitivity = secret, action: require, connectors: [dlp]}")
+		w.extra["contact"] = "{kind: MailRule, name: rename, spec: {action: rewrite, stage: arrival, fields: [recipient], addresses: [{to: a@bank.example}]}}"
+		w.setRule("secret", "{match: header.Sensitivity = secret and recipient = @bank.example, action: require, connectors: [dlp]}")
 		w.setRule("tidy", "{action: rewrite, stage: arrival, headers: [{remove: Sensitivity}]}")
 		w.publish()
 		must(w.t, w.sendText(99, cfo, "a@example.net", "Sensitivity: secret\r\nSubject: a\r\n\r\nText\r\n"))
 		must(w.t, w.sendText(99, cfo, "a@example.net", "Sensitivity: none\r\nSubject: b\r\n\r\nText\r\n"))
 		w.expect(time.Minute, "a dlp", "b provider")
+	})
+	withProtectedRelay(t, "also if it does so at a resend", func(w *protectedRelay) {
+		w.do("organization failedMail: {keep: true}")
+		w.setRule("secret", "{match: header.Sensitivity = secret, action: require, connectors: [dlp]}")
+		w.publish()
+		w.do("host dlp at RCPT replies 550 5.1.1 Unknown")
+		must(w.t, w.sendText(99, cfo, "a@example.net", "Sensitivity: secret\r\nSubject: a\r\n\r\nText\r\n"))
+		w.wait(time.Minute)
+		w.news()
+		w.setRule("tidy", "{action: rewrite, stage: arrival, headers: [{remove: Sensitivity}]}")
+		w.publish()
+		w.do("host dlp recovers")
+		w.do("message resend")
+		w.expect(time.Minute, "a dlp")
 	})
 	withProtectedRelay(t, "nor does a redirect to an address that they do not match", func(w *protectedRelay) {
 		w.setRule("bank", "{match: recipient = @bank.example, action: require, connectors: [dlp]}")

@@ -85,6 +85,16 @@ func (r *Rule) judgeEach(senders []*mail.Envelope, recipients []string, judge Ju
 	return best
 }
 
+// HiddenBy names the rules that may have matched a message before its header was rewritten. The queues see only the new header.
+func (rs Requirements) HiddenBy(m rewrite.Message, res rewrite.Result) (names mail.Names) {
+	for _, r := range rs.Rules {
+		if m.Hides(res, r.Filter) {
+			names = names.With(mail.Names(r.Name))
+		}
+	}
+	return names
+}
+
 // Lost reports whether a require rule cannot know a field, because only the scanner that has returned the message is known.
 func Lost(env *mail.Envelope, f filter.Field) bool {
 	ofOrigin := []filter.Field{filter.Account, filter.Client, filter.VirtualServer, filter.Submitter, filter.Authentication}

@@ -71,10 +71,8 @@ func RewriteNew(conf *directory.Configuration, server string, e *mail.Envelope, 
 	if len(res.Steps) == 0 {
 		return
 	}
-	for _, r := range mailrule.RequirementsOf(conf).Rules {
-		if m.EscapesWith(res.Header, r.Filter) { // The queues see only the new header.
-			e.Required = e.Required.With(mail.Names(r.Name))
-		}
+	if !slices.Equal(res.Header, m.Header) {
+		e.Required = e.Required.With(mailrule.RequirementsOf(conf).HiddenBy(m, res))
 	}
 	e.RewriteTrail = res.Trail(m)
 	e.Rewritten = &mail.Rewritten{From: e.From, Recipients: old, Summary: res.Summary()}

@@ -94,14 +94,19 @@ func (r *record) Text(f filter.Field) ([]string, bool) {
 	return nil, false
 }
 
-// EscapesWith reports whether a condition matches a recipient less surely once the message has another header.
-func (m Message) EscapesWith(changed header.Fields, condition *filter.Filter) bool {
-	after := m
-	after.Header = changed
-	was, is := &record{Message: &m}, &record{Message: &after}
-	return slices.ContainsFunc(m.Recipients, func(to mail.Address) bool {
-		was.recipient, is.recipient = &to, &to
-		return condition.Judge(is) < condition.Judge(was)
+// Hides reports whether a result changes a header field that a condition tests, and the condition may match the old header.
+// Any recipient counts, because aliases and forwarding come later.
+func (m Message) Hides(res Result, condition *filter.Filter) bool {
+	was, is := &record{Message: &m}, &record{Message: &Message{Header: res.Header}}
+	isChanged := func(c filter.Compare) bool { return c.Field == filter.Header && was.JudgeHeader(c) != is.JudgeHeader(c) }
+	if !slices.ContainsFunc(condition.Comparisons(), isChanged) {
+		return false
+	}
+	env := *m.Envelope
+	m.Envelope = &env
+	return slices.ContainsFunc([]mail.Address{env.From, res.Sender}, func(from mail.Address) bool {
+		env.From = from
+		return condition.Judge(was) != filter.No
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/header"
 	"github.com/postroad/postroad/node/mail/rewrite"
@@ -56,7 +57,8 @@ func (m *Message) corrected(conf *directory.Configuration, server string, descri
 	}
 	entry, _ := conf.VirtualServerByGUID(e.Source().VirtualServer)
 	previous, _ := conf.ServerByGUID(e.FromNode)
-	c, ok := conf.Rewrites().Again(describe(conf, cmp.Or(entry.Spec.GetServer(), previous.Name, server), m.Envelope, to, fields))
+	stored := describe(conf, cmp.Or(entry.Spec.GetServer(), previous.Name, server), m.Envelope, to, fields)
+	c, ok := conf.Rewrites().Again(stored)
 	if !ok {
 		return m, nil, "; the earlier changes of rewrite rules cannot be undone, so they stay", nil
 	}
@@ -69,6 +71,7 @@ func (m *Message) corrected(conf *directory.Configuration, server string, descri
 	if slices.Equal(c.Header, fields) {
 		return m, &c, remark, nil
 	}
+	e.Required = e.Required.With(mailrule.RequirementsOf(conf).HiddenBy(stored, c.Result))
 	if e.Body == mail.Body7Bit && !mail.IsASCII(string(c.Header.Bytes())) {
 		e.Body = mail.Body8BitMIME
 	}
