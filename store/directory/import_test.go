@@ -197,7 +197,8 @@ func drawEntry(t *rapid.T) string {
 	}
 	addresses := texts{"a@x.test", "A@x.test", "b@x.test", "c@x.test", "d@x.test", "hand@x.test", "p@out.test", "a@y.test", "bad@"}
 	references := append(texts{"cn=1", "cn=2", "cn=3", "a", "b", "hand", "list"}, addresses...)
-	return fmt.Sprintf("%s: addresses: [%s], alias: %q, restrictions: {acceptFrom: [%s]}, %s", one("", "1", "2", "3", "4"), some(addresses...), one("", "a", "B"), some(references...),
+	restrictions := strings.TrimSuffix("acceptFrom: ["+some(references...)+"]", "acceptFrom: []")
+	return fmt.Sprintf("%s: addresses: [%s], alias: %q, restrictions: {%s}, %s", one("", "1", "2", "3", "4"), some(addresses...), one("", "a", "B"), restrictions,
 		one("mailbox: {}", "mailbox: {deliverAndForward: true, forwardTo: "+one(references...)+"}", "contact: {targetAddress: "+one(addresses...)+"}",
 			"group: {members: ["+some(references...)+"], reportToOwner: true, owner: "+one(references...)+"}"))
 }

@@ -23,7 +23,8 @@ func ruleObjects(t *testing.T, spec string) []*directory.Object {
 
 func TestOlderVersionsCannotReadAJournalRule(t *testing.T) {
 	for _, match := range []string{"", "size > 0", "(size > 0)", "not size = 0"} {
-		rule := ruleObjects(t, "action: journal, to: a@b.test, match: '"+match+"'")[0]
+		rule := ruleObjects(t, "action: journal, to: a@b.test")[0]
+		rule.GetMailRule().Match = match
 		stored, _ := directory.Marshal(rule)
 		var old, now directory.Object
 		if err := proto.Unmarshal(stored, &old); err != nil {

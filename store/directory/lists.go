@@ -29,15 +29,21 @@ type ListDefault struct {
 	// from the default. Either may be empty.
 	None, Except string
 
-	widens  bool                                   // the default allows more than entries do
-	applies func(*Object) bool                     // nil: to every object
-	entries func(*Object, Stock) ([]string, error) // nil: see [ErrNoEntries]
+	widens   bool                                   // the default allows more than entries do
+	harmless bool                                   // the default neither widens access nor changes a route
+	applies  func(*Object) bool                     // nil: to every object
+	entries  func(*Object, Stock) ([]string, error) // nil: see [ErrNoEntries]
 }
 
 // DefaultOf returns what a list of an object stands for while it is empty. ok is false if it then stands for nothing.
 func DefaultOf(o *Object, list protoreflect.FieldDescriptor) (d ListDefault, ok bool) {
-	d, ok = listDefaults()[string(list.Parent().Name())+"."+list.JSONName()]
+	d, ok = listDefaults()[schemaName(list)]
 	return d, ok && (d.applies == nil || d.applies(o))
+}
+
+// schemaName names a field as "Message.field".
+func schemaName(fd protoreflect.FieldDescriptor) string {
+	return string(fd.Parent().Name()) + "." + fd.JSONName()
 }
 
 // Entries returns the entries, as a file has them, that mean the same as the default does now. The list
@@ -70,9 +76,9 @@ func listDefaults() map[string]ListDefault {
 		"BlockList.codes":      answers,
 		"Check.answers":        answers,
 		"WeightedList.answers": answers,
-		"ProtocolLog.fields":   {Means: "the default columns", entries: fixed(DefaultLogFields()...)},
-		"ACME.names":           {Means: "the fqdn of the virtual server", entries: ownHostName},
-		"DNSUpdate.resolvers":  {Means: "the resolvers with which the server sends mail"},
+		"ProtocolLog.fields":   {Means: "the default columns", harmless: true, entries: fixed(DefaultLogFields()...)},
+		"ACME.names":           {Means: "the fqdn of the virtual server", harmless: true, entries: ownHostName},
+		"DNSUpdate.resolvers":  {Means: "the resolvers with which the server sends mail", harmless: true},
 
 		"Outbound.dnsServers":      {Means: "the name servers of the system"},
 		"Outbound.sourceAddresses": {Means: "the addresses that the system chooses, for IPv4 and IPv6"},
@@ -96,7 +102,7 @@ func listDefaults() map[string]ListDefault {
 			entries: func(o *Object, _ Stock) ([]string, error) {
 				return WithConnectorPreset(o.GetSmtpConnector()).GetSmartHosts(), nil
 			}},
-		"SMTPConnector.certificateNames": {Means: "the host's own name", entries: fixed("hostname")},
+		"SMTPConnector.certificateNames": {Means: "the host's own name", harmless: true, entries: fixed("hostname")},
 		"Dequeue.domains": {Means: "all domains of the account", applies: func(o *Object) bool {
 			return o.GetSmtpConnector().GetDequeue().GetMethod() == directoryv1.DequeueMethod_DEQUEUE_METHOD_ATRN
 		}},
@@ -107,11 +113,11 @@ func listDefaults() map[string]ListDefault {
 			applies: func(o *Object) bool { return len(o.GetMailRule().GetAddresses()) > 0 }},
 		"Channel.servers": {Means: "all servers", entries: allOf(KindServer)},
 		"Webhook.events":  {Means: "all types of events", entries: allEvents},
-		"SRS.secrets":     {Means: "the stored secrets, which are not shown"},
+		"SRS.secrets":     {Means: "the stored secrets, which are not shown", harmless: true},
 
 		"DirectorySource.servers":            {Means: "all servers without hashedRecipients", widens: true, entries: readingServers},
 		"DirectorySource.pinnedCertificates": {Means: "every certificate for the LDAP server's name from a trusted authority", widens: true},
-		"OpenIDProvider.scopes":              {Means: "email and profile, and also groups and offline_access if the provider lists them"},
+		"OpenIDProvider.scopes":              {Means: "email and profile, and also groups and offline_access if the provider lists them", harmless: true},
 	}
 }
 

@@ -14,7 +14,8 @@ import (
 // An older version would hold all mail that a rule with an unknown action matches.
 func TestOlderVersionsCannotReadARewriteRule(t *testing.T) {
 	for _, match := range []string{"", "size > 0"} {
-		rule := ruleObjects(t, "action: rewrite, addresses: [{to: a@b.test}], match: '"+match+"'")[0]
+		rule := ruleObjects(t, "action: rewrite, addresses: [{to: a@b.test}]")[0]
+		rule.GetMailRule().Match = match
 		stored, _ := directory.Marshal(rule)
 		var old, now directory.Object
 		if err := proto.Unmarshal(stored, &old); err != nil {

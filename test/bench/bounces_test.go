@@ -22,7 +22,7 @@ const bouncing = `
 - {kind: RoutingGroup, name: here}
 - {kind: Server, name: relay, spec: {routingGroup: here, fqdn: relay.bench.test}}
 - {kind: VirtualServer, name: relay, spec: {server: relay, relay: {networks: [127.0.0.0/8]}, retry: {%s}}}
-- {kind: SMTPConnector, name: out, spec: {routingGroup: here, localBridgeheads: [relay], smartHosts: [%s], addressSpaces: ["SMTP:*;1"]}}
+- {kind: SMTPConnector, name: out, spec: {routingGroup: here, localBridgeheads: [relay], %s addressSpaces: ["SMTP:*;1"]}}
 - {kind: SMTPConnector, name: home, spec: {routingGroup: here, localBridgeheads: [relay], smartHosts: [%q], addressSpaces: ["SMTP:bench.test;1"]}}
 `
 
@@ -42,7 +42,7 @@ func BenchmarkBounces(b *testing.B) {
 	for _, domains := range []int{100, 1000} {
 		b.Run(fmt.Sprint("Late/", domains), func(b *testing.B) {
 			host := refusing(450, smtp.EnhancedCode{4, 2, 0}, "Mailbox busy").Serve(b, harness.Listen(b, "127.0.0.1:0")).Host
-			countReports(b, domains, "first: 5s, second: 5s, third: 5s, subsequent: 5s, delayNotice: 10s, expiration: 30s", `"`+host+`"`,
+			countReports(b, domains, "first: 5s, second: 5s, third: 5s, subsequent: 5s, delayNotice: 10s, expiration: 30s", `smartHosts: ["`+host+`"],`,
 				[]string{"relayhost = " + host, "minimal_backoff_time = 5s", "delay_warning_time = 10s", "maximal_queue_lifetime = 30s"})
 		})
 	}
@@ -68,9 +68,9 @@ func serveOneMX(b *testing.B) {
 	}))
 }
 
-func countReports(b *testing.B, domains int, retry, smartHost string, postfixSettings []string) {
+func countReports(b *testing.B, domains int, retry, smartHosts string, postfixSettings []string) {
 	homes := []*harness.Outside{harness.StartOutside(b), harness.StartOutside(b)}
-	cluster := harness.UpNotStrict(b, oneClient, fmt.Sprintf(bouncing, retry, smartHost, homes[0].Host))
+	cluster := harness.UpNotStrict(b, oneClient, fmt.Sprintf(bouncing, retry, smartHosts, homes[0].Host))
 	routes := map[string]string{"bench.test": fmt.Sprint("127.0.0.1:", homes[1].Port)}
 	relays := both(cluster, harness.StartPostfix(b, "unused.test", routes, append(postfixSettings, "smtpd_recipient_limit = 10000")...))
 	lines := make([]string, len(relays))

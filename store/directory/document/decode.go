@@ -92,6 +92,7 @@ func (d *decoder) object(v any) (*directoryv1.Object, error) {
 	directory.SplitBridgeheads(o)
 	if !d.verbatim {
 		directory.PrimaryFirst(o.GetRecipient())
+		d.refuseBlanks(o)
 	}
 	return o, errors.Join(d.errs...)
 }
@@ -159,6 +160,7 @@ func (d *decoder) header(m map[string]any, meta *directoryv1.Metadata) {
 type decoder struct {
 	// ranges are the address ranges with white space, which may stand for a line break.
 	ranges Folds
+	blanks []blank
 
 	kind, name string
 	verbatim   bool // set for a backup, whose values must come back exactly as they were stored
@@ -195,6 +197,7 @@ func (d *decoder) message(path string, msg protoreflect.Message, m map[string]an
 				continue
 			}
 		}
+		d.noteBlank(at, fd, m[key])
 		if m[key] == nil {
 			continue // "field:" without a value leaves it out
 		}
@@ -249,6 +252,10 @@ func (d *decoder) field(path string, msg protoreflect.Message, fd protoreflect.F
 
 // entries converts one written entry of a list. In a list of clients, it may stand for several.
 func (d *decoder) entries(path string, fd protoreflect.FieldDescriptor, v any, empty func() protoreflect.Value) (all []protoreflect.Value) {
+	if v == nil {
+		d.fail(path, "is empty; write a value, or remove the entry")
+		return nil
+	}
 	if text, isText := v.(string); isText && !d.verbatim {
 		d.noteRanges(path, fd, text)
 		entries, err := directory.CanonicalEntries(fd, text)
@@ -330,6 +337,10 @@ func (d *decoder) submessage(path string, msg protoreflect.Message, v any) bool 
 			d.fail(path, "%s", syntax.Blame(cmp.Or(err, syntax.ErrTime), text))
 			return false
 		}
+		if err := ambiguousTime(text, dur); err != nil && !d.verbatim {
+			d.fail(path, "%s", err)
+			return false
+		}
 		proto.Merge(msg.Interface(), durationpb.New(dur))
 	case isText && msg.Descriptor().Name() == "AddressSpace":
 		as, err := directory.ParseAddressSpace(text)
@@ -386,24 +397,6 @@ func bytesValue(v any) (protoreflect.Value, error) {
 		return protoreflect.Value{}, fmt.Errorf("must be base64 text")
 	}
 	return protoreflect.ValueOfBytes(b), nil
-}
-
-func intValue(v any, low, high int64) (int64, error) {
-	n, ok := v.(json.Number)
-	if s, isText := v.(string); isText { // from a table, or from the JSON of protocol buffers
-		_, err := strconv.ParseInt(s, 10, 64)
-		n = json.Number(s)
-		ok = err == nil
-	}
-	i, err := strconv.ParseInt(n.String(), 10, 64)
-	if f, _ := n.Float64(); err != nil && f == math.Trunc(f) && math.Abs(f) < 1<<53 {
-		i = int64(f) // languages without whole numbers write 1.0 and 1e3
-		err = nil
-	}
-	if !ok || err != nil || i < low || i > high {
-		return 0, fmt.Errorf("must be a whole number from %d to %d", low, high)
-	}
-	return i, nil
 }
 
 // named turns a number in a backup into the name of its value. An older postroadctl writes a value that it does not know as a number.

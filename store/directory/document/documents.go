@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v2"
+	yamlv3 "go.yaml.in/yaml/v3"
 
 	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/internal/secret"
@@ -341,6 +342,10 @@ func yamlValues(text []byte, aliases *aliasBudget, yield func(any, error) bool) 
 	}
 	dec := yaml.NewDecoder(bytes.NewReader(text))
 	dec.SetStrict(true)
+	var written *yamlv3.Decoder
+	if mayLoseDigits(text) {
+		written = yamlv3.NewDecoder(bytes.NewReader(text))
+	}
 	for first := true; ; first = false {
 		var v any
 		err := dec.Decode(&v)
@@ -356,6 +361,10 @@ func yamlValues(text []byte, aliases *aliasBudget, yield func(any, error) bool) 
 		if err != nil {
 			yield(nil, yamlError(err, text))
 			return
+		}
+		var root yamlv3.Node
+		if written != nil && written.Decode(&root) == nil && len(root.Content) > 0 {
+			v = withDigits(v, root.Content[0])
 		}
 		if !yield(v, nil) {
 			return
