@@ -98,13 +98,18 @@ func relaysForTheInternet(v *directoryv1.VirtualServer) bool {
 const smuggling = "would apply to clients all over the Internet, including mail servers that pass on the mail of strangers, " +
 	"which allows SMTP smuggling; list only the devices in clients"
 
-// exposure refuses the changes that open a virtual server to the Internet in a dangerous way. Earlier
-// versions have stored some such virtual servers. These pass, or their organisation could be neither
+// exposure refuses the changes that open a virtual server or a connector to the Internet in a dangerous way. Earlier
+// versions have stored some such objects. These pass, or their organisation could be neither
 // changed nor restored; doctor reports them.
 func (c *checker) exposure(changes []Change) {
 	for _, ch := range changes {
+		c.at = ch.Key()
+		if ch.After == nil || c.at.Kind == KindRecipient || slices.ContainsFunc(c.problems, func(p Problem) bool { return Key{p.Kind, p.Name} == c.at }) {
+			continue
+		}
+		c.newOpenRelay(ch)
 		before, after := ch.Before.GetVirtualServer(), ch.After.GetVirtualServer()
-		if c.at = ch.Key(); after == nil || slices.ContainsFunc(c.problems, func(p Problem) bool { return Key{p.Kind, p.Name} == c.at }) {
+		if after == nil {
 			continue
 		}
 		if allowsSmuggling(after) && !allowsSmuggling(before) {

@@ -142,9 +142,43 @@ func (c *Configuration) forcesOpenRelay(connector Key) bool {
 }
 
 // unconfirmedOpenRelays leaves out the connectors with forceOpenRelay, which only doctor keeps reporting.
-// The others get a warning and no error, because earlier versions have accepted "*.com".
+// The others were stored by an earlier version, or come from a backup: [checker.newOpenRelay] refuses new ones.
 func (c *Configuration) unconfirmedOpenRelays() []Finding {
 	return slices.DeleteFunc(c.OpenRelayConnectors(), func(f Finding) bool { return c.forcesOpenRelay(f.Object) })
+}
+
+// newOpenRelay refuses a change by which a connector opens further public domains to every client.
+func (c *checker) newOpenRelay(ch Change) {
+	stored, wasDisabled := publicRelayPatterns(ch.Before)
+	added, disabled := publicRelayPatterns(ch.After)
+	if !wasDisabled || disabled { // otherwise the change opens all of them
+		added = slices.DeleteFunc(added, func(pattern string) bool { return slices.Contains(stored, pattern) })
+	}
+	if len(added) == 0 {
+		return
+	}
+	fix := "list only the domains that you relay for in addressSpaces"
+	if ch.After.GetSmtpConnector() != nil {
+		fix += ", or set forceOpenRelay if this is meant"
+	}
+	c.failf("allowRelay", "with %s makes an open relay, because anybody can register such a domain; %s", firstFew(added), fix)
+}
+
+// publicRelayPatterns returns the public domains for which a connector has allowRelay without forceOpenRelay.
+func publicRelayPatterns(o *Object) (patterns []string, disabled bool) {
+	var spaces []*directoryv1.AddressSpace
+	switch s, f := o.GetSmtpConnector(), o.GetForeignConnector(); {
+	case s.GetAllowRelay() && !s.GetForceOpenRelay():
+		spaces, disabled = s.GetAddressSpaces(), s.GetDisabled()
+	case f.GetAllowRelay():
+		spaces, disabled = f.GetAddressSpaces(), f.GetDisabled()
+	}
+	for _, space := range spaces {
+		if pattern, ok := SMTPPattern(space); ok && pattern.IsPublic() {
+			patterns = append(patterns, string(pattern))
+		}
+	}
+	return patterns, disabled
 }
 
 // serversForTheInternet returns the servers at which much of the Internet may name a recipient without authenticating.

@@ -91,8 +91,36 @@ func TestOpenRelayIsAnnouncedWhenItIsNew(t *testing.T) {
 }
 
 func TestOpenRelayInAPartOfAConfiguration(t *testing.T) {
-	_, warnings := directory.CheckOffline(decodeAll(t, "{kind: SMTPConnector, name: out, spec: {allowRelay: true, addressSpaces: ['*.com']}}"))
-	if len(openRelayWarnings(warnings)) != 1 {
-		t.Error("a file without virtual servers gets no warning")
+	problems, _ := directory.CheckOffline(decodeAll(t, "{kind: SMTPConnector, name: out, spec: {allowRelay: true, addressSpaces: ['*.com']}}"))
+	if !strings.Contains(fmt.Sprint(problems), "makes an open relay") {
+		t.Errorf("a file without virtual servers has the problems %v", problems)
+	}
+}
+
+func TestNewOpenRelayIsRefused(t *testing.T) {
+	const smtp, foreign = directory.KindSMTPConnector, directory.KindForeignConnector
+	const own, com = "allowRelay: true, addressSpaces: [partner.example]", "allowRelay: true, addressSpaces: ['*.com']"
+	const refusal, forced = "allowRelay: with *.com makes an open relay", ", forceOpenRelay: true"
+	for name, c := range map[string]struct{ kind, before, after, want string }{
+		"top-level domain":     {smtp, own, com, refusal},
+		"public suffix":        {smtp, own, "allowRelay: true, addressSpaces: ['smtp:*.CO.uk;5']", "with *.co.uk makes"},
+		"allowRelay is set":    {smtp, "addressSpaces: ['*.com']", com, refusal},
+		"a second suffix":      {smtp, com, "allowRelay: true, addressSpaces: ['*.com', '*.de']", "with *.de makes"},
+		"added while disabled": {smtp, own, com + ", disabled: true", refusal},
+		"enabled":              {smtp, com + ", disabled: true", com, refusal},
+		"confirmation removed": {smtp, com + forced, com, refusal},
+		"gateway":              {foreign, own + ", dropDirectory: /d", com + ", dropDirectory: /d", refusal},
+
+		"confirmed":        {smtp, own, com + forced, ""},
+		"own subdomains":   {smtp, own, "allowRelay: true, addressSpaces: ['*.example.com', '*.corp', '*.local']", ""},
+		"route only":       {smtp, own, "addressSpaces: ['*.com']", ""},
+		"stored":           {smtp, com, com + ", smartHosts: [a.example]", ""},
+		"stored, disabled": {smtp, com, com + ", disabled: true", ""},
+		"stays disabled":   {smtp, com + ", disabled: true", com + ", disabled: true, smartHosts: [a.example]", ""},
+	} {
+		_, err := directory.Overlay(relaySite(t, "", c.kind, c.before), relaySite(t, "", c.kind, c.after))
+		if (err != nil) != (c.want != "") || !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%s: got %v, want %q", name, err, c.want)
+		}
 	}
 }

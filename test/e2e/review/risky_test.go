@@ -44,7 +44,7 @@ func knownChanges() []knownChange {
 			warnings: []string{refusesAll, "550", "lets 127.2.0.0/24 relay"}},
 		{name: "second virtual server", command: "apply -f -", stdin: "{kind: VirtualServer, name: second, spec: {server: paris-1}}",
 			warnings: []string{refusesAll, "550"}},
-		{name: "relay to a top-level domain", command: "patch SMTPConnector partner addressSpaces+=*.com",
+		{name: "relay to a top-level domain", command: "patch SMTPConnector partner addressSpaces+=*.com forceOpenRelay=true",
 			warnings: []string{"relay", "*.com"}},
 		{name: "any sender at Graph", command: "patch SMTPConnector graph senderPolicy.allow+=@example.test",
 			warnings: []string{"send as any address in example.test through SMTPConnector/graph"}},
