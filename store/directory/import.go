@@ -61,6 +61,8 @@ type importRow struct {
 	lost     map[string]bool // the informal addresses that it does not get
 	// displaced: stronger claims have taken all its addresses, so it is no recipient.
 	displaced bool
+	// homeGuessed: it is a mailbox for which nobody has chosen a server.
+	homeGuessed bool
 }
 
 func (r *importRow) place() string { return printable(cmp.Or(r.entry.GetPlace(), r.entry.GetDn())) }
@@ -102,6 +104,7 @@ func PlanImport(req *directoryv1.ImportRequest, config map[Key]*Object, recipien
 	im.build()
 	notes := im.prune()
 	im.grantAddresses()
+	im.relayGenerated()
 	im.resolveReferences()
 	return im.result(notes), nil
 }
@@ -134,6 +137,11 @@ func (im *importer) readRequest() error {
 
 func (im *importer) owns(o *Object) bool {
 	return o.GetMetadata().GetSource().GetName() == im.req.GetSource()
+}
+
+// decides reports whether the source has a field, so that an entry without a value clears it.
+func (im *importer) decides(path string) bool {
+	return len(im.req.GetFields()) == 0 || slices.Contains(im.req.GetFields(), path)
 }
 
 // fault is the first problem that a rule finds; empty: none.
@@ -286,7 +294,8 @@ func (im *importer) update(r *importRow) {
 		meta.Source.Id = cmp.Or(meta.Source.Id, was.GetId())
 		meta.Source.Dn = cmp.Or(meta.Source.Dn, was.GetDn())
 	}
-	given := map[string]bool{editPrimary: true, editType: r.spec.GetMailbox() == nil}
+	getsHome := im.isRelayedByDomain(r.current) && im.chosenHome(r) != ""
+	given := map[string]bool{editPrimary: true, editType: r.spec.GetMailbox() == nil || getsHome}
 	eachField("", r.spec.ProtoReflect(), func(path string, _ protoreflect.Message, _ protoreflect.FieldDescriptor) {
 		given[path] = path != "addresses"
 	})
@@ -298,7 +307,7 @@ func (im *importer) update(r *importRow) {
 			meta.Source.Edited = append(meta.Source.Edited, edit)
 			return true
 		}
-		return !given[path] && len(im.req.GetFields()) > 0 && !slices.Contains(im.req.GetFields(), path)
+		return !given[path] && !im.decides(path)
 	})
 	next := r.next.GetRecipient()
 	next.Addresses = slices.DeleteFunc(next.Addresses, func(a string) bool {

@@ -27,7 +27,9 @@ func (im *importer) home(r *importRow) string {
 	}
 	said := r.spec.GetMailbox().GetHomeServer()
 	box.HomeServer = said
-	switch box.HomeServer = cmp.Or(im.chosenHome(r), im.onlyServer()); {
+	chosen := im.chosenHome(r)
+	r.homeGuessed = chosen == ""
+	switch box.HomeServer = cmp.Or(chosen, im.onlyServer()); {
 	case box.HomeServer != "":
 		return ""
 	case said != "":
@@ -84,23 +86,77 @@ func (im *importer) routeOutside(r *importRow) {
 	}
 }
 
-// relay makes a contact of a mailbox that the source places on another system, unless somebody has
-// chosen a home server for it. Otherwise its mail would stay in a maildir that nobody reads.
+// relay makes a contact of a mailbox that is on another system, unless somebody has chosen a home
+// server for it. Otherwise its mail would stay in a maildir that nobody reads.
 func (im *importer) relay(r *importRow) {
-	c := proto.CloneOf(r.entry.GetElsewhere())
-	if c == nil || r.spec.GetMailbox() == nil || !slices.ContainsFunc(r.spec.Addresses, im.addressing.ours) || im.chosenHome(r) != "" {
+	if r.spec.GetMailbox() == nil || im.chosenHome(r) != "" {
 		return
 	}
+	if c := im.placedElsewhere(r); c != nil {
+		r.passOn(c)
+		return
+	}
+	addresses := r.spec.Addresses
+	switch {
+	case im.isRelayedByDomain(r.current):
+		if len(addresses) == 0 {
+			addresses = []string{r.current.GetRecipient().GetContact().GetTargetAddress()}
+		}
+	case r.current != nil && (!im.owns(r.current) || !im.decides(editType)): // the contact or distribution group stays what it is
+		return
+	}
+	im.relayByDomain(r, addresses)
+}
+
+// placedElsewhere returns the contact for a mailbox that the source itself places on another system, or nil.
+func (im *importer) placedElsewhere(r *importRow) *directoryv1.Contact {
+	c := proto.CloneOf(r.entry.GetElsewhere())
+	if c == nil || !slices.ContainsFunc(r.spec.Addresses, im.addressing.ours) {
+		return nil
+	}
 	c.TargetAddress = cmp.Or(printable(c.TargetAddress), PrimaryKey(r.spec))
-	place := cmp.Or(c.MailHost, "the other system of "+domainOf(c.TargetAddress))
 	switch {
 	case c.MailHost != "":
 	case !HasAddress(r.spec, c.TargetAddress):
-		return
+		return nil
 	case !im.check.servedElsewhere(domainOf(c.TargetAddress)) && !IsRelayRecipient(r.current.GetRecipient()):
-		return
+		return nil
 	}
-	r.note("gets no mailbox here: its mail goes on to %s; for a mailbox, name a server with --home-server, or in homeServers of the source", place)
+	return c
+}
+
+// relayByDomain passes the mail on to the first of the addresses that another system serves, if there is one.
+func (im *importer) relayByDomain(r *importRow, addresses []string) {
+	if i := slices.IndexFunc(addresses, im.isServedElsewhere); i >= 0 {
+		r.passOn(&directoryv1.Contact{TargetAddress: addresses[i]})
+	}
+}
+
+// relayGenerated is [importer.relay] for the entries that have only the addresses which a policy has just given them.
+func (im *importer) relayGenerated() {
+	for r := range im.made {
+		if r.homeGuessed && len(r.spec.Addresses) == 0 {
+			im.relayByDomain(r, r.next.GetRecipient().Addresses)
+		}
+	}
+}
+
+// isServedElsewhere reports whether an address is in a domain of ours that has mailboxes on another system. A catch-all is no target.
+func (im *importer) isServedElsewhere(address string) bool {
+	return im.addressing.ours(address) && !strings.HasPrefix(address, "*@") && im.check.servedElsewhere(domainOf(address))
+}
+
+// isRelayedByDomain reports whether a stored recipient may be a relay recipient of this source only because it had no home server.
+func (im *importer) isRelayedByDomain(o *Object) bool {
+	r := o.GetRecipient()
+	return im.owns(o) && IsRelayRecipient(r) && im.isServedElsewhere(r.GetContact().GetTargetAddress())
+}
+
+func (r *importRow) passOn(c *directoryv1.Contact) {
+	if !IsRelayRecipient(r.current.GetRecipient()) { // a sync would repeat it for the whole staff
+		r.note("gets no mailbox here: its mail goes on to %s; for a mailbox, name a server with --home-server, or in homeServers of the source",
+			cmp.Or(c.MailHost, "the other system of "+domainOf(c.TargetAddress)))
+	}
 	r.spec.Type = &directoryv1.Recipient_Contact{Contact: c}
 	r.next.GetRecipient().Type = &directoryv1.Recipient_Contact{Contact: proto.CloneOf(c)}
 }

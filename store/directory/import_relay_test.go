@@ -65,3 +65,66 @@ func TestImportFollowsAMovingMailbox(t *testing.T) {
 	step("mailHost: b.far.test", "kim kim@", "") // a mailbox that is here stays here
 	step("mail: kim@home.test|mailRoutingAddress: kim@home.test", "kim kim@ >kim@home.test", "left out")
 }
+
+// importsFile imports a file as the command does.
+func (o *office) importsFile(file, want, note string, homes ...*directoryv1.HomeServerRule) {
+	o.t.Helper()
+	req := o.file(file)
+	req.HomeServers = homes
+	o.imports(req, want, note)
+}
+
+func TestImportIntoASharedDomain(t *testing.T) {
+	const relay, relayed = "gets no mailbox here", "kim kim@s.test >kim@s.test"
+	for name, c := range map[string]struct{ file, want, note string }{
+		"table":                {"Email\nkim@s.test\n", relayed, relay},
+		"LDAP entry":           {ldif("k|objectClass: inetOrgPerson|uid: kim|mail: kim@s.test"), relayed, relay},
+		"server of Exchange":   {"Email,Server\nkim@s.test,ex1.corp.test\n", relayed, relay},
+		"alias in that domain": {ldif("k|proxyAddresses: SMTP:kim@x.test|proxyAddresses: smtp:kim@s.test"), "kim kim@ kim@s.test >kim@s.test", relay},
+		"behind a connector":   {"Email\nkim@r.test\n", "kim kim@r.test >kim@r.test", relay},
+		"aliases file":         {"kim@s.test: kim@s.test, b@out.test", relayed + " copy:b@out.test", relay},
+		"our server is named":  {"Email,Server\nkim@s.test,one\n", "kim kim@s.test", ""},
+		"unshared domain":      {"Email\nkim@x.test\n", "kim kim@", ""},
+	} {
+		t.Run(name, func(t *testing.T) { relayOffice(t).importsFile(c.file, c.want, c.note) })
+	}
+	t.Run("several servers", func(t *testing.T) {
+		o := relayOffice(t)
+		o.apply("kind: Server, name: two, spec: {routingGroup: g, fqdn: two.x.test}")
+		o.importsFile("Email\nkim@s.test\n", relayed, relay)
+	})
+	t.Run("generated address", func(t *testing.T) {
+		o := relayOffice(t)
+		o.apply(policyText("made", "primaryAddress: '%m@s.test'"))
+		o.importsFile("Alias,Type\nkim,user\n", relayed, relay)
+	})
+}
+
+func TestLaterImportsIntoASharedDomain(t *testing.T) {
+	const relay, staff = "gets no mailbox here", "Alias,Email\nkim,kim@s.test\n"
+	one := &directoryv1.HomeServerRule{Server: "one"}
+	t.Run("a home server makes a mailbox, which stays", func(t *testing.T) {
+		o := relayOffice(t)
+		o.importsFile(staff, "kim kim@s.test >kim@s.test", relay)
+		o.importsFile(staff, "kim kim@s.test", "", one)
+		o.importsFile(staff+"lee,lee@s.test\n", "kim kim@s.test; lee lee@s.test >lee@s.test", relay)
+		o.importsFile(ldif("k|objectClass: inetOrgPerson|uid: kim|mail: kim@s.test"), "kim kim@s.test", "")
+	})
+	t.Run("an adopted mailbox stays", func(t *testing.T) {
+		o := relayOffice(t)
+		o.apply(mailboxText("kim", "addresses: [kim@s.test]"))
+		req := o.file(staff)
+		req.HomeServers, req.Adopt = nil, true
+		o.imports(req, "kim kim@s.test", "")
+	})
+	t.Run("the target follows the address", func(t *testing.T) {
+		o := relayOffice(t)
+		o.importsFile(staff, "kim kim@s.test >kim@s.test", relay)
+		o.importsFile("Alias,Email\nkim,lee@s.test\n", "kim lee@s.test kim@s.test >lee@s.test", "")
+	})
+	t.Run("a file without types leaves a contact alone", func(t *testing.T) {
+		o := relayOffice(t)
+		o.run(o.request(": addresses: [kim@s.test], contact: {targetAddress: kim@out.test}"))
+		o.importsFile(staff, "kim kim@s.test >kim@out.test", "")
+	})
+}

@@ -144,8 +144,8 @@ func (a alias) entry(format string, qualify func(string) string) *directoryv1.Im
 		e.Problem = "keeps a copy and forwards to several, and a mailbox forwards to one; make an alias of the others"
 	case itself:
 		to.Type = &directoryv1.Recipient_Mailbox{Mailbox: &directoryv1.Mailbox{ForwardTo: strings.Join(others, ", "), DeliverAndForward: len(others) > 0}}
-		// In virtual, an address that maps to itself goes wherever the mail of its domain goes.
-		if format == Virtual && !strings.HasPrefix(own, "*@") {
+		// An address that maps to itself goes wherever the mail of its domain goes.
+		if !strings.HasPrefix(own, "*@") {
 			e.Elsewhere = &directoryv1.Contact{TargetAddress: own, CopyTo: others}
 		}
 	case len(others) == 1:
