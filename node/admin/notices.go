@@ -100,11 +100,10 @@ func (s *Server) Survey(ctx context.Context, checks []string) ([]*doctorv1.Findi
 	ctx, cancel := context.WithTimeout(briefly(ctx), surveyWithin)
 	defer cancel()
 	d := &doctorService{s: s}
-	resp := d.unfolded(ctx, &doctorv1.ExamineRequest{AllNodes: true, Checks: checks})
+	req := &doctorv1.ExamineRequest{AllNodes: true, Checks: checks}
+	resp := d.unfolded(ctx, req)
 	d.heedMountedFiles(ctx, resp.GetFindings())
-	for _, f := range resp.GetFindings() {
-		redactFinding(f)
-	}
+	redactFindings(resp.GetFindings(), s.knownAddresses(req))
 	return resp.GetFindings(), resp.GetMissing()
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/internal/syntax"
-	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/authority/trust"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	logv1 "github.com/postroad/postroad/proto/postroad/log/v1"
@@ -51,7 +50,7 @@ func redactFilter(ctx context.Context, req any) {
 	}
 }
 
-// hideContent takes subjects, and text that is quoted from a header, out of an answer. The known addresses stay in the explanation of a route.
+// hideContent takes subjects, and text that is quoted from a header, out of an answer. The known addresses stay in findings and in the explanation of a route.
 func hideContent(ctx context.Context, resp any, known ...string) {
 	if readsHeaders(ctx) {
 		return
@@ -105,9 +104,7 @@ func hideContent(ctx context.Context, resp any, known ...string) {
 			}
 		}
 	case interface{ GetFindings() []*doctorv1.Finding }:
-		for _, f := range r.GetFindings() {
-			redactFinding(f)
-		}
+		redactFindings(r.GetFindings(), known)
 	case proto.Message:
 		hideLinkReasons(r, known)
 	}
@@ -225,18 +222,5 @@ func redactOutlook(o *queuev1.Outlook) {
 	}
 	for _, a := range o.GetAttempts() {
 		shown.redact(&a.Text)
-	}
-}
-
-// redactFinding covers the checks of the cluster, which quote the errors of queues. The other
-// checks name addresses of the configuration.
-func redactFinding(f *doctorv1.Finding) {
-	switch {
-	case f.GetCode() == doctor.ClientsLockedOut:
-		envelope(nil).redact(&f.Text, &f.LastError)
-	case f.GetCode() == doctor.LocalSender:
-		envelope(nil).redact(&f.Text, &f.LastError, &f.Paste)
-	case f.GetArea() == doctorv1.Area_AREA_CLUSTER:
-		envelope(nil).redact(&f.Text, &f.LastError)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/postroad/postroad/internal/syntax"
 	channelv1 "github.com/postroad/postroad/proto/postroad/channel/v1"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	probev1 "github.com/postroad/postroad/proto/postroad/probe/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
@@ -72,14 +73,15 @@ func (s *Server) knownAddresses(req any) (known []string) {
 		known, sender = addressesIn(r), r.GetSender()
 	case *probev1.DialogueRequest:
 		known = addressesIn(r)
-	case *channelv1.ListChannelsRequest, *channelv1.TestChannelsRequest:
+	case *channelv1.ListChannelsRequest, *channelv1.TestChannelsRequest, *doctorv1.ExamineRequest:
 	default:
 		return nil
 	}
 	if s.cfg.Configuration == nil {
 		return known
 	}
-	kinds := []string{directory.KindOrganization, directory.KindVirtualServer, directory.KindSMTPConnector, directory.KindMailRule, directory.KindChannel}
+	kinds := []string{directory.KindOrganization, directory.KindVirtualServer, directory.KindSMTPConnector, directory.KindMailRule, directory.KindChannel,
+		directory.KindDirectorySource}
 	for _, o := range s.cfg.Configuration().Objects() {
 		if slices.Contains(kinds, directory.KindOf(o)) {
 			known = append(known, addressesIn(o)...)

@@ -78,6 +78,32 @@ func TestOnlyAdministratorsSeeQuotedHeaders(t *testing.T) {
 	}
 }
 
+func TestEveryFindingHidesQuotedAddresses(t *testing.T) {
+	for _, check := range doctor.Checks() {
+		f := &doctorv1.Finding{Code: check.Code, Area: check.Area, Text: "The reply was: " + quoting, Cure: "Allow secret@example.test.", Paste: "sendAs+=secret@example.test"}
+		answer := &doctorv1.ExamineResponse{Findings: []*doctorv1.Finding{f}}
+		hideContent(context.Background(), answer)
+		if text := fmt.Sprint(answer); strings.Contains(text, "secret@") || !strings.Contains(text, "SendAsDenied") {
+			t.Errorf("a viewer sees %s", text)
+		}
+	}
+}
+
+func TestFindingsKeepAddressesOfTheConfiguration(t *testing.T) {
+	const text, paste = "Mail for kim@example.test is sent as devices@example.test.", "ssh root@paris-1 doveadm user kim@example.test"
+	answer := &doctorv1.ExamineResponse{Findings: []*doctorv1.Finding{
+		{Object: "kim@example.test", Text: text, Paste: paste},
+		{Text: "Mail bounces. Last error: 554 not as devices@example.test.", LastError: "554 not as devices@example.test"},
+	}}
+	hideContent(context.Background(), answer, "devices@example.test")
+	if f := answer.Findings[0]; f.GetText() != text || f.GetPaste() != paste {
+		t.Errorf("a viewer sees %v", f)
+	}
+	if _, quotation := doctor.SplitError(answer.Findings[1]); quotation != "Last error: 554 not as (hidden)." {
+		t.Errorf("a viewer sees %v", answer.Findings[1])
+	}
+}
+
 // refusedQueue is a node with one queue, whose last error quotes a header.
 type refusedQueue struct{ *fakeNode }
 
