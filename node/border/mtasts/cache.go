@@ -1,8 +1,9 @@
 package mtasts
 
 import (
+	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"sync"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 const (
 	restAfterFailure = 5 * time.Minute // RFC 8461 section 3.3
 	refreshAfter     = 24 * time.Hour
+	// patience is how long mail waits for a policy. It allows for one address of the web server that does not answer.
+	patience = dialWithin + 5*time.Second
 	// idleAfter ends the refreshing for a domain that gets no mail; its policy then expires.
 	idleAfter = 90 * 24 * time.Hour
 	// refreshers keep a few silent web servers from holding up all others.
@@ -24,7 +27,8 @@ const (
 	entrySize = 1 << 10 // without the names of hosts
 )
 
-// Cache has the policies of the domains that mail went to. It may be used from many goroutines.
+// Cache has the policies of the domains that mail went to, and the failures to get one. That a domain has no policy is an answer of
+// DNS, which the resolver caches. A Cache may be used from many goroutines.
 type Cache struct {
 	dir      string
 	log      *zap.Logger
@@ -33,10 +37,15 @@ type Cache struct {
 	capacity int
 	loaded   sync.Once
 
+	// Flights outlast the mail that has started them.
+	open   context.Context
+	close  context.CancelFunc
+	flying sync.WaitGroup
+
 	mu      sync.Mutex
 	entries map[string]*entry
 	size    int
-	flights map[string]chan struct{} // by domain; closed when the fetch is over
+	flights map[string]*flight // by domain
 }
 
 // entry is a domain's last policy, and the last fetch if that failed.
@@ -48,6 +57,20 @@ type entry struct {
 	err      error
 	failedID string
 	failedAt time.Time
+
+	// lookupErr is why the last lookup of the TXT record failed. It is kept apart, because it must not put off a refresh.
+	lookupErr error
+	// Without a live policy, Refresh tries again at retryAt. The pause doubles with each failure.
+	retryAt time.Time
+	pause   time.Duration
+}
+
+// failure returns why the last attempt has failed, or nil.
+func (e *entry) failure() error { return cmp.Or(e.lookupErr, e.err) }
+
+func (e *entry) backOff(now time.Time) {
+	e.pause = min(max(2*e.pause, restAfterFailure), refreshAfter)
+	e.retryAt = now.Add(e.pause)
 }
 
 // live is the policy unless it has expired. Even with max_age 0 it lives for a moment, to serve
@@ -72,99 +95,47 @@ func (e *entry) size() int {
 // NewCache keeps policies in the folder dir, which is not touched before the first use. failed
 // is told of fetches that gave no policy.
 func NewCache(dir string, log *zap.Logger, failed func(domain string, err error)) *Cache {
-	return &Cache{
+	c := &Cache{
 		dir: dir, log: log, failed: failed, fetch: web{port: 443}.fetch, capacity: capacity,
-		entries: map[string]*entry{}, flights: map[string]chan struct{}{},
+		entries: map[string]*entry{}, flights: map[string]*flight{},
 	}
+	c.open, c.close = context.WithCancel(context.Background())
+	return c
 }
 
-// Policy gives the policy that holds for a domain now, and fetches it if DNS announces a new
-// one. With an error none holds, though the domain may have one.
+// Close ends the fetches in progress, and waits for them.
+func (c *Cache) Close() {
+	c.mu.Lock()
+	c.close()
+	c.mu.Unlock()
+	c.flying.Wait()
+}
+
+var errPending = errors.New("the policy has not arrived yet, and is fetched in the background")
+
+// Policy gives the policy that holds for a domain now, and fetches it if DNS announces a new one. It waits for that only briefly, and
+// not at all if the last attempt has failed. With an error no policy holds, though the domain may have one.
 func (c *Cache) Policy(ctx context.Context, dns Resolver, domain string) (Policy, error) {
 	if domain = mail.DomainKey(domain); !isDomain(domain) {
 		return Policy{}, nil
 	}
 	c.loaded.Do(c.load)
-	records, _, err := dns.TXT(ctx, "_mta-sts."+domain)
-	id := policyID(records)
-	if id != "" {
-		err = c.update(ctx, dns, domain, id, func(e *entry, now time.Time) bool {
-			_, live := e.live(now)
-			return (!live || e.id != id) && (!e.resting(now) || e.failedID != id)
-		})
+	f := c.join(domain, patience, func() { c.lookUp(dns, domain) })
+	var err error
+	if !f.await(ctx) {
+		err = errPending
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e := c.entries[domain]; e != nil {
-		e.used = time.Now()
-		if p, ok := e.live(e.used); ok {
-			return p, nil
-		}
-		if id != "" && err == nil {
-			err = e.err
-		}
+	e := c.entries[domain]
+	if e == nil {
+		return Policy{}, err
 	}
-	return Policy{}, err
-}
-
-// update fetches a policy if there is no entry, or due says so. Who comes during a fetch waits
-// for it. The error is that of ctx.
-func (c *Cache) update(ctx context.Context, dns Resolver, domain, id string, due func(*entry, time.Time) bool) error {
-	for ctx.Err() == nil {
-		c.mu.Lock()
-		if e := c.entries[domain]; e != nil && !due(e, time.Now()) {
-			c.mu.Unlock()
-			return nil
-		}
-		other := c.flights[domain]
-		if other == nil {
-			c.flights[domain] = make(chan struct{})
-			c.mu.Unlock()
-			c.fly(ctx, dns, domain, id)
-			break
-		}
-		c.mu.Unlock()
-		select {
-		case <-other:
-		case <-ctx.Done():
-		}
+	e.used = time.Now()
+	if p, ok := e.live(e.used); ok {
+		return p, nil
 	}
-	return ctx.Err()
-}
-
-// fly makes the one fetch of a domain, and keeps its result.
-func (c *Cache) fly(ctx context.Context, dns Resolver, domain, id string) {
-	defer func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		close(c.flights[domain])
-		delete(c.flights, domain)
-	}()
-	p, err := c.fetch(ctx, dns, domain)
-	if ctx.Err() != nil {
-		return // no fault of the domain: who waits fetches anew
-	}
-	now := time.Now()
-	c.mu.Lock()
-	e := entry{used: now}
-	if old := c.entries[domain]; old != nil {
-		e = *old
-	}
-	if err == nil {
-		e = entry{policy: p, id: id, fetched: now, used: e.used}
-	} else {
-		e.err = fmt.Errorf("%s: %.300s", URL(domain), err)
-		e.failedID = id
-		e.failedAt = now
-	}
-	c.put(domain, e)
-	c.mu.Unlock()
-	switch {
-	case err == nil:
-		c.save(domain, e)
-	case e.policy.Mode != None: // RFC 8461 section 10.2: then the site may go away in silence
-		c.failed(domain, e.err)
-	}
+	return Policy{}, cmp.Or(e.failure(), err)
 }
 
 // put makes room, at the cost of entries that enforce nothing, then of those unused for
@@ -194,33 +165,47 @@ func (e *entry) worthLess(than *entry) bool {
 	return e.used.Before(than.used)
 }
 
-// Refresh fetches the policies again that are a day old, or past half of their life, and drops
-// those that have expired. It does not ask for the TXT record, which may be hidden
-// (RFC 8461 section 10.2).
+// Refresh fetches the policies again that are a day old, or past half of their life, and drops those that have expired. It does not
+// ask for their TXT record, which may be hidden (RFC 8461 section 10.2). It also tries again where no policy could be had.
 func (c *Cache) Refresh(ctx context.Context, dns Resolver) {
 	c.loaded.Do(c.load)
-	ids := map[string]string{}
-	now := time.Now()
-	c.mu.Lock()
-	for domain, e := range c.entries {
-		switch _, live := e.live(now); {
-		case live && e.stale(now):
-			ids[domain] = e.id
-		case !live && !e.resting(now):
-			c.drop(domain)
-		}
-	}
-	c.mu.Unlock()
 	var busy sync.WaitGroup
 	slots := make(chan struct{}, refreshers)
-	for domain, id := range ids {
+	for domain, work := range c.due(dns) {
 		slots <- struct{}{}
+		if ctx.Err() != nil {
+			break
+		}
 		busy.Go(func() {
-			_ = c.update(ctx, dns, domain, id, (*entry).stale) // the next call goes on
+			select {
+			case <-c.join(domain, 0, work).done:
+			case <-ctx.Done():
+			}
 			<-slots
 		})
 	}
 	busy.Wait()
+}
+
+// due drops the entries that are of no more use, and returns what is to be done for the others, by domain.
+func (c *Cache) due(dns Resolver) map[string]func() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	work, now := map[string]func(){}, time.Now()
+	for domain, e := range c.entries {
+		_, live := e.live(now)
+		id := e.id
+		switch {
+		case live && e.stale(now):
+			work[domain] = func() { c.update(dns, domain, id) }
+		case live:
+		case e.failure() == nil || now.Sub(e.used) >= idleAfter:
+			c.drop(domain)
+		case !now.Before(e.retryAt):
+			work[domain] = func() { c.lookUp(dns, domain) }
+		}
+	}
+	return work
 }
 
 // stale says whether a refresh is due. There is at most one an hour, whatever max_age says.

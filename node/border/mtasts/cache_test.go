@@ -65,6 +65,7 @@ func withSite(t *testing.T, test func(*site)) {
 		s := &site{t: t, id: "1", text: sample}
 		s.start(filepath.Join(t.TempDir(), "mta-sts"))
 		test(s)
+		s.Close()
 	})
 }
 
@@ -80,7 +81,10 @@ func TestLifeOfAPolicy(t *testing.T) {
 		time.Sleep(4 * time.Minute)
 		s.expect("a.example", Enforce, 2)
 		time.Sleep(time.Minute)
+		_, _ = s.Policy(s.t.Context(), s, "a.example") // After a failure, mail only starts the fetch.
+		time.Sleep(2 * time.Second)
 		s.expect("a.example", Testing, 3)
+		synctest.Wait()
 
 		s.id = ""
 		s.start(s.dir)
@@ -105,7 +109,7 @@ func TestOneFetchForMany(t *testing.T) {
 		all.Go(func() { _, _ = s.Policy(ctx, s, "a.example") })
 		synctest.Wait()
 		for range 1000 {
-			all.Go(func() { s.expect("a.example", Enforce, 2) })
+			all.Go(func() { s.expect("a.example", Enforce, 1) })
 		}
 		all.Wait()
 	})
