@@ -70,6 +70,10 @@ func (c *conversion) sendConnector(o *object) {
 		"ForceHELO", "IgnoreSTARTTLS", "RequireTLS", "TlsAuthLevel")
 	c.credentials(o, s, name)
 	c.outbound(o)
+	if len(s.SmartHosts) == 0 && c.sender != nil {
+		c.senderSettings().MtaSts = new(false)
+		c.Converted("Delivery by MX records", "outbound.mtaSts: false, because Exchange does not follow MTA-STS; remove it to verify the hosts")
+	}
 	if o.is("CloudServicesMailEnabled", "true") {
 		c.NotPossible(o.setting("CloudServicesMailEnabled"),
 			"Postroad adds none of Exchange's internal header fields, so Microsoft 365 treats the mail as coming from outside.",
@@ -174,6 +178,7 @@ func (c *conversion) credentials(o *object, s *directoryv1.SMTPConnector, name s
 	case "", "None", "ExternalAuthoritative":
 	case "BasicAuth", "BasicAuthRequireTLS":
 		s.Preset = directoryv1.ConnectorPreset_CONNECTOR_PRESET_UNSPECIFIED
+		s.Tls = cmp.Or(s.Tls, directoryv1.TLSPolicy_TLS_POLICY_OPPORTUNISTIC) // a password alone would make it verified
 		s.Credentials = &directoryv1.OutboundCredentials{User: cmp.Or(user, "USER"), PasswordFile: c.PasswordFile(name)}
 		c.NotPossible("The password of "+o.String(), "Exchange exports no passwords, so the connector's mail waits.",
 			"Write the password into "+s.Credentials.PasswordFile+", and check credentials.user.")
@@ -181,6 +186,13 @@ func (c *conversion) credentials(o *object, s *directoryv1.SMTPConnector, name s
 		c.NotPossible(o.setting("SmartHostAuthMechanism = "+mechanism), "Postroad does not sign in as an Exchange server.",
 			"Let the smart host accept mail from the new server's IP address.")
 	}
+}
+
+// senderSettings returns the outbound settings of c.sender, and makes the server send by them.
+func (c *conversion) senderSettings() *directoryv1.Outbound {
+	c.sender.DefaultSender = true
+	c.sender.Outbound = cmp.Or(c.sender.Outbound, &directoryv1.Outbound{})
+	return c.sender.Outbound
 }
 
 // outbound converts the settings that Exchange has for each connector and Postroad for the server.
@@ -191,8 +203,7 @@ func (c *conversion) outbound(o *object) {
 		if c.sender == nil || mail.CheckDomain(helo) != nil || cmp.Or(c.sender.GetOutbound().GetHeloName(), helo) != helo {
 			c.NotPossible(o.setting("Fqdn"), "The connector greets with another name.", cure)
 		} else {
-			c.sender.DefaultSender = true
-			c.sender.Outbound = &directoryv1.Outbound{HeloName: helo}
+			c.senderSettings().HeloName = helo
 			c.converted(o, "outbound.heloName, for all connectors", "Fqdn")
 		}
 	}

@@ -28,9 +28,7 @@ func (r *routes) mxPort() string {
 	}
 	port := slices.Collect(maps.Keys(ports))[0]
 	number, _ := strconv.Atoi(port) // smartHost has written it
-	sender := r.listeners[0].spec
-	sender.Outbound = cmp.Or(sender.Outbound, &directoryv1.Outbound{})
-	sender.Outbound.Port = int32(number)
+	r.outbound().Port = int32(number)
 	return port
 }
 
@@ -72,6 +70,7 @@ func (r *routes) addConnector(route *route, mxPort string) {
 	spec.Limits = orNil(&directoryv1.ConnectorLimits{MaxRecipientsPerMessage: route.recipients, MaxMessagesPerMinute: route.perMinute})
 	if route.user != "" {
 		spec.Credentials = &directoryv1.OutboundCredentials{User: route.user, PasswordFile: r.Password(route.user, route.password)}
+		spec.Tls = cmp.Or(spec.Tls, directoryv1.TLSPolicy_TLS_POLICY_OPPORTUNISTIC) // a password alone would make it verified
 	}
 	if route.certificate != "" {
 		spec.ClientCertificate = &directoryv1.ClientCertificate{CertificateFile: route.certificate, KeyFile: route.key}

@@ -18,6 +18,7 @@ func (c *converter) convertSending() {
 	spec.DefaultSender = c.servers > 0 || len(c.listeners) > 1
 	spec.Retry = v.retryClock()
 	out := &directoryv1.Outbound{
+		MtaSts: new(false), // Postfix follows MTA-STS only with a resolver, which convertMTASTS looks for.
 		MaxConnectionsPerLink: cmp.Or(v.count("smtp_destination_concurrency_limit", "outbound.maxConnectionsPerLink"),
 			v.count("default_destination_concurrency_limit", "outbound.maxConnectionsPerLink")),
 		MaxMessagesPerConnection: v.count("smtp_connection_reuse_count_limit", "outbound.maxMessagesPerConnection"),
@@ -59,16 +60,12 @@ func (c *converter) convertSending() {
 		out.PreferIpv4 = true
 		v.converted("smtp_address_preference", "outbound.preferIpv4")
 	}
-	spec.Outbound = orNil(out)
+	spec.Outbound = out
 	c.convertProxyInterfaces()
 }
 
 // outbound is the settings for all mail that leaves. It is for the steps after convertSending.
-func (c *converter) outbound() *directoryv1.Outbound {
-	sender := c.listeners[0].spec
-	sender.Outbound = cmp.Or(sender.Outbound, &directoryv1.Outbound{})
-	return sender.Outbound
-}
+func (c *converter) outbound() *directoryv1.Outbound { return c.listeners[0].spec.Outbound }
 
 // paceMXHosts converts the rate delay of a transport without a smart host. Postroad paces hosts and not domains, so only
 // the transport for all other mail has its equal.
