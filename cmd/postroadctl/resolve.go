@@ -29,8 +29,8 @@ servers and DNS cache. The output lists the hosts in the order in which the node
 hosts that it skips and why, and each DNS query with its age in the cache. To see whether mail
 for the domain is routed by DNS at all, use 'route explain'.
 
-If outbound.dane or outbound.mtaSts is set, the node also connects to each address without
-sending mail. The output then shows which proof of identity each host needs and which it gave.
+If the domain has an MTA-STS policy or outbound.dane is set, the node also connects to each address
+without sending mail. The output then shows which proof of identity each host needs and which it gave.
 
 The exit code is 0 if a host would get mail. It is 1 if the domain has no mail host, no host
 passes the checks, or DNS does not answer.`,

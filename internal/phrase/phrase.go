@@ -82,6 +82,12 @@ const (
 	NodeWithoutTLS Phrase = "a node needs STARTTLS"
 )
 
+// Phrases in the errors of a host that has failed a verification which is on by default.
+const (
+	PasswordNeedsVerified Phrase = "a password needs a verified host"
+	OfMTASTS              Phrase = "MTA-STS: "
+)
+
 // Phrases of the operating system, of crypto/x509 and of gRPC.
 const (
 	OfX509           Phrase = "x509: "

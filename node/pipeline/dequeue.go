@@ -3,6 +3,7 @@ package pipeline
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"time"
 
@@ -10,8 +11,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/inbound/dequeue"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/cure"
 	"github.com/postroad/postroad/node/outbound/deliver"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -97,11 +100,21 @@ func (f *Dequeuer) ask(ctx context.Context, t dequeue.Task) (r dequeue.Report) {
 		r.Messages, served = f.p.Servers.ServeTurned(ctx, t.VirtualServer, conn)
 	}})
 	r.Remote = remote
-	r.Err = errors.Join(err, served)
+	r.Err = errors.Join(withFix(err), served)
 	for _, a := range answers {
 		r.Answers = append(r.Answers, dequeue.Answer{What: a.What, Reply: a.Reply})
 	}
 	return r
+}
+
+// withFix adds the fix for a host that is not trusted with the password. No check of doctor connects to the host that mail is fetched from.
+func withFix(err error) error {
+	refusal, ok := errors.AsType[*deliver.ConnectError](err)
+	if !ok || !phrase.PasswordNeedsVerified.In(refusal.Outcome.Text) {
+		return err
+	}
+	steps, command := refusal.Fix()
+	return fmt.Errorf("%w; %s", err, cure.Fix{Steps: steps, Command: command})
 }
 
 func (f *Dequeuer) told(r dequeue.Report) {

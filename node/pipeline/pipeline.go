@@ -478,10 +478,12 @@ func (p *Pipeline) settings(h mail.Hop) deliver.Settings {
 		s.MaxRecipients = int(c.Spec.GetLimits().GetMaxRecipientsPerMessage())
 	}
 	s.Resolver = p.DNS.Of(h)
+	s.Proofs = p.Proofs.Of(by.Spec.GetOutbound(), h)
 	if p.OutsideResolver != nil {
 		s.Resolver = p.OutsideResolver
+		s.Proofs.Policy = nil // It would ask the real DNS.
 	}
-	s.Proofs = p.Proofs.Of(by.Spec.GetOutbound(), h)
+	s.VerifyForPassword = conf.VerifiesForPassword(p.Self.Name, h)
 	return s
 }
 
@@ -498,6 +500,9 @@ func (p *Pipeline) Close() error {
 	}
 	p.tokens.Close()
 	p.webhookClient.Close()
+	if p.Proofs != nil {
+		p.Proofs.Close()
+	}
 	return errors.Join(p.Table.Close(), p.Copies.Close())
 }
 

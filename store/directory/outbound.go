@@ -67,6 +67,24 @@ func (c *checker) implicitTLS(field string, smartHost bool, tls directoryv1.TLSP
 	}
 }
 
+// FollowsMTASTS reports whether mail by MX records must satisfy the MTA-STS policy of its domain. o may be nil.
+func FollowsMTASTS(o *directoryv1.Outbound) bool { return o == nil || o.MtaSts == nil || *o.MtaSts }
+
+// VerifiesForPassword reports whether the host of a hop must have a valid certificate only because it gets a password, and no tls
+// setting says otherwise. Unlike `tls: verified`, that protects just the password. It changes no route, so [DemandsTLS] ignores it.
+func (c *Configuration) VerifiesForPassword(server string, hop mail.Hop) bool {
+	if hop.Options.PasswordFile == "" || hop.Options.TLS == mail.TLSVerified {
+		return false
+	}
+	connector, _ := c.SMTPConnector(hop.ConnectorName)
+	policy := connector.Spec.GetTls()
+	if connector.Spec.GetCredentials() == nil { // The virtual server's policy was not chosen with a connector's password in mind.
+		policy = cmp.Or(policy, c.SendsBy(server, hop).Spec.GetOutbound().GetTls())
+	}
+	return policy == directoryv1.TLSPolicy_TLS_POLICY_UNSPECIFIED
+}
+
+// proofs refuses tls none only beside a written mtaSts. The default gives way to it.
 func (c *checker) proofs(o *directoryv1.Outbound) {
 	if (o.GetDane() || o.GetMtaSts()) && o.GetTls() == directoryv1.TLSPolicy_TLS_POLICY_NONE {
 		c.failf("outbound.tls", "is none, but dane and mtaSts need TLS; remove tls none, or them")

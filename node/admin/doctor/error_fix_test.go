@@ -70,3 +70,20 @@ func TestAMissingPTRRecordForIPv6NamesPreferIPv4(t *testing.T) {
 		}
 	}
 }
+
+func TestAQueueNamesTheCommandThatEndsAVerification(t *testing.T) {
+	const unverified = "x509: certificate signed by unknown authority; a password needs a verified host"
+	const unlisted = "mx.example [192.0.2.1]:25: MTA-STS: the policy of a.example does not list this host"
+	for _, c := range []struct{ connector, nextHop, text, want string }{
+		{"out", "a.example (MX)", unverified, "postroadctl patch SMTPConnector out tls=opportunistic"},
+		{"", "smart host gw.example", unverified, "postroadctl patch VirtualServer mx outbound.tls=opportunistic"},
+		{"out", "a.example (MX)", unlisted, "postroadctl patch VirtualServer mx outbound.exemptDomains+=a.example"},
+		{"", "a.example (MX), then smart host gw.example", unlisted, "postroadctl patch VirtualServer mx outbound.exemptDomains+=a.example"},
+	} {
+		queue := Queue{VirtualServer: "mx", Queue: &queuev1.Queue{Connector: c.connector, NextHop: c.nextHop, Messages: 1,
+			OldestAgeMs: time.Hour.Milliseconds(), State: queuev1.State_STATE_RETRY, LastError: c.text}}
+		if f := Queues("a", []Queue{queue}, nil, nil)[0]; strings.ReplaceAll(f.Paste, "'", "") != c.want {
+			t.Errorf("%+v: got %q", c, f.Paste)
+		}
+	}
+}

@@ -6,11 +6,12 @@ import (
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 )
 
-// shareLoginFixes gives the fix for a failed authentication to the findings about the connector's link and queues.
-// Their judges know only the text of the error, so their own fixes are general.
+// shareLoginFixes gives the fix for a failed authentication, or for a host that is not trusted with the password, to the findings
+// about the connector's link and queues. Their judges know only the text of the error, so their own fixes are general.
 func shareLoginFixes(all []*doctorv1.Finding) {
 	for _, login := range all {
-		refused := login.GetCode() == SmartHostLogin || login.GetAuthenticationFailed()
+		unverified := login.GetCode() == SmartHostTLS && login.GetPaste() != ""
+		refused := login.GetCode() == SmartHostLogin || login.GetAuthenticationFailed() || unverified
 		if !refused || login.GetResult() < Warn {
 			continue
 		}

@@ -37,6 +37,8 @@ type Queue struct {
 	StandingError string
 	// Exit names the connector for which the mail is meant, even while it waits for a backup. It may be empty.
 	Exit string
+	// VirtualServer names the virtual server that sends the mail. It may be empty.
+	VirtualServer string
 	// Quarantine says that the messages cannot be read or have caused a crash.
 	Quarantine bool
 	// Unrouted says that no route leads to the destination.
@@ -142,6 +144,7 @@ func stall(q Queue, f Finding, names dependencies) (Finding, bool) {
 	f.Cure = cmp.Or(instruction(q.GetAdvice()), fixForError(reason)+" The mail is then sent at its next attempt, or at once if you retry it.")
 	f.Paste = "postroadctl queue retry " + shellWord(q.GetId()) + " --node " + shellWord(q.GetNode())
 	f.Remedy = remedyFor(Retry, "node = %q and queue = %q", q.GetNode(), q.GetId())
+	f = q.withOptOut(f, reason)
 	if q.Unrouted {
 		reason = "the queue needs " + reason
 		f.Cure = "Restore a route. Queued mail is then sent automatically."

@@ -37,7 +37,7 @@ type lastTries struct {
 func (l *lastTries) of(t target, fingerprint string) (smartHostTry, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	last, ok := l.all[t.hop.Key()]
+	last, ok := l.all[t.key()]
 	return last, ok && last.fingerprint == fingerprint
 }
 
@@ -45,7 +45,7 @@ func (l *lastTries) of(t target, fingerprint string) (smartHostTry, bool) {
 func (l *lastTries) note(t target, try smartHostTry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	last := l.all[t.hop.Key()]
+	last := l.all[t.key()]
 	same := last.fingerprint == try.fingerprint
 	if same && !try.at.After(last.at) {
 		return
@@ -56,7 +56,7 @@ func (l *lastTries) note(t target, try smartHostTry) {
 	if l.all == nil {
 		l.all = map[string]smartHostTry{}
 	}
-	l.all[t.hop.Key()] = try
+	l.all[t.key()] = try
 }
 
 // keepOnly forgets the targets that are no longer used, so that a connector that returns is tested again.
@@ -64,7 +64,7 @@ func (l *lastTries) keepOnly(targets []target) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.all, func(key string, _ smartHostTry) bool {
-		return !slices.ContainsFunc(targets, func(t target) bool { return t.hop.Key() == key })
+		return !slices.ContainsFunc(targets, func(t target) bool { return t.key() == key })
 	})
 }
 

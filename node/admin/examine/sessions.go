@@ -67,7 +67,7 @@ type sessions struct {
 func (ss *sessions) runs(t target, fingerprint string) bool {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
-	s := ss.all[t.hop.Key()]
+	s := ss.all[t.key()]
 	return s != nil && s.state().fingerprint == fingerprint
 }
 
@@ -75,7 +75,7 @@ func (ss *sessions) runs(t target, fingerprint string) bool {
 func (ss *sessions) join(ctx context.Context, t target, fingerprint string, run func(context.Context, *session)) *session {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
-	key := t.hop.Key()
+	key := t.key()
 	if s := ss.all[key]; s != nil {
 		if s.state().fingerprint == fingerprint {
 			return s

@@ -23,7 +23,7 @@ func newSignInRig(t *testing.T, more, objects string) *signInRig {
 	r := &signInRig{host: startProvider(t), secret: filepath.Join(t.TempDir(), "password"), data: t.TempDir()}
 	// Without a binding, the node would count as a demo on a machine that has only loopback.
 	host := strings.Replace(internetHost, "$MORE", "bindings: ['192.0.2.1:25']", 1)
-	r.worldRig = newWorldRig(t, host+connectorTo("a", more+"credentials: {user: ada, passwordFile: "+r.secret+"}", r.host.address)+objects, internetZone, "192.0.2.1")
+	r.worldRig = newWorldRig(t, host+connectorTo("a", more+"tls: opportunistic, credentials: {user: ada, passwordFile: "+r.secret+"}", r.host.address)+objects, internetZone, "192.0.2.1")
 	r.restart()
 	return r
 }

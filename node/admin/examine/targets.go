@@ -20,6 +20,15 @@ type target struct {
 	hop   mail.Hop
 	exits []route.Exit
 	spare bool // Mail does not depend on the hosts.
+	// verifies says that the password needs a valid certificate. The key of the hop does not show that.
+	verifies bool
+}
+
+func (t target) key() string {
+	if t.verifies {
+		return t.hop.Key() + "|verifies"
+	}
+	return t.hop.Key()
 }
 
 // targets returns the targets of a kind that should answer at all times.
@@ -38,11 +47,12 @@ func (w *world) targets(kind mail.HopKind) (all []target) {
 			continue
 		}
 		h.Connector = mail.GUID{}
-		i, seen := index[h.Key()]
+		t := target{hop: h, spare: true, verifies: w.conf.VerifiesForPassword(w.Stages.Self.Name, h)}
+		i, seen := index[t.key()]
 		if !seen {
 			i = len(all)
-			index[h.Key()] = i
-			all = append(all, target{hop: h, spare: true})
+			index[t.key()] = i
+			all = append(all, t)
 		}
 		all[i].exits = append(all[i].exits, e)
 		all[i].spare = all[i].spare && spare
@@ -59,7 +69,7 @@ func (t target) fingerprint() string {
 		files = t.hop.Options.OAuth.Files()
 	}
 	sum := sha256.New()
-	fmt.Fprintf(sum, "%q", t.hop.Key())
+	fmt.Fprintf(sum, "%q", t.key())
 	for _, file := range files {
 		secret, _ := secretfile.Read(file) // The session reports a file that cannot be read.
 		fmt.Fprintf(sum, "%q", secret)

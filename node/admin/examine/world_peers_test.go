@@ -89,7 +89,7 @@ func TestRepeatedRunsDoNotLockTheAccount(t *testing.T) {
 		}
 	}
 	write("wrong")
-	login := "credentials: {user: ada, passwordFile: " + file + "}"
+	login := "tls: opportunistic, credentials: {user: ada, passwordFile: " + file + "}"
 	r := newWorldRig(t, internetHost+connectorTo("a", login, p.address, p.address)+connectorTo("b", login, p.address, p.address), internetZone, "192.0.2.1")
 	r.expect("FAIL smart-host-tls, effect smart-host-tls")
 
@@ -110,7 +110,7 @@ func TestRepeatedRunsDoNotLockTheAccount(t *testing.T) {
 func TestAFailedSignInStandsUntilOneSucceeds(t *testing.T) {
 	p := startProvider(t)
 	file := filepath.Join(t.TempDir(), "password")
-	r := newWorldRig(t, internetHost+connectorTo("a", "credentials: {user: ada, passwordFile: "+file+"}", p.address), internetZone, "192.0.2.1")
+	r := newWorldRig(t, internetHost+connectorTo("a", "tls: opportunistic, credentials: {user: ada, passwordFile: "+file+"}", p.address), internetZone, "192.0.2.1")
 	p.tls.Store(&tls.Config{GetCertificate: r.node.Stages.Identity.MailTLS().GetCertificate})
 	if got := r.node.Standing(t.Context()); len(got) != 1 || !doctor.IsUntested(got[0]) {
 		t.Errorf("before any try: %v", got)

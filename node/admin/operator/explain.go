@@ -231,7 +231,7 @@ func (x *explainer) queued(m categorize.Message, t mail.Target, p queue.Placemen
 	if x.past {
 		return r
 	}
-	r.Reasons = append(r.Reasons, proofs(p.Hop)...)
+	r.Reasons = append(r.Reasons, proofs(p.Hop, x.stages.Catalog.Config().VerifiesForPassword(x.stages.Self.Name, p.Hop))...)
 	if limit := x.stages.AnnouncedSize(p.Hop); limit > 0 {
 		if o := x.stages.TooLargeFor(p.Hop, m.Envelope.SentSize); o != nil {
 			return failed("", *o)
@@ -250,7 +250,7 @@ func (x *explainer) queued(m categorize.Message, t mail.Target, p queue.Placemen
 }
 
 // proofs says how the node proves to a host outside who it is, and which TLS it demands of that host.
-func proofs(h mail.Hop) (lines []string) {
+func proofs(h mail.Hop, verifiesForPassword bool) (lines []string) {
 	if h.Kind != mail.HopSmartHost && h.Kind != mail.HopMX {
 		return nil
 	}
@@ -275,14 +275,16 @@ func proofs(h mail.Hop) (lines []string) {
 	if p.Remark != "" {
 		lines = append(lines, p.Remark)
 	}
-	switch o.TLS {
-	case mail.TLSVerified:
+	switch {
+	case verifiesForPassword:
+		lines = append(lines, "the host that gets the password must have TLS and a valid certificate, because tls is not set")
+	case o.TLS == mail.TLSVerified:
 		name := "its name"
 		if o.CertificateNames != nil {
 			name = "one of the connector's certificateNames: " + strings.Join(o.CertificateNames, ", ")
 		}
 		lines = append(lines, "TLS is required, and the host's certificate must be valid for "+name)
-	case mail.TLSRequired:
+	case o.TLS == mail.TLSRequired:
 		lines = append(lines, "TLS is required")
 	}
 	return lines

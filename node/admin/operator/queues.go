@@ -40,6 +40,7 @@ func (qs *mailQueues) WaitingQueues() (all []doctor.Queue) {
 			Unrouted: q.WaitsFor(schedule.WaitRoute), OutboundDisabled: q.WaitsFor(schedule.WaitOutbound),
 			Quarantine: q.Kind == schedule.KindQuarantine || q.Kind == schedule.KindPoison && q.State == schedule.Frozen,
 			HeldUp:     q.HeldUp.For, HeldUpBy: q.HeldUp.By, Restrained: q.Restrained, Exit: qs.orders.OwnConnector(q),
+			VirtualServer: q.VirtualServer,
 		})
 	}
 	for _, q := range qs.folderQueues(time.Now()) {

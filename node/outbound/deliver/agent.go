@@ -282,6 +282,7 @@ func (a *Agent) ServeConn(ctx context.Context, conn net.Conn, hop mail.Hop, feed
 	at := endpoint{network: "tcp", address: conn.RemoteAddr().String()}
 	hop.Options.TLS = mail.TLSNone
 	hop.Options.Account = ""
+	set.VerifyForPassword = false
 	hop.Options.Joins = false
 	p := newPeer(hop, at, conn, a.limits(&set, hop), a.record(ctx, &set, hop, at))
 	p.set = set

@@ -91,12 +91,11 @@ func (p *peer) logIn(password string, limit time.Duration) error {
 		withCure("name a port that takes passwords, usually 587, or remove the credentials")
 }
 
-// needsAccount reports whether to sign in at this host. The connector's account is for its smart hosts,
-// not for MX hosts that are tried first.
-func (p *peer) needsAccount() bool {
-	o := p.hop.Options
-	return o.Account != "" && (len(o.Smart) == 0 || p.at.smart)
-}
+// needsAccount reports whether to sign in at this host.
+func (p *peer) needsAccount() bool { return p.hop.Options.Account != "" && p.takesLogin() }
+
+// takesLogin reports whether the hop's account is meant for this host. It is not for MX hosts that are tried before a smart host.
+func (p *peer) takesLogin() bool { return len(p.hop.Options.Smart) == 0 || p.at.smart }
 
 // loginClient is the client of LOGIN, which no standard defines. Hosts word their prompts as
 // they like and many refuse an initial response, so the client waits for each prompt and

@@ -377,6 +377,10 @@ func (a *Agent) tlsFor(p *peer) (*tls.Config, bool, error) {
 		}
 		return conf, true, nil
 	}
+	if p.verifiesForPassword() {
+		conf.ServerName = p.trustedName()
+		return conf, true, nil
+	}
 	switch p.hop.Options.TLS {
 	case mail.TLSNone:
 		return nil, false, nil

@@ -21,11 +21,16 @@ type Inspection struct {
 }
 
 // Inspect opens a dialog with each address of a domain's hosts as delivery does, and leaves
-// before MAIL. Failures are not counted. Where no proofs hold for the hop it does nothing.
+// before MAIL. Failures are not counted. Where no proofs hold for the hop or its domain it does nothing.
 func (a *Agent) Inspect(ctx context.Context, hop mail.Hop, hosts []mail.Host) []Inspection {
 	pr := a.prover(hop)
 	if pr.off() {
 		return nil
+	}
+	if pr.TLSA == nil {
+		if policy, err := pr.Policy(ctx, hop.Domain); err == nil && !policy.Applies() {
+			return nil
+		}
 	}
 	list := endpointsOf(hop, hosts)
 	found := make([]Inspection, min(len(list), maxEndpoints))

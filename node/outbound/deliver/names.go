@@ -7,12 +7,17 @@ import (
 	"strings"
 )
 
+// nextHop returns the name that was looked up to find the host: a smart host as it is written, or the recipient's domain.
+func (p *peer) nextHop() string {
+	if p.at.listed != "" {
+		return parseHost(p.at.listed, portSMTP).host
+	}
+	return p.hop.Domain
+}
+
 // wantedNames spells out the connector's certificateNames for an endpoint. A leading dot stands for any name below.
 func wantedNames(p *peer) (names []string) {
-	nextHop := p.hop.Domain
-	if p.at.listed != "" {
-		nextHop = parseHost(p.at.listed, portSMTP).host
-	}
+	nextHop := p.nextHop()
 	for _, name := range p.hop.Options.CertificateNames {
 		switch name {
 		case "hostname":

@@ -26,6 +26,7 @@ func (a *Agent) open(ctx context.Context, hop mail.Hop, level zapcore.Level) (*p
 	if err != nil {
 		return nil, err
 	}
+	a.awaitPolicy(ctx, hop, list)
 	return a.openAny(ctx, hop, list, a.order(ctx, hop, list), level)
 }
 
@@ -261,6 +262,7 @@ func (a *Agent) asConnectError(p *peer, err error) error {
 	if !errors.As(err, &c) {
 		c = &ConnectError{Outcome: lost(err, "the greeting"), Temporary: true, Err: err}
 	}
+	a.explainUnverified(p, c)
 	a.refusedCertificates.Store(p.hop.Connector, p.explainCertificate(c))
 	c.Outcome.Remote = p.remote
 	c.Outcome.At = a.opts.Clock()

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/border/dane"
 	"github.com/postroad/postroad/node/border/mtasts"
 	"github.com/postroad/postroad/node/mail"
@@ -51,11 +52,11 @@ type ProofError struct {
 
 // Error is the proof and what it lacks.
 func (e *ProofError) Error() string {
-	name := "MTA-STS"
+	prefix := string(phrase.OfMTASTS)
 	if e.Proof == ProofDANE || e.Proof == ProofEncryption {
-		name = "DANE"
+		prefix = "DANE: "
 	}
-	return fmt.Sprintf("%s: %.400s", name, printable([]byte(e.Text)))
+	return fmt.Sprintf("%s%.400s", prefix, printable([]byte(e.Text)))
 }
 
 func (e *ProofError) refusal(at endpoint, now time.Time) *ConnectError {
@@ -109,6 +110,14 @@ func (a *Agent) proofsFor(hop mail.Hop) Proofs {
 		return Proofs{}
 	}
 	return a.settings(hop).Proofs
+}
+
+// awaitPolicy waits for the domain's MTA-STS policy before an address is chosen. Afterwards the queue would count the wait against
+// that address.
+func (a *Agent) awaitPolicy(ctx context.Context, hop mail.Hop, list []endpoint) {
+	if lookUp := a.proofsFor(hop).Policy; lookUp != nil && !list[0].smart {
+		_, _ = lookUp(ctx, hop.Domain) // demandOn gets the same result from the cache
+	}
 }
 
 // demandOn returns the demand on one host. DANE comes before MTA-STS (RFC 8461 section 2). The error says

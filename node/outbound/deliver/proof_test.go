@@ -242,3 +242,17 @@ func TestInspectSilentHost(t *testing.T) {
 	}
 	s.dialer.wg.Wait()
 }
+
+func TestADomainWithoutAPolicyIsNotInspected(t *testing.T) {
+	hosts := []mail.Host{{Name: "mx.x.example", Addrs: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}}
+	for words, want := range map[string]int{"": 0, "enforce": 1, "no-web": 1} {
+		s := newProvingSite(t, words)
+		set := s.agent.opts.Settings(s.hop)
+		set.Proofs.TLSA = nil
+		s.agent.opts.Settings = func(mail.Hop) Settings { return set }
+		if got := s.agent.Inspect(t.Context(), s.hop, hosts); len(got) != want {
+			t.Errorf("%q: %+v", words, got)
+		}
+		s.dialer.wg.Wait()
+	}
+}

@@ -22,6 +22,8 @@ type Settings struct {
 	Resolver Resolver
 	// Proofs are DANE and MTA-STS.
 	Proofs Proofs
+	// VerifyForPassword demands TLS and a valid certificate of the hosts that get the hop's password, whatever its TLS policy is.
+	VerifyForPassword bool
 	// Hostname is the name for EHLO and HELO; "": Options.Hostname.
 	Hostname string
 	// Timeouts; zero fields are those of Options.

@@ -55,7 +55,7 @@ func New(config func() *directory.Configuration, server, folder string, dns *res
 
 // Of gives the proofs that a virtual server asks for on a hop.
 func (p *Checker) Of(o *directoryv1.Outbound, h mail.Hop) deliver.Proofs {
-	if !o.GetDane() && !o.GetMtaSts() || exempt(o, h.Domain) {
+	if !asksForProofs(o) || exempt(o, h.Domain) {
 		return deliver.Proofs{}
 	}
 	ps := deliver.Proofs{Failed: p.failed}
@@ -63,13 +63,15 @@ func (p *Checker) Of(o *directoryv1.Outbound, h mail.Hop) deliver.Proofs {
 	if o.GetDane() {
 		ps.TLSA = dns.TLSA
 	}
-	if o.GetMtaSts() {
+	if directory.FollowsMTASTS(o) {
 		ps.Policy = func(ctx context.Context, domain string) (mtasts.Policy, error) {
 			return p.policies.Policy(ctx, dns, domain)
 		}
 	}
 	return ps
 }
+
+func asksForProofs(o *directoryv1.Outbound) bool { return o.GetDane() || directory.FollowsMTASTS(o) }
 
 func exempt(o *directoryv1.Outbound, domain string) bool {
 	domain = mail.DomainKey(domain)
@@ -116,15 +118,20 @@ func (p *Checker) Run(ctx context.Context) {
 // Reconfigured has the name servers checked again.
 func (p *Checker) Reconfigured() { pace.Wake(p.changed) }
 
-// refresh asks the name servers of the first virtual server that uses MTA-STS.
+// refresh asks the name servers of the first virtual server that sends with MTA-STS.
 func (p *Checker) refresh(ctx context.Context) {
-	for _, v := range p.config().VirtualServersOf(p.server) {
-		if v.Spec.GetOutbound().GetMtaSts() {
+	conf := p.config()
+	sender, _ := conf.SendsAs(p.server)
+	for _, v := range append([]directory.VirtualServer{sender}, conf.VirtualServersOf(p.server)...) {
+		if directory.FollowsMTASTS(v.Spec.GetOutbound()) {
 			p.policies.Refresh(ctx, p.dns.Of(mail.Hop{VirtualServer: v.GUID}))
 			return
 		}
 	}
 }
+
+// Close ends the fetches that go on in the background.
+func (p *Checker) Close() { p.policies.Close() }
 
 func (p *Checker) checkResolvers(ctx context.Context) {
 	faults := map[string]string{}
@@ -154,11 +161,13 @@ func (p *Checker) Inspect(ctx context.Context, agent *deliver.Agent, by mail.GUI
 	hop := mail.Hop{Kind: mail.HopMX, Name: domain + string(phrase.ByMX), Domain: domain, VirtualServer: by}
 	v := p.config().SendsBy(p.server, hop)
 	o := v.Spec.GetOutbound()
-	if (o.GetDane() || o.GetMtaSts()) && exempt(o, domain) {
+	if asksForProofs(o) && exempt(o, domain) {
 		return nil, fmt.Sprintf("no proof is asked for: the domain is in outbound.exemptDomains of %s/%s", directory.KindVirtualServer, v.Name)
 	}
 	hop.Options.Port = int(o.GetPort())
 	switch o.GetTls() {
+	case directoryv1.TLSPolicy_TLS_POLICY_NONE:
+		hop.Options.TLS = mail.TLSNone
 	case directoryv1.TLSPolicy_TLS_POLICY_REQUIRED:
 		hop.Options.TLS = mail.TLSRequired
 	case directoryv1.TLSPolicy_TLS_POLICY_VERIFIED:

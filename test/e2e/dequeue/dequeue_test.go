@@ -80,6 +80,7 @@ spec:
   localBridgeheads: [site-1]
   smartHosts: ["%[1]s"]
   addressSpaces: ["SMTP:provider.test"]
+  tls: opportunistic
   credentials: {user: branch, passwordFile: %[2]s}
   dequeue: {method: ATRN, host: "%[1]s", domains: [branch.test], withDelivery: true, virtualServer: fetched}
 ---
@@ -90,6 +91,7 @@ spec:
   localBridgeheads: [site-1]
   smartHosts: ["%[1]s"]
   addressSpaces: ["SMTP:old.test"]
+  tls: opportunistic
   credentials: {user: branch, passwordFile: %[2]s}
   dequeue: {method: TURN}
 ---
@@ -100,6 +102,7 @@ spec:
   localBridgeheads: [site-1]
   smartHosts: ["%[1]s"]
   addressSpaces: ["SMTP:nobody.test"]
+  tls: opportunistic
   credentials: {user: branch, passwordFile: %[2]s.wrong}
   dequeue: {method: ATRN, host: "%[1]s"}
 ---

@@ -31,7 +31,7 @@ name: a-25
 spec:
   server: relay
   smartHost: "[127.0.0.1]:PROVIDER"
-  outbound: {credentials: {user: carol@provider.test, passwordFile: PASSWORD}}
+  outbound: {tls: opportunistic, credentials: {user: carol@provider.test, passwordFile: PASSWORD}}
 ---
 kind: VirtualServer
 name: b-587

@@ -15,7 +15,7 @@ import (
 func TestRecipientLimit(t *testing.T) {
 	provider := harness.StartPostfix(t, "outside.test", nil, "smtpd_recipient_limit = 3", "virtual_mailbox_maps = static:known/")
 	c := harness.Up(t, strings.NewReplacer("PROVIDER", fmt.Sprint(provider.Port),
-		"outbound: {credentials: {user: carol@provider.test, passwordFile: PASSWORD}}", "relay: {networks: [127.0.0.1]}").Replace(authOrganization))
+		"outbound: {tls: opportunistic, credentials: {user: carol@provider.test, passwordFile: PASSWORD}}", "relay: {networks: [127.0.0.1]}").Replace(authOrganization))
 	var to []string
 	for i := range 10 {
 		to = append(to, fmt.Sprintf("reader%d@outside.test", i))

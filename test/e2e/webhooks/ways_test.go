@@ -82,6 +82,7 @@ spec:
   localBridgeheads: [front]
   smartHosts: ["%[1]s"]
   addressSpaces: ["SMTP:provider.test"]
+  tls: opportunistic
   credentials: {user: customer, passwordFile: "%[2]s"}
   dequeue: {method: ATRN, host: "%[1]s", domains: [example.test], virtualServer: front}
 `
