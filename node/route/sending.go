@@ -46,6 +46,9 @@ func (s *Sending) By(server directory.Server) func(connector mail.GUID) []docume
 			virtualServer, _ := s.config.VirtualServerByGUID(hop.VirtualServer)
 			settingsByVirtualServer[hop.VirtualServer] = s.settingsOf(virtualServer)
 		}
+		if s.config.VerifiesForPassword(server.Name, hop) {
+			hop.Options.TLS = mail.TLSVerified
+		}
 		return append([]document.Setting{
 			{Field: "virtualServer", Value: cmp.Or(hop.VirtualServerName, "none")},
 			{Field: "nextHop", Value: hop.Name},
