@@ -112,7 +112,8 @@ spec:
 # --------------------------------------------------------------- virtual servers
 # One SMTP listener with its rules. Strangers may send to our recipients only;
 # whoever logs in (see the accounts below) or is listed under relay.networks may
-# send anywhere.
+# send anywhere. These listeners are on loopback only, so they let swaks send as alice
+# without a password. Leave refuseOwnDomains out on a real network.
 ---
 kind: VirtualServer
 name: paris-1-smtp
@@ -120,6 +121,7 @@ spec:
   server: paris-1
   bindings:
     - 127.0.0.1:2501
+  senderPolicy: {refuseOwnDomains: false}
   limits:
     maxMessageSize: 50MiB
   # When a link has failed: the pauses before it is tried again, when the sender is
@@ -139,6 +141,7 @@ spec:
   server: paris-2
   bindings:
     - 127.0.0.1:2502
+  senderPolicy: {refuseOwnDomains: false}
   limits:
     maxMessageSize: 50MiB
   retry:
@@ -155,6 +158,7 @@ spec:
   server: berlin-1
   bindings:
     - 127.0.0.1:2503
+  senderPolicy: {refuseOwnDomains: false}
   limits:
     maxMessageSize: 50MiB
   retry:
@@ -171,6 +175,7 @@ spec:
   server: berlin-2
   bindings:
     - 127.0.0.1:2504
+  senderPolicy: {refuseOwnDomains: false}
   limits:
     maxMessageSize: 50MiB
   retry:
@@ -187,6 +192,7 @@ spec:
   server: oslo-1
   bindings:
     - 127.0.0.1:2505
+  senderPolicy: {refuseOwnDomains: false}
   limits:
     maxMessageSize: 50MiB
   retry:

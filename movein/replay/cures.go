@@ -112,7 +112,8 @@ func (f *finding) whyStopped() (because, cure string) {
 	case "send_as":
 		return "the account may not use the sender address", "Add the senders to sendAs of the Account."
 	case "own_domain":
-		return "an untrusted client uses a sender in your own domain", "Add the clients to senderPolicy.ownDomainsFrom of {vs}."
+		return "an untrusted client uses a sender in your own domain",
+			"Add the clients to senderPolicy.ownDomainsFrom of {vs}, or to relay.networks if they are your own devices and must relay."
 	case "message_filter":
 		return "a MessageFilter lists the sender", "Take the senders out of the MessageFilter."
 	case "check":

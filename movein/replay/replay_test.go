@@ -220,7 +220,7 @@ func TestChange(t *testing.T) {
 	before := organization(t)
 	for change, want := range map[string]string{
 		`{kind: MailRule, name: other, spec: {match: "sender = b@example.test", action: hold}}`:                                "same",
-		`{kind: VirtualServer, name: smtp, spec: {server: relay}}`:                                                             "stopped relay",
+		`{kind: VirtualServer, name: smtp, spec: {server: relay, senderPolicy: {refuseOwnDomains: false}}}`:                    "stopped relay",
 		`{kind: SMTPConnector, name: provider, spec: {routingGroup: dmz, addressSpaces: ["*"]}}`:                               "elsewhere host",
 		`{kind: MailRule, name: out, spec: {action: rewrite, stage: departure, addresses: [{to: devices@example.test}]}}`:      "elsewhere sender",
 		`{kind: MailRule, name: over, spec: {match: "sender = a@example.test", action: redirect, to: "connector:direct"}}`:     "stopped no_route", // the rule binds mail outside its address space too

@@ -89,7 +89,7 @@ func needsContent(r mailrule.Rule) bool {
 
 // readsContent says whether something judges the content of the messages that e takes.
 func (s *server) readsContent(e *entrance) bool {
-	return e != nil && (len(e.Spec.GetMilters()) > 0 || e.Spec.GetSenderAuthentication() != nil) || e.hasCheck(directory.ReadsContent) ||
+	return e != nil && (len(e.Spec.GetMilters()) > 0 || directory.AuthenticatesSenders(e.Spec)) || e.hasCheck(directory.ReadsContent) ||
 		slices.ContainsFunc(s.Rules, needsContent)
 }
 
@@ -127,7 +127,7 @@ func (e *entrance) unchecked(dns bool) (list []string) {
 	add(e.hasCheck(callsOut), "address verification", "a replay asks no mail server")
 	add(e.hasCheck(testsPregreet), "pregreet test", "a log does not tell when a client spoke")
 	add(len(e.Spec.GetMilters()) > 0, "milters", needsContent)
-	add(e.Spec.GetSenderAuthentication() != nil, "checks of SPF, DKIM and DMARC", needsContent)
+	add(directory.AuthenticatesSenders(e.Spec), "checks of SPF, DKIM and DMARC", needsContent)
 	add(len(e.Spec.GetRateLimits()) > 0, "rate limits", "try them out with dryRun")
 	return list
 }

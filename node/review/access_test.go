@@ -110,7 +110,7 @@ func TestAccessOfClients(t *testing.T) {
 			"mx lets 10.0.0.0/16, 10.2.0.0-10.255.255.255 relay without signing in (16,711,680 more addresses) | mx lets all clients connect to :25"},
 		{mx(""), mx(relays), wide},
 		{mx(relays), mx(""), ""},
-		{mx(""), mx(inbound), "lets 10.0.0.0/8 at mx relay to any domain"},
+		{mx(""), mx(inbound), "lets 10.0.0.0/8 at mx relay to any domain | lets 10.0.0.0/8 at mx send as any address in example.test"},
 		{mx(inbound), mx(relays), promoted},
 		{mx(inbound), mx("relay: {networks: [10.0.0.0/8], scanner: outbound}"), promoted},
 		{mx(inbound), mx("relay: {networks: [10.0.0.0/8, 192.168.0.9]}"), promoted + " | mx lets 192.168.0.9 relay without signing in (1 more address)"},
@@ -280,7 +280,7 @@ func TestAccessToSenders(t *testing.T) {
 		{graph(""), graph(", senderPolicy: {allow: ['@example.test']}"), lets + " in example.test through internet"},
 		{backup(""), backup("'@example.test'"), lets + " in example.test through backup"},
 		{plain, backup("'@example.test'"), lets + " in example.test through backup"},
-		{groupMX(protect + "}"), groupMX(""), "lets untrusted clients of mx send as any address in example.test"},
+		{groupMX(""), groupMX("senderPolicy: {refuseOwnDomains: false}"), "lets untrusted clients of mx send as any address in example.test"},
 		{groupMX(protect + "}"), groupMX(protect + ", ownDomainsFrom: [192.0.2.7]}"), "lets 192.0.2.7 at mx send as any address in example.test"},
 		{submission + account("shop@example.test"), submission + account("'*'"), "lets Account/shop at mx send as any address"},
 

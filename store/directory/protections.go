@@ -12,8 +12,10 @@ func IsStrict(o *Object) bool {
 }
 
 // DistrustsOwnAddress reports whether the own address of a container is trusted only where it is listed by itself.
+// That is the default.
 func (c *Configuration) DistrustsOwnAddress() bool {
-	return c.Organization().Spec.GetDistrustOwnAddress()
+	org := c.Organization().Spec
+	return org == nil || org.DistrustOwnAddress == nil || *org.DistrustOwnAddress
 }
 
 // Forwards reports whether nodes forward connections for their neighbours.

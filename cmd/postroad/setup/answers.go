@@ -58,8 +58,6 @@ type Answers struct {
 	// ReservesQuota and SparesSigned are no flags either. They are false on a relay that was set up without those settings.
 	ReservesQuota bool `json:"reservesQuota,omitempty"`
 	SparesSigned  bool `json:"sparesSigned,omitempty"`
-	// DistrustsOwnAddress is no flag either. It is false in an organisation that was founded without that setting.
-	DistrustsOwnAddress bool `json:"distrustsOwnAddress,omitempty"`
 	// Forwards is no flag either. It is false in an organisation that was founded without the setting forwarding.
 	Forwards bool `json:"forwards,omitempty"`
 	// BouncesFromPostmaster is no flag either. It is false on a host whose bounces come from the administrator's address.

@@ -30,7 +30,6 @@ func (a *Answers) laterDefaults(stored []*directoryv1.Object) []laterDefault {
 		{on: &a.EveryHostSends, newHost: true, recovered: hasProviderFlags, pods: true},
 		// Each host on the Internet has a name and a certificate of its own.
 		{on: &a.GroupListens, newHost: relay, recovered: relay && hasProviderFlags, pods: true},
-		{on: &a.DistrustsOwnAddress, newHost: true},
 		{on: &a.Forwards, newHost: true, pods: newOr(forwards)},
 		{on: &a.RemovesOmitted, newHost: true},
 		{on: &a.CompletesAddresses, newHost: relay, pods: newOr(completesAddresses)},

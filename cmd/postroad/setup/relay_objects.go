@@ -25,5 +25,12 @@ func (a *Answers) RelayObjects(ctx context.Context, stored []*directoryv1.Object
 	if err := (prompter{out: io.Discard}).complete(ctx, a); err != nil {
 		return nil, err
 	}
-	return a.objects(organizationFile)
+	objs, err := a.objects(organizationFile)
+	for _, o := range objs {
+		// The setting has no effect in pods, so an upgrade has no reason to write it.
+		if installed := counterpart(stored, o).GetOrganization(); installed != nil {
+			o.GetOrganization().DistrustOwnAddress = installed.DistrustOwnAddress
+		}
+	}
+	return objs, err
 }

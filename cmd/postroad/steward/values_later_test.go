@@ -94,6 +94,18 @@ func TestOnlyANewOrganizationKeepsWhatItDoesNotMention(t *testing.T) {
 	}
 }
 
+func TestAnUpgradeOfPodsKeepsDistrustOwnAddress(t *testing.T) {
+	for _, value := range []*bool{nil, new(false), new(true)} {
+		stored, _ := after(t, nil, "", "")
+		want := organizationOf(stored).GetOrganization()
+		want.DistrustOwnAddress = value
+		objs, err := after(t, stored, "", "")
+		if got := organizationOf(objs).GetOrganization(); err != nil || !proto.Equal(got, want) {
+			t.Errorf("got %v, %v, want %v", got, err, want)
+		}
+	}
+}
+
 func TestRefusedValuesGiveOnlyTheirPasswords(t *testing.T) {
 	file := writeFile(t, filepath.Join(t.TempDir(), "shop"), "Correct-Horse-7")
 	stored, err := after(t, nil, "", "{kind: Account, name: shop, spec: {sendAs: [a@example.com], passwordFile: "+file+"}}")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -119,6 +120,31 @@ func newLetter(from mailbox, to string, expected ...mailbox) letter {
 	return letter{from: from, to: to, id: uuid.NewString() + "@" + domain, expected: expected}
 }
 
+// outsideSender is in a reserved domain, which no organisation has.
+const outsideSender = "postroad-up@outside.invalid"
+
+// envelopeSender returns the sender with which a client on this machine can send a mailbox's letter without a password.
+func (o *organization) envelopeSender(from mailbox) string {
+	for _, l := range directory.Listeners(o.objects) {
+		v := l.GetVirtualServer()
+		if v.GetServer() != from.server {
+			continue
+		}
+		// The first virtual server has the server's address.
+		trusted := slices.Concat(v.GetRelay().GetNetworks(), v.GetSenderPolicy().GetOwnDomainsFrom())
+		if directory.RefusesOwnDomains(v.GetSenderPolicy()) && !slices.ContainsFunc(trusted, hasLoopback) {
+			return outsideSender
+		}
+		break
+	}
+	return from.address
+}
+
+func hasLoopback(network string) bool {
+	p, err := directory.ParseNetwork(network)
+	return err == nil && p.Contains(netip.MustParseAddr("127.0.0.1"))
+}
+
 // send hands the letter to the sender's own server, as a mail program would.
 func (c *cluster) send(ctx context.Context, l letter) error {
 	i := slices.IndexFunc(c.org.servers, func(s server) bool { return s.name == l.from.server })
@@ -133,7 +159,7 @@ func (c *cluster) send(ctx context.Context, l letter) error {
 	defer client.Close()
 	text := fmt.Sprintf("From: <%s>\r\nTo: <%s>\r\nSubject: A letter from %s\r\nDate: %s\r\nMessage-ID: <%s>\r\n\r\nPostroad carried this letter from %s.\r\n",
 		l.from.address, l.to, l.from.group, time.Now().Format(time.RFC1123Z), l.id, l.from.group)
-	if err := client.SendMail(l.from.address, []string{l.to}, strings.NewReader(text)); err != nil {
+	if err := client.SendMail(c.org.envelopeSender(l.from), []string{l.to}, strings.NewReader(text)); err != nil {
 		return fmt.Errorf("%s refused a message from %s to %s: %w", l.from.server, l.from.address, l.to, err)
 	}
 	return client.Quit()

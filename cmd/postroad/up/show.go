@@ -30,7 +30,7 @@ func (c *cluster) show() {
 	}
 	i := slices.IndexFunc(c.org.servers, func(s server) bool { return s.name == from.server })
 	fmt.Fprintf(w, "\nTry, from another terminal:\n  %s topology show\n  %s route explain %s --from %s\n  swaks --server %s --from %s --to %s\n",
-		ctl, ctl, to.address, from.server, c.org.servers[i].smtp, from.address, to.address)
+		ctl, ctl, to.address, from.server, c.org.servers[i].smtp, c.org.envelopeSender(from), to.address)
 	fmt.Fprintf(w, "  grpcurl -plaintext -unix %s list\n\n", c.at.socket(from.server))
 }
 

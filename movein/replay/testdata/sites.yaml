@@ -16,6 +16,7 @@ spec:
   server: relay
   defaultSender: true
   relay: {networks: [10.1.0.0/16]}
+  senderPolicy: {refuseOwnDomains: false}
   limits: {maxMessageSize: 1M}
   blockLists: {lists: [{zone: list.example}]}
   rateLimits: [{per: client, messages: 1}]

@@ -70,7 +70,9 @@ func (l Listener) listsWith(conf *directory.Configuration, mayRelay bool, holds 
 	look("protocol.proxyNetworks", l.Spec.GetProtocol().GetProxyNetworks())
 	look("protocol.xclientNetworks", l.Spec.GetProtocol().GetXclientNetworks())
 	look("senderPolicy.ownDomainsFrom", l.Spec.GetSenderPolicy().GetOwnDomainsFrom())
-	look("senderAuthentication.exemptNetworks", l.Spec.GetSenderAuthentication().GetExemptNetworks())
+	if directory.AuthenticatesSenders(l.Spec) {
+		look("senderAuthentication.exemptNetworks", l.Spec.GetSenderAuthentication().GetExemptNetworks())
+	}
 	look("blockLists.exemptNetworks", l.Spec.GetBlockLists().GetExemptNetworks())
 	for _, limit := range l.Spec.GetRateLimits() {
 		look("rateLimits.except", limit.GetExcept())

@@ -73,7 +73,8 @@ func TestWhichClientsAreLockedOut(t *testing.T) {
 		s.NamedDevice = true
 		return s
 	}
-	const office, elsewhere = "relay: {networks: [10.1.0.0/16]}", "relay: {networks: [10.2.0.0/16]}"
+	const anySender = "senderPolicy: {refuseOwnDomains: false}"
+	const office, elsewhere = "relay: {networks: [10.1.0.0/16]}", "relay: {networks: [10.2.0.0/16]}, " + anySender
 	const users = "authentication: {basicInClear: true, dovecotSocket: /run/auth}, senderPolicy: {ownAddressesOnly: true}"
 	for name, c := range map[string]struct {
 		settings string
@@ -83,7 +84,8 @@ func TestWhichClientsAreLockedOut(t *testing.T) {
 	}{
 		"network removed":         {elsewhere, scan(), doctor.Warn, "relay"},
 		"all scanners":            {elsewhere, append(scan(), scanFrom("10.1.0.8")), doctor.Fail, "relay"},
-		"relay by host name":      {"relay: {domains: [example.org]}", scan(), doctor.Warn, "relay"},
+		"relay by host name":      {"relay: {domains: [example.org]}, " + anySender, scan(), doctor.Warn, "relay"},
+		"own domain as sender":    {"relay: {networks: [10.2.0.0/16]}", scan(), doctor.Warn, "senderPolicy.refuseOwnDomains"},
 		"TLS required":            {office + ", tls: {required: true}", scan(), doctor.Warn, "tls.required"},
 		"authentication required": {"authentication: {required: true}", scan(), doctor.Warn, "authentication.required"},
 		"not in clients":          {office + ", clients: [10.2.0.0/16]", scan(), doctor.Warn, "clients"},

@@ -98,9 +98,11 @@ func (w *world) dnsUses() (uses []dnsUse) {
 	}
 	for _, v := range w.running() {
 		s := v.Spec
-		if s.GetSenderAuthentication() != nil && len(s.GetOutbound().GetDnsServers()) > 0 {
+		// By default only clients with a public address are checked.
+		checksSenders := directory.AuthenticatesSenders(s) && (exposed || s.GetSenderAuthentication() != nil)
+		if checksSenders && len(s.GetOutbound().GetDnsServers()) > 0 {
 			uses = append(uses, dnsUse{v.GUID, true, ""})
-		} else if s.GetSenderAuthentication() != nil || vserver.ChecksNeedDNS(s) ||
+		} else if checksSenders || vserver.ChecksNeedDNS(s) ||
 			len(s.GetBlockLists().GetLists())+len(s.GetRelay().GetDomains())+len(s.GetConnectionControl().GetDomains()) > 0 {
 			uses = append(uses, dnsUse{vital: true})
 		}

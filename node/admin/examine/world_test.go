@@ -98,7 +98,8 @@ func TestFailingResolverIsOneFinding(t *testing.T) {
 
 func TestSmartHostInTheHostsFileNeedsNoDNS(t *testing.T) {
 	host := strings.Replace(startProvider(t).address, "127.0.0.1", "listed.example.net", 1)
-	r := newWorldRig(t, withSettings("connectorsOnly: true")+connectorTo("a", "", host), "", "192.0.2.1")
+	const settings = "connectorsOnly: true, senderAuthentication: {exemptNetworks: [0.0.0.0/0, '::/0']}"
+	r := newWorldRig(t, withSettings(settings)+connectorTo("a", "", host), "", "192.0.2.1")
 	r.expect("", smartHostChecks()...)
 	r.mu.Lock()
 	r.rcode = dns.RcodeRefused

@@ -8,10 +8,13 @@ import (
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
+// noSenderChecks leaves the field checks as the only reason to refuse a sender.
+const noSenderChecks = `senderPolicy: {refuseOwnDomains: false}, senderAuthentication: {onFailure: record}`
+
 func TestExplainChecks(t *testing.T) {
 	op := withObjects(t, `
 {kind: SMTPConnector, name: inside, spec: {routingGroup: paris, addressSpaces: [firm.test], smartHosts: [inside.test], allowRelay: true}}
-{kind: VirtualServer, name: gate, spec: {server: paris-1, bindings: ["127.0.0.2:0"], relay: {networks: [10.0.0.0/8]}, checks: [`+
+{kind: VirtualServer, name: gate, spec: {server: paris-1, bindings: ["127.0.0.2:0"], relay: {networks: [10.0.0.0/8]}, `+noSenderChecks+`, checks: [`+
 		`{list: names, match: submitter = stranger, refuse: [unknown-sender-domain]}, {match: submitter = relay, action: OK}, `+
 		`{match: recipient = all@firm.test, action: REJECT staff only}]}}`)
 	for _, c := range []struct{ client, to, refusal, has, lacks string }{
@@ -33,7 +36,7 @@ func TestExplainChecks(t *testing.T) {
 func TestExplainJudgesDefectsThatNeedNoDNS(t *testing.T) {
 	op := withObjects(t, `
 {kind: SMTPConnector, name: inside, spec: {routingGroup: paris, addressSpaces: [firm.test], smartHosts: [inside.test], allowRelay: true}}
-{kind: VirtualServer, name: gate, spec: {server: paris-1, bindings: ["127.0.0.2:0"], checks: [`+
+{kind: VirtualServer, name: gate, spec: {server: paris-1, bindings: ["127.0.0.2:0"], `+noSenderChecks+`, checks: [`+
 		`{match: helo = printer, action: OK}, {refuse: [unknown-helo, non-fqdn-helo]}, {list: b, refuse: [non-fqdn-sender, non-fqdn-recipient], code: 450}]}}`)
 	for _, c := range []struct{ helo, sender, refusal, has string }{
 		{"", "", "", "checks[1] (depends on helo and DNS) or checks[2] (depends on sender)"},
@@ -57,7 +60,7 @@ func TestExplainLeavesOpenWhatItCannotSee(t *testing.T) {
 	op := withObjects(t, `
 {kind: SMTPConnector, name: inside, spec: {routingGroup: paris, addressSpaces: [firm.test], smartHosts: [inside.test], allowRelay: true}}
 {kind: MailRule, name: scan, spec: {match: recipient = ada@firm.test, action: redirect, to: "unix:/run/scan"}}
-{kind: VirtualServer, name: gate, spec: {server: paris-1, bindings: ["127.0.0.2:0"], checks: [`+
+{kind: VirtualServer, name: gate, spec: {server: paris-1, bindings: ["127.0.0.2:0"], `+noSenderChecks+`, checks: [`+
 		`{refuse: [pregreet, unlisted-sender]}, {refuse: [listed-client], zones: [{zone: bl.test}]}, {match: sender-mx = 10.0.0.0/8, action: REJECT}, `+
 		`{refuse: [unverified-recipient, unverified-sender]}, {stage: end, match: body-line ~ pills, action: REJECT}, `+
 		`{zone: allow.test, action: OK}, {action: REJECT}, {stage: end, match: mime-header ~ *.exe, action: REJECT}]}}`)

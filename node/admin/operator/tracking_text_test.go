@@ -15,7 +15,7 @@ const printerAndGates = `
 {kind: Device, name: mfp3, spec: {addresses: [10.20.4.11, 10.20.5.0/30], virtualServers: [gate]}}
 {kind: VirtualServer, name: gate, spec: {server: paris-1, bindings: ["127.0.0.2:0"], relay: {networks: [10.0.0.0/16]}}}
 {kind: VirtualServer, name: inside, spec: {server: paris-1, bindings: ["127.0.0.3:0"], relay: {networks: [10.0.0.0/16], only: true}}}
-{kind: VirtualServer, name: named, spec: {server: paris-2, bindings: ["127.0.0.4:0"], relay: {domains: [lan.test]}}}`
+{kind: VirtualServer, name: named, spec: {server: paris-2, bindings: ["127.0.0.4:0"], relay: {domains: [lan.test]}, senderPolicy: {refuseOwnDomains: false}}}`
 
 // withEvents returns a function that lists the sources of the events that a search finds.
 func withEvents(t *testing.T) func(*trackingv1.SearchRequest) (string, error) {

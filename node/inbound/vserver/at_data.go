@@ -72,20 +72,33 @@ func (s *session) receive(content io.Reader) error {
 	if s.completes {
 		content = s.withCompleteAddresses(content)
 	}
-	judgesAuthors := r.strict && s.client.account != "" && !s.client.isNode
-	if judgesAuthors || len(steps) > 0 {
-		content = s.withHeaderMemory(content)
-	}
-	if judgesAuthors {
-		var err error
-		if content, err = s.requireOwnAuthors(r, content); err != nil {
-			return s.refuseMessage(bySetting("security", err))
-		}
+	content, err := s.readHeaderAhead(r, content, len(steps) > 0)
+	if err != nil {
+		return s.refuseMessage(err)
 	}
 	if len(steps) > 0 {
 		return s.storeAfterSteps(steps, sub, content)
 	}
 	return s.store(sub, s.withDirectoryNames(r, content))
+}
+
+// readHeaderAhead does the work that needs the header but not the body, and returns a reader of the whole message.
+// isHeld says that content steps will hold the header in memory later.
+func (s *session) readHeaderAhead(r *rules, content io.Reader, isHeld bool) (_ io.Reader, err error) {
+	judgesAuthors := r.strict && s.client.account != "" && !s.client.isNode
+	removesResults := s.distrustsResults(r) && !s.authenticatesClient(r) // DKIM is verified before any change.
+	if judgesAuthors || removesResults || isHeld {
+		content = s.withHeaderMemory(content)
+	}
+	if judgesAuthors {
+		if content, err = s.requireOwnAuthors(r, content); err != nil {
+			return nil, bySetting("security", err)
+		}
+	}
+	if removesResults {
+		return withoutForgedResults(content, r.senderAuth.authservID)
+	}
+	return content, nil
 }
 
 // newSubmission describes the open transaction for the Submitter, which adds the Received field and enforces the limits

@@ -143,9 +143,9 @@ func (s *session) readSender(*rules) error {
 // which is done for users and trusted clients. A node is not looked up: it is known by its certificate, and its mail
 // must not wait for DNS. A failed lookup leaves the client untrusted.
 func (s *session) decideTrust(r *rules) error {
-	s.trusted = false
+	s.trusted, s.trustUnknown = false, nil
 	if !s.client.isNode {
-		s.trusted, _ = r.relay.trusts(s.client)
+		s.trusted, s.trustUnknown = r.relay.trusts(s.client)
 	}
 	if s.client.atOwnAddress && s.client.isStranger() {
 		s.v.deps.ownClients.note(s.v.name, s.client.ip, false)
@@ -196,7 +196,14 @@ func (s *session) filterSender(r *rules) error {
 // refuseOwnDomains refuses a stranger whose sender address claims one of the organisation's domains
 // (senderPolicy.refuseOwnDomains).
 func (s *session) refuseOwnDomains(r *rules) error {
-	if s.client.isStranger() && r.forgesOwnDomain(s.v.deps.Directory.Config(), s.client, s.mail.sender) {
+	if !s.client.isStranger() || s.conn.Turned() && !r.sender.refusesFetched {
+		return nil
+	}
+	forges, err := r.forgesOwnDomain(s.v.deps.Directory.Config(), s.client, s.mail.sender)
+	if err != nil {
+		return denyNameLookupFailed(451, err)
+	}
+	if forges {
 		return denyOwnDomainFor(s.client, s.mail.sender)
 	}
 	return nil

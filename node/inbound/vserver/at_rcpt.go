@@ -159,7 +159,7 @@ func (s *session) refuseListedClient(r *rules) error {
 	if hit == nil {
 		return nil
 	}
-	return denyBlockListed(hit.replyFor(s.client.ip))
+	return denyBlockListed(hit.replyFor(s.client.ip), hit.zone)
 }
 
 // logDryRunLists logs and counts the block lists that would have refused the client but for dryRun, once for each

@@ -1,6 +1,7 @@
 package vserver
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -8,8 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"cmp"
-
+	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/border/authenticate"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/draft"
@@ -30,43 +30,71 @@ type senderAuthentication struct {
 	authservID string
 	// enabled is true if this virtual server authenticates senders.
 	enabled bool
-	// harshest is the harshest DMARC policy that is enforced, whatever a domain asks for.
-	harshest authenticate.Policy
-	exempt   []netip.Prefix
-	timeout  time.Duration
+	// checksGateways is true if the setting is written. Without it, mail that may have passed a gateway is not checked:
+	// nothing would be enforced, the failures of SPF would be false, and a site without Internet DNS would wait for them.
+	checksGateways bool
+	onFailure      directoryv1.SenderFailure
+	exempt         []netip.Prefix
+	timeout        time.Duration
 }
 
-// newSenderAuthentication reads the setting senderAuthentication, which may be nil.
-func newSenderAuthentication(p *directoryv1.SenderAuthentication, conf *directory.Configuration) senderAuthentication {
-	a := senderAuthentication{
-		authservID: conf.AuthservID(), enabled: p != nil, exempt: parseNetworks(p.GetExemptNetworks()),
+// newSenderAuthentication reads the setting senderAuthentication of a virtual server.
+func newSenderAuthentication(v *directoryv1.VirtualServer, conf *directory.Configuration) senderAuthentication {
+	p := v.GetSenderAuthentication()
+	return senderAuthentication{
+		authservID: conf.AuthservID(), enabled: directory.AuthenticatesSenders(v), checksGateways: p != nil,
+		onFailure: p.GetOnFailure(), exempt: parseNetworks(p.GetExemptNetworks()),
 		timeout: cmp.Or(p.GetTimeout().AsDuration(), defaultAuthenticationTimeout),
 	}
-	switch p.GetOnFailure() {
-	case directoryv1.SenderFailure_SENDER_FAILURE_QUARANTINE:
-		a.harshest = authenticate.PolicyQuarantine
-	case directoryv1.SenderFailure_SENDER_FAILURE_REFUSE:
-		a.harshest = authenticate.PolicyReject
-	}
-	return a
 }
 
-// authenticationStep returns the step that will process the whole message, or nil if none is needed. If the client's
-// mail is not authenticated here, the step only removes Authentication-Results fields that falsely claim to be ours.
-// Mail from trusted relay clients is left alone, and so is mail that one of our content scanners hands back, because it
-// has the genuine field.
-func (s *session) authenticationStep(r *rules) contentStep {
+// policyFor returns the DMARC policy that is enforced if a domain asks for one. By default only p=reject is, because
+// nobody watches a quarantine that nobody has set up.
+func (a *senderAuthentication) policyFor(asked authenticate.Policy, mayBeGateway bool) authenticate.Policy {
+	switch a.onFailure {
+	case directoryv1.SenderFailure_SENDER_FAILURE_REFUSE:
+		return asked
+	case directoryv1.SenderFailure_SENDER_FAILURE_QUARANTINE:
+		return min(asked, authenticate.PolicyQuarantine)
+	case directoryv1.SenderFailure_SENDER_FAILURE_UNSPECIFIED:
+		if asked == authenticate.PolicyReject && !mayBeGateway {
+			return asked
+		}
+	}
+	return authenticate.PolicyNone
+}
+
+// mayBeGateway reports whether the client's address may be that of a host which passes mail on to us, and fails SPF for
+// all of it.
+func (s *session) mayBeGateway() bool {
+	if s.client.supposed.lacks(filter.Client) {
+		return false // `route explain` has no client, so a host on the Internet is among those in question.
+	}
+	ip := s.client.ip.Unmap()
+	return s.conn.Turned() || s.client.atOwnAddress || !ip.IsValid() || directory.IsSiteAddress(ip)
+}
+
+// distrustsResults reports whether Authentication-Results fields that claim to be ours are removed from the message.
+// Mail from trusted relay clients is left alone, and so is mail that a node or one of our content scanners hands over,
+// because it has the genuine field.
+func (s *session) distrustsResults(r *rules) bool {
+	return r.senderAuth.authservID != "" && !s.client.isNode && !s.env.Trusted && !s.env.Scanned
+}
+
+// authenticatesClient reports whether the settings ask for SPF, DKIM and DMARC for the client's address.
+func (s *session) authenticatesClient(r *rules) bool {
 	a := &r.senderAuth
-	switch {
-	case a.authservID == "", s.env.Trusted, s.env.Scanned:
-		return nil
-	case a.enabled && s.client.isStranger() && !inNetworks(a.exempt, s.client.ip):
-		return func(sub *mail.Submission, d *draft.Draft) error { return s.authenticateSender(r, sub, d) }
-	}
-	return func(_ *mail.Submission, d *draft.Draft) error {
-		d.Header = authenticate.RemoveForged(d.Header, a.authservID)
-		return nil
-	}
+	return a.enabled && s.client.isStranger() && !inNetworks(a.exempt, s.client.ip) && (a.checksGateways || !s.mayBeGateway())
+}
+
+// authenticatesMessage reports whether the open transaction is checked by SPF, DKIM and DMARC.
+func (s *session) authenticatesMessage(r *rules) bool {
+	return s.distrustsResults(r) && s.authenticatesClient(r)
+}
+
+// enforcesDMARC reports whether a failure of DMARC can stop the client's mail.
+func (s *session) enforcesDMARC(r *rules) bool {
+	return s.authenticatesClient(r) && r.senderAuth.policyFor(authenticate.PolicyReject, s.mayBeGateway()) != authenticate.PolicyNone
 }
 
 // authenticateSender evaluates SPF, DKIM and DMARC for a message and enforces the result. A message that is not refused
@@ -74,10 +102,6 @@ func (s *session) authenticationStep(r *rules) contentStep {
 func (s *session) authenticateSender(r *rules, sub *mail.Submission, d *draft.Draft) error {
 	a := &r.senderAuth
 	env := sub.Envelope
-	dns, err := s.v.deps.SenderDNS(r.guid)
-	if err != nil {
-		return err
-	}
 	c := authenticate.Client{Hello: env.ClientName, Sender: env.From}
 	// On a turned connection this node fetches mail from a provider, whose address says nothing about the sender.
 	if !s.conn.Turned() {
@@ -85,7 +109,7 @@ func (s *session) authenticateSender(r *rules, sub *mail.Submission, d *draft.Dr
 	}
 	ctx, cancel := context.WithTimeout(s.conn.Context(), a.timeout)
 	defer cancel()
-	report, err := authenticate.Check(ctx, dns, c, d)
+	report, err := authenticate.Check(ctx, s.senderDNS(r), c, d)
 	if err != nil {
 		return err
 	}
@@ -93,7 +117,7 @@ func (s *session) authenticateSender(r *rules, sub *mail.Submission, d *draft.Dr
 		return err // The lookups were cut short, which must not let the message in.
 	}
 	env.Authentication = report.Summary()
-	action, err := a.enforce(report.DMARC, env)
+	action, err := s.enforceDMARC(r, report.DMARC, env)
 	s.noteAuthentication(report, action)
 	if err != nil {
 		return bySetting("senderAuthentication", err)
@@ -103,18 +127,37 @@ func (s *session) authenticateSender(r *rules, sub *mail.Submission, d *draft.Dr
 	return nil
 }
 
-// enforce applies the milder of the domain's DMARC policy and ours. It returns the action's name for the log, and the
+// senderDNS returns the resolver for the checks. A host without name servers is treated like a DNS outage.
+func (s *session) senderDNS(r *rules) authenticate.Resolver {
+	dns, err := s.v.deps.SenderDNS(r.guid)
+	if err != nil {
+		return failingDNS{err}
+	}
+	return dns
+}
+
+// failingDNS is a resolver whose lookups all fail.
+type failingDNS struct{ err error }
+
+// Records implements authenticate.Resolver.
+func (f failingDNS) Records(context.Context, string, uint16) ([]string, bool, error) {
+	return nil, false, f.err
+}
+
+// enforceDMARC applies the domain's policy as far as ours allows. It returns the action's name for the log, and the
 // refusal if there is one. To quarantine a message, it writes the reason into the envelope. A message only for the
 // postmaster always passes, so that a sender can report a mistake (RFC 5321 section 4.5.1).
-func (a *senderAuthentication) enforce(v authenticate.Verdict, env *mail.Envelope) (action string, refusal error) {
-	forOthers := slices.ContainsFunc(env.Recipients, func(r mail.Recipient) bool { return !isPostmaster(r.Address) })
-	policy := min(v.Policy, a.harshest)
+func (s *session) enforceDMARC(r *rules, v authenticate.Verdict, env *mail.Envelope) (action string, refusal error) {
+	forOthers := slices.ContainsFunc(env.Recipients, func(to mail.Recipient) bool { return !isPostmaster(to.Address) })
+	policy := r.senderAuth.policyFor(v.Policy, s.mayBeGateway())
 	lookupFailed := v.Result == authenticate.TempError
 	switch {
 	case !forOthers, policy == authenticate.PolicyNone:
 		return "record", nil
 	case lookupFailed:
 		return "defer", deny(reasonDNS, 451, mail.StatusDirectory, "Sender cannot be authenticated now, try again later (%s)", v.Explain())
+	case policy == authenticate.PolicyReject && s.trustUnknown != nil:
+		return "defer", denyNameLookupFailed(451, s.trustUnknown)
 	case policy == authenticate.PolicyReject:
 		return "refuse", deny(reasonDMARC, 550, mail.Status{Class: 5, Subject: 7, Detail: 26}, "Sender is not authenticated (%s)", v.Explain()) // RFC 7372
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/postroad/postroad/node/mail"
 )
 
-// policyDNS gives the domain "POLICY.test" that DMARC policy. Only good.reject.test passes SPF.
+// policyDNS gives the domain "POLICY.test" that DMARC policy. Of the loopback clients' senders, only good.reject.test passes SPF.
 type policyDNS struct{}
 
 func (policyDNS) Records(ctx context.Context, name string, _ uint16) ([]string, bool, error) {
@@ -22,6 +22,8 @@ func (policyDNS) Records(ctx context.Context, name string, _ uint16) ([]string, 
 		return []string{"v=DMARC1; p=" + strings.Split(name, ".")[1]}, true, nil
 	case "good.reject.test":
 		return []string{"v=spf1 ip4:127.0.0.1 -all"}, true, nil
+	case "hosted.reject.test", "list.test":
+		return []string{"v=spf1 ip4:203.0.113.9 -all"}, true, nil
 	case "down.reject.test":
 		return nil, false, errors.New("SERVFAIL")
 	case "_dmarc.silent.test":
@@ -104,7 +106,8 @@ func TestWhoseSenderIsAuthenticated(t *testing.T) {
 		spec, extra, results string
 		kept                 bool
 	}{
-		"off":       {"", "", "", true},
+		"off":       {", senderAuthentication: {exemptNetworks: [0.0.0.0/0, '::/0']}", "", "", true},
+		"omitted":   {"", "", "", false},
 		"relay":     {on + relay, "", "", true},
 		"scanner":   {on + ", relay: {networks: [127.0.0.0/8], scanner: inbound}", "", "", true},
 		"node":      {on, "", "", true},

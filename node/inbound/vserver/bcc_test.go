@@ -12,7 +12,7 @@ func TestBccIsRemovedForOwnSendersOnly(t *testing.T) {
 	}{
 		{"account", ", authentication: {basicInClear: true}", true, true},
 		{"relay network", ", relay: {networks: [127.0.0.0/8]}", false, true},
-		{"stranger", "", false, false},
+		{"stranger", allowsOwnSenders, false, false},
 		{"scanner", ", relay: {networks: [127.0.0.0/8], scanner: inbound}", false, false},
 	} {
 		s, f, _ := milterSite(t, c.settings, nil)

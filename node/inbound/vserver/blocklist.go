@@ -25,6 +25,9 @@ import (
 // defaultListTimeout bounds the wait for a block list.
 const defaultListTimeout = 5 * time.Second
 
+// unnamedList stands for the zone in the default replies, because the zone of a paid list contains the access key.
+const unnamedList = "a DNS block list"
+
 // blockLists is a group of lists that are asked together.
 type blockLists struct {
 	lists []blockList
@@ -71,7 +74,7 @@ func newBlockLists(b *directoryv1.BlockLists) blockLists {
 	for _, l := range b.GetLists() {
 		all.lists = append(all.lists, blockList{
 			zone: mail.DomainKey(l.GetZone()), codes: parseNetworks(l.GetCodes()), dryRun: l.GetDryRun(),
-			reply: cmp.Or(l.GetReply(), "{address} is listed by {zone}"),
+			reply: cmp.Or(l.GetReply(), "{address} is listed by "+unnamedList),
 		})
 	}
 	return all

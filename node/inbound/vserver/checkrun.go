@@ -179,12 +179,15 @@ type finding struct {
 	reason string
 	// cause is the failure behind the finding, if any. It is logged, and the client is not told.
 	cause error
+	// zone names the DNS list that has led to the finding, if any.
+	zone string
 }
 
 // denial returns the refusal for a finding, and names the check in it.
 func (f finding) denial(chk *check) *denial {
 	d := deny(f.reason, f.Code, f.Status, "%s", f.Text)
 	d.cause = f.cause
+	d.zone = f.zone
 	d.check = chk.name
 	bySetting(chk.name, d)
 	return d

@@ -47,7 +47,7 @@ func TestChecksAtRcpt(t *testing.T) {
 		{"{refuse: [unknown-client-name], code: 550}", helo, from, &zone{silent: true}, "450 4.7.25"},
 		{"{refuse: [unknown-reverse-name]}", helo, from, &zone{ptr: map[string][]string{"127.0.0.1": {"liar.test"}}}, "250"},
 		{"{refuse: [unknown-reverse-name]}", helo, from, &zone{}, "450 4.7.1"},
-		{"{refuse: [listed-sender-domain], zone: dbl.test}", helo, "a@spam.test", nil, "554 5.7.1 Service unavailable; Sender address [a@spam.test] blocked using dbl.test"},
+		{"{refuse: [listed-sender-domain], zone: dbl.test}", helo, "a@spam.test", nil, "554 5.7.1 Service unavailable; Sender address [a@spam.test] blocked using a DNS block list"},
 		{"{refuse: [listed-sender-domain], zone: dbl.test, answers: [127.0.1.2]}", helo, "a@spam.test", nil, "250"},
 		{"{refuse: [listed-client-name], zone: dbl.test}", helo, from, nil, "554 5.7.1"},
 		{"{refuse: [listed-client], zone: bl.test}", helo, from, nil, "554 5.7.1"},
@@ -74,7 +74,7 @@ func TestChecksAtRcpt(t *testing.T) {
 		{"{zone: bl.test, answers: ['127.0.[1..9].2'], action: OK}, {action: REJECT}", helo, from, nil, "554"},
 		{"{zone: bl.test, action: OK}, {action: REJECT}", helo, from, &zone{silent: true}, "450"},
 		{"{refuse: [listed-client], zones: [{zone: bl.test, weight: 2}, {zone: other.test}], threshold: 2}", helo, from, nil,
-			"554 5.7.1 Service unavailable; Client host [127.0.0.1] blocked using bl.test"},
+			"554 5.7.1 Service unavailable; Client host [127.0.0.1] blocked using a DNS block list"},
 		{"{refuse: [listed-client], zones: [{zone: bl.test, weight: 2}, {zone: bl.test, weight: -1}], threshold: 2}", helo, from, nil, "250"},
 		{"{refuse: [listed-client], zones: [{zone: bl.test}]}", helo, from, &zone{silent: true}, "250"},
 		{"{refuse: [listed-client], zone: bl.test, reply: '{address} is listed'}", helo, from, nil, "554 5.7.1 127.0.0.1 is listed"},
@@ -85,7 +85,7 @@ func TestChecksAtRcpt(t *testing.T) {
 			if c.dns == nil {
 				c.dns = checkedZone()
 			}
-			p := newSite(t, ", oldDevices: {senderDomain: example.test}, checks: ["+c.checks+"]", "", with(c.dns)).connect()
+			p := newSite(t, allowsOwnSenders+", oldDevices: {senderDomain: example.test}, checks: ["+c.checks+"]", "", with(c.dns)).connect()
 			p.say("EHLO "+c.helo, "250")
 			p.say("MAIL FROM:<"+c.from+">", "250")
 			p.say("RCPT TO:<bob@example.test>", c.want)

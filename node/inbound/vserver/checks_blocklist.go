@@ -32,8 +32,10 @@ func (run *checkRun) testListed(chk *check, d directoryv1.Defect) finding {
 	if zone == "" {
 		return finding{}
 	}
-	text := cmp.Or(chk.reply, "Service unavailable; "+p.class+" [{address}] blocked using {zone}")
-	return rejectFinding(reasonBlockList, 554, statusOf(7, 1), strings.NewReplacer("{address}", p.name, "{zone}", zone).Replace(text))
+	text := cmp.Or(chk.reply, "Service unavailable; "+p.class+" [{address}] blocked using "+unnamedList)
+	f := rejectFinding(reasonBlockList, 554, statusOf(7, 1), strings.NewReplacer("{address}", p.name, "{zone}", zone).Replace(text))
+	f.zone = zone
+	return f
 }
 
 // askList reports whether a list has the client's address, for the defect listed-client, or else whether it has name.
@@ -104,7 +106,9 @@ func (run *checkRun) findingsIfListed(chk *check) []finding {
 	lookupFailed := err != nil && !errors.Is(err, ErrListsEverybody)
 	switch {
 	case listed:
-		return []finding{run.findingFor(chk, chk.action, reasonCheck)}
+		f := run.findingFor(chk, chk.action, reasonCheck)
+		f.zone = chk.zone.zone
+		return []finding{f}
 	case lookupFailed && chk.action.Verb == access.OK:
 		return []finding{run.clientPart().refusal(450, statusOf(7, 1), "Service unavailable").deferIfFailed(err, access.DeferIfReject)}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"io"
 	"net"
 	"net/netip"
@@ -121,7 +122,8 @@ type Deps struct {
 	HasNodeCertificate func(tls.ConnectionState) bool
 	// Resolver asks DNS. If it is nil, no client has a host name or is on a block list.
 	Resolver Resolver
-	// SenderDNS gives the resolver for SPF, DKIM and DMARC to a virtual server that checks them.
+	// SenderDNS gives the resolver for SPF, DKIM and DMARC to a virtual server that checks them. If it is nil, every
+	// lookup fails.
 	SenderDNS func(virtualServer mail.GUID) (authenticate.Resolver, error)
 	// Archive keeps a message that a message filter has caught. If it is nil, the message is thrown away.
 	Archive func(e *mail.Envelope, why string, content io.Reader) error
@@ -182,6 +184,9 @@ func (d Deps) withDefaults() Deps {
 	}
 	if d.IsOwnAddress == nil {
 		d.IsOwnAddress = func(netip.Addr) bool { return false }
+	}
+	if d.SenderDNS == nil {
+		d.SenderDNS = func(mail.GUID) (authenticate.Resolver, error) { return nil, errors.ErrUnsupported }
 	}
 	if d.Logger == nil {
 		d.Logger = zap.NewNop()

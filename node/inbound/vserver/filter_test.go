@@ -75,7 +75,9 @@ func TestOwnDomainFromOutside(t *testing.T) {
 	for name, c := range map[string]struct {
 		settings, from, want string
 	}{
-		"allowed by default":  {"", "bob@example.test", "250"},
+		"refused by default":  {"", "bob@example.test", "550 5.7.1"},
+		"turned off":          {", senderPolicy: {refuseOwnDomains: false}", "bob@example.test", "250"},
+		"a hosted service":    {", senderPolicy: {ownDomainsFrom: [127.0.0.1]}", "bob@example.test", "250"},
 		"refused":             {", senderPolicy: {refuseOwnDomains: true}", "bob@Example.test", "550 5.7.1 bob@Example.test is a sender of this organization: authenticate"},
 		"others may":          {", senderPolicy: {refuseOwnDomains: true}", "bob@outside.test", "250"},
 		"shared domains may":  {", senderPolicy: {refuseOwnDomains: true}", "bob@shared.test", "250"},
@@ -241,7 +243,7 @@ func TestBlockLists(t *testing.T) {
 	for _, name := range []string{"1.0.0.127.closed.test", "4.0.41.198.closed.test"} {
 		z.a[name] = "127.0.0.2"
 	}
-	const listed = "550 5.7.1 127.0.0.1 is listed by bl.test"
+	const listed = "550 5.7.1 127.0.0.1 is listed by a DNS block list"
 	silent := &zone{silent: true}
 	for name, c := range map[string]struct {
 		settings string
@@ -252,7 +254,7 @@ func TestBlockLists(t *testing.T) {
 		"own words":         {`lists: [{zone: bl.test, reply: "go to https://{zone}/?ip={address}"}]`, z, "bob@example.test", "550 5.7.1 go to https://bl.test/?ip=127.0.0.1"},
 		"code":              {"lists: [{zone: bl.test, codes: [127.0.0.4]}]", z, "bob@example.test", listed},
 		"other code":        {"lists: [{zone: bl.test, codes: [127.0.0.2]}]", z, "bob@example.test", "250"},
-		"first that counts": {"lists: [{zone: bl.test, dryRun: true}, {zone: none.test}, {zone: other.test}]", z, "bob@example.test", "550 5.7.1 127.0.0.1 is listed by other.test"},
+		"first that counts": {"lists: [{zone: bl.test, dryRun: true}, {zone: none.test}, {zone: other.test, reply: 'on {zone}'}]", z, "bob@example.test", "550 5.7.1 on other.test"},
 		"dry run":           {"lists: [{zone: bl.test, dryRun: true}]", z, "bob@example.test", "250"},
 		"error of the list": {"lists: [{zone: broken.test}]", z, "bob@example.test", "250"},
 		"lists everybody":   {"lists: [{zone: closed.test}]", z, "bob@example.test", "250"},

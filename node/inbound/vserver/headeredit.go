@@ -45,7 +45,7 @@ func rewriteHeader(content io.Reader, edit fieldEdit) io.Reader {
 // rewritten is a new header and the rest of its message. An io.MultiReader would allocate 32 KiB for each message.
 type rewritten struct {
 	header *bytes.Reader
-	rest   *bufio.Reader
+	rest   io.Reader
 }
 
 // Read implements io.Reader.
@@ -63,7 +63,7 @@ func (r rewritten) WriteTo(w io.Writer) (int64, error) {
 	if err != nil {
 		return n, err
 	}
-	rest, err := r.rest.WriteTo(w)
+	rest, err := io.Copy(w, r.rest)
 	return n + rest, err
 }
 

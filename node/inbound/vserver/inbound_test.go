@@ -96,7 +96,7 @@ func TestRelayByDomain(t *testing.T) {
 
 // The tricks by which relays were once made to relay, each treated as what it is.
 func TestOpenRelayTricks(t *testing.T) {
-	p := newSite(t, ", fqdn: mail.example.test", "").connect()
+	p := newSite(t, allowsOwnSenders+", fqdn: mail.example.test", "").connect()
 	p.begin()
 	const denied, unknown = "550 5.7.1 ", "550 5.1.1 "
 	for _, c := range []struct{ trick, from, to, want string }{

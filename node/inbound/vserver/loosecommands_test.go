@@ -17,9 +17,9 @@ func (p *typist) secure() {
 func TestDialoguesOfOldDevices(t *testing.T) {
 	const mail = "MAIL FROM:<alice@example.test>"
 	auth := "AUTH PLAIN " + plain("alice", "s3cret")
-	old := newSite(t, ", oldDevices: {}", accounts)
-	usual := newSite(t, "", "")
-	strict := newSite(t, ", oldDevices: {}, protocol: {strictHello: true, strictPaths: true}", "")
+	old := newSite(t, allowsOwnSenders+", oldDevices: {}", accounts)
+	usual := newSite(t, allowsOwnSenders, "")
+	strict := newSite(t, allowsOwnSenders+", oldDevices: {}, protocol: {strictHello: true, strictPaths: true}", "")
 	for _, c := range []struct {
 		before                 []string
 		last, accepts, refuses string

@@ -69,6 +69,9 @@ func (m *metrics) refuse(virtualServer string, log *zap.Logger, event string, er
 	if d.check != "" {
 		fields = append(fields, zap.String("check", d.check))
 	}
+	if d.zone != "" {
+		fields = append(fields, zap.String("zone", d.zone))
+	}
 	if d.cause != nil && d.Code/100 == 4 {
 		log.Warn(event, append(fields, zap.NamedError("cause", d.cause))...)
 		return err

@@ -364,9 +364,8 @@ func (c *mockClient) refusedElsewhere(s *session) *Refusal {
 	if mayBeLimited && supposed.suppose("rates", FactRates) {
 		return &Refusal{Setting: "rateLimits"}
 	}
-	onFailure := spec.GetSenderAuthentication().GetOnFailure()
-	enforcesDMARC := onFailure == directoryv1.SenderFailure_SENDER_FAILURE_REFUSE || onFailure == directoryv1.SenderFailure_SENDER_FAILURE_QUARANTINE
-	mayFailDMARC := enforcesDMARC && s.client.isStranger() && s.authenticationStep(s.rules()) != nil
+	onlyLocalClients := spec.GetSenderAuthentication() == nil && supposed.lacks(filter.Client) && listensOnLoopback(spec)
+	mayFailDMARC := s.distrustsResults(s.rules()) && s.enforcesDMARC(s.rules()) && !onlyLocalClients
 	if mayFailDMARC && supposed.suppose("DMARC", FactDNS, FactContent) {
 		return &Refusal{Setting: "senderAuthentication"}
 	}
@@ -374,6 +373,12 @@ func (c *mockClient) refusedElsewhere(s *session) *Refusal {
 		return &Refusal{Setting: "milters"}
 	}
 	return nil
+}
+
+// listensOnLoopback reports whether all clients of a virtual server have a loopback address.
+func listensOnLoopback(v *directoryv1.VirtualServer) bool {
+	hasProxies := len(v.GetProtocol().GetProxyNetworks())+len(v.GetProtocol().GetXclientNetworks()) > 0
+	return !hasProxies && !slices.ContainsFunc(directory.Bindings(v), func(b string) bool { return !directory.IsLoopback(b) })
 }
 
 // droppedRefusal returns the Refusal for a message that a setting drops while the client is told 250.

@@ -1,5 +1,10 @@
 package vserver
 
+import (
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/draft"
+)
+
 // This file has the order in which the settings of a virtual server decide each SMTP command. An entry consists of the
 // setting's name, whether the setting is in use, and the function that decides (list.go). The first entry that refuses
 // gives the reply. An entry without a name belongs to no setting, and many of those only prepare later entries. An
@@ -99,8 +104,8 @@ func (s *session) contentSteps(r *rules) (steps []contentStep) {
 	if limits := r.fieldLimits(); len(limits) > 0 && !s.env.Scanned {
 		steps = append(steps, fieldLimitStep(limits))
 	}
-	if step := s.authenticationStep(r); step != nil { // DKIM must be verified before any step changes the message.
-		steps = append(steps, step)
+	if s.authenticatesMessage(r) { // DKIM must be verified before any step changes the message.
+		steps = append(steps, func(sub *mail.Submission, d *draft.Draft) error { return s.authenticateSender(r, sub, d) })
 	}
 	if s.ruleRun != nil && s.ruleRun.needsContent {
 		steps = append(steps, s.applyRulesToContent)

@@ -60,7 +60,7 @@ func TestReferenceHasTheOrder(t *testing.T) {
 }
 
 func TestSettingThatIsNotSetHasNoEntry(t *testing.T) {
-	got := rulesOf(t, base+fmt.Sprintf(anyVirtualServer, ", filtering: {disabled: true}")).order.settings()
+	got := rulesOf(t, base+fmt.Sprintf(anyVirtualServer, allowsOwnSenders+", filtering: {disabled: true}")).order.settings()
 	want := map[string][]string{
 		"MAIL": {"secondCopy", "drain", "sendAs", "milters"},
 		"RCPT": {"relay", "recipientFilter.acceptUnknown", "relay", "precheck", "milters"},

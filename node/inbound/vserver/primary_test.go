@@ -18,7 +18,7 @@ func TestUsePrimaryAddress(t *testing.T) {
 		{policy + trusted, "anybody", "anybody"},
 		{policy + trusted, "crew", "crew"},
 		{policy + trusted, "jorg", "jorg"}, // without SMTPUTF8
-		{policy, "al", "al"},
+		{", senderPolicy: {usePrimaryAddress: true, refuseOwnDomains: false}", "al", "al"},
 		{trusted, "al", "al"},
 	} {
 		letter := func(from string) string {

@@ -118,6 +118,7 @@ CONNECT rate_limit rateLimits
 MAIL auth_required authentication.required
 MAIL back_pressure
 MAIL directory
+MAIL dns senderPolicy.refuseOwnDomains
 MAIL drained drain
 MAIL mail_rule MailRule by-client
 MAIL mail_rule MailRule by-sender
@@ -153,6 +154,7 @@ DATA check checks[N]
 END check checks[N]
 END directory
 END dmarc senderAuthentication
+END dns senderAuthentication
 END hopeless_recipient precheck
 END mail_rule MailRule by-subject
 END message_filter MessageFilter spam

@@ -123,8 +123,8 @@ func randomPolicies(d *dice, p int) string {
 	relay = append(relay, d.someOf(8, "allExcept: true", "force: true", "scanner: "+d.oneOf("inbound", "outbound"))...)
 	return field("relay: {%s}", relay) +
 		d.maybe(10, ", filtering: {disabled: true}", ", filtering: {filters: [blank]}") +
-		field("senderPolicy: {%s}", d.someOf(p/2, "refuseOwnDomains: true", "ownDomainsFrom: [192.0.2.1]", "ownAddressesOnly: true",
-			"refuseNullMx: true", "usePrimaryAddress: true", "anyAddress: true")) +
+		field("senderPolicy: {%s}", append([]string{fmt.Sprint("refuseOwnDomains: ", d.percent(p/2))}, d.someOf(p/2, "ownDomainsFrom: [192.0.2.1]",
+			"ownAddressesOnly: true", "refuseNullMx: true", "usePrimaryAddress: true", "anyAddress: true")...)) +
 		field("recipientFilter: {%s}", d.someOf(p*2/3, "acceptUnknown: true", "tarpit: 3s",
 			"refused: [all@example.test, ghost@example.test, eve@outside.test, eve%x.test@shared.test]")) +
 		d.maybe(p, ", blockLists: {lists: [{zone: bl.test}]}", ", blockLists: {lists: [{zone: bl.test, dryRun: true}]}",

@@ -20,7 +20,9 @@ const (
 	toBob     = "RCPT TO:<bob@example.test>"
 )
 
-func limited(limits string) string { return guarded + ", rateLimits: [" + limits + "]" }
+func limited(limits string) string {
+	return guarded + allowsOwnSenders + ", rateLimits: [" + limits + "]"
+}
 
 func (s *site) alice(address, spelling string) *typist {
 	s.t.Helper()
@@ -98,7 +100,7 @@ func TestRateLimitsOutliveAChangeAndSpanVirtualServers(t *testing.T) {
 	p.say(toBob, "250")
 
 	const limit = "{per: client, messages: 1, period: 24h}"
-	change(limit, "---\n{kind: VirtualServer, name: other, spec: {server: paris-1, bindings: ['127.0.0.2:0'], rateLimits: ["+limit+"]}}")
+	change(limit, "---\n{kind: VirtualServer, name: other, spec: {server: paris-1, bindings: ['127.0.0.2:0']"+limited(limit)+"}}")
 	p.finish("450 4.7.1")
 	c := dial(t, s.set.Addresses()[1].Addr.String())
 	c.begin()

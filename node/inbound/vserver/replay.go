@@ -316,7 +316,7 @@ func (rehearsal *Rehearsal) doubtClient(s *session, a *Attempt) {
 	if s.client.isStranger() && !s.trusted {
 		p.doubt(rehearsal.hasBlockLists, "DNS block lists", "")
 		p.doubt(r.sender.refuseNullMX, "the MX records of their senders", "")
-		p.doubt(r.senderAuth.enabled && r.senderAuth.harshest != 0 && !inNetworks(r.senderAuth.exempt, a.Client), "DMARC", "")
+		p.doubt(s.enforcesDMARC(r), "DMARC", "")
 	}
 }
 

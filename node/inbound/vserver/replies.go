@@ -77,6 +77,8 @@ type denial struct {
 	milter string
 	// check names the entry of checks that has refused, such as "checks[2]", if one has.
 	check string
+	// zone names the DNS block list that has refused, if one has. It is logged, and the client is not told.
+	zone string
 	// rule names the mail rule that has refused, if one has.
 	rule string
 }
@@ -195,8 +197,10 @@ func denyUnknownProxy(cause error) error {
 }
 
 // denyBlockListed refuses a client on a DNS block list, with the list's text.
-func denyBlockListed(text string) error {
-	return deny(reasonBlockList, 550, mail.StatusNoPermission, "%s", text)
+func denyBlockListed(text, zone string) error {
+	d := deny(reasonBlockList, 550, mail.StatusNoPermission, "%s", text)
+	d.zone = zone
+	return d
 }
 
 // denyNoRoom defers mail while the node is short of resources.

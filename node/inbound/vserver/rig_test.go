@@ -72,6 +72,9 @@ name: default
 spec: {server: paris-1, bindings: ["127.0.0.1:0"]%s}
 `
 
+// allowsOwnSenders is for tests in which an untrusted client sends as one of our people.
+const allowsOwnSenders = ", senderPolicy: {refuseOwnDomains: false}"
+
 func guid(n int) mail.GUID { return mail.GUID{0xaa, 15: byte(n)} }
 
 var otherNode = guid(3) // paris-2, by its place in base

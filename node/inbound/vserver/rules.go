@@ -115,7 +115,7 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 		completeAddresses: v.Spec.GetCompleteAddresses(),
 		server:            server.Name,
 		admission:         newAdmission(v, conf),
-		senderAuth:        newSenderAuthentication(v.Spec.GetSenderAuthentication(), conf),
+		senderAuth:        newSenderAuthentication(v.Spec, conf),
 		implicitTLS:       v.Spec.GetTls().GetImplicit(),
 		tlsRequired:       v.Spec.GetTls().GetRequired(),
 		hidesTLS:          hidesTLS(v, conf),

@@ -20,6 +20,9 @@ import (
 type senderRules struct {
 	// refuseOwnDomains refuses untrusted strangers whose sender is in the organisation's domains.
 	refuseOwnDomains bool
+	// refusesFetched applies refuseOwnDomains to mail that this node fetches too. The default does not, because that mail
+	// was already accepted for us, as by a head office whose users write to a branch.
+	refusesFetched bool
 	// ownDomainsFrom has the clients that are exempt from refuseOwnDomains.
 	ownDomainsFrom clientList
 	// ownAddressesOnly limits users without a sendAs list to their own addresses.
@@ -37,7 +40,8 @@ type senderRules struct {
 // newSenderRules reads the setting senderPolicy, which may be nil.
 func newSenderRules(p *directoryv1.SenderPolicy) senderRules {
 	return senderRules{
-		refuseOwnDomains:  p.GetRefuseOwnDomains(),
+		refuseOwnDomains:  directory.RefusesOwnDomains(p),
+		refusesFetched:    p.GetRefuseOwnDomains(),
 		ownDomainsFrom:    newClientList(p.GetOwnDomainsFrom(), nil),
 		ownAddressesOnly:  p.GetOwnAddressesOnly(),
 		anyAddress:        p.GetAnyAddress(),
@@ -47,23 +51,23 @@ func newSenderRules(p *directoryv1.SenderPolicy) senderRules {
 }
 
 // forgesOwnDomain reports whether refuseOwnDomains refuses a stranger's sender. Trusted clients and those in
-// ownDomainsFrom are exempt.
-func (r *rules) forgesOwnDomain(conf *directory.Configuration, c client, sender mail.Address) bool {
+// ownDomainsFrom are exempt. An error means that the answer depends on the client's host name, and that DNS has failed.
+func (r *rules) forgesOwnDomain(conf *directory.Configuration, c client, sender mail.Address) (bool, error) {
 	if !r.sender.refuseOwnDomains || sender.IsZero() {
-		return false
+		return false, nil
 	}
 	ours, shared := conf.Domain(sender.Domain)
 	if c.supposed.lacks(filter.Sender) {
 		ours = c.supposed.suppose("own domain", FactSender)
 	}
 	if !ours || shared {
-		return false // In a domain that we share with another mail system, its users send from outside.
+		return false, nil // In a domain that we share with another mail system, its users send from outside.
 	}
 	if listed, _ := r.sender.ownDomainsFrom.has(c); listed {
-		return false
+		return false, nil
 	}
-	trusted, _ := r.relay.trusts(c)
-	return !trusted
+	trusted, err := r.relay.trusts(c)
+	return !trusted, err
 }
 
 // senderHasNullMX reports whether refuseNullMX refuses a stranger's sender, because no bounce could reach its domain

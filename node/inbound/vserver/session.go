@@ -57,6 +57,7 @@ type session struct {
 	endedEnv        *mail.Envelope  // Reset keeps env here, so that a refusal of the content can still be tracked.
 	protocolName    string          // The Received field has it after "with", such as ESMTPS.
 	trusted         bool            // The client may relay because of its address or host name.
+	trustUnknown    error           // The lookup of the host name has failed, so trusted may be wrong.
 	completesHeader bool            // Missing header fields are added, because the client is a user or is trusted.
 	completes       bool            // The setting completeAddresses applies to this transaction.
 	usesPrimary     bool            // The sender's aliases are replaced by its primary address.

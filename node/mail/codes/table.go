@@ -335,7 +335,7 @@ var rules = []Code{
 		"The receiving mail server cannot verify that the message really comes from the sender's organization.",
 		askAdministrator,
 		both("Check SPF, DKIM and DMARC of the domain in From. Forwarding breaks SPF, and changes of the content break DKIM."),
-		"The message fails DMARC, the policy of its domain is reject, and `senderAuthentication.onFailure` is refuse. " +
+		"The message fails DMARC, the policy of its domain is reject, and `senderAuthentication.onFailure` is refuse or omitted. " +
 			"The reply comes at the end of the content."},
 	{code(5, 7, 27), false,
 		"The domain of the sender's address cannot receive email, so the receiving mail server does not accept mail from it.",

@@ -53,7 +53,7 @@ func onSmallDisk(t *testing.T) (disk string, c *harness.Cluster) {
 	org := "kind: Organization\nname: small\n---\nkind: RecipientPolicy\nname: p\nspec: {domains: [{domain: example.test}]}\n---\nkind: RoutingGroup\nname: g\n---\n" +
 		"kind: Server\nname: one\nspec: {routingGroup: g, fqdn: one.small.test, backPressure: {diskSizeMedium: 512MiB}}\n---\nkind: VirtualServer\nname: v\nspec: {server: one, retry: {first: 2s, second: 2s, third: 2s, subsequent: 2s}}\n---\n" +
 		"kind: Recipient\nname: a\nspec:\n  addresses: [a@example.test]\n  mailbox: {homeServer: one}\n"
-	file := harness.TempFile(t, harness.Strict(t, org))
+	file := harness.TempFile(t, harness.AllowOwnSenders(t, harness.Strict(t, org)))
 	return disk, harness.UpAgain(t, filepath.Join(disk, "data"), "--file", file, "--base-port", fmt.Sprint(harness.Ports(t, 64)))
 }
 

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -26,6 +27,8 @@ type Cluster struct {
 	byHand *sync.Map
 	// hasty is set by [Cluster.WithoutSettling].
 	hasty bool
+	// allowsOwnSenders is set by [Up].
+	allowsOwnSenders bool
 }
 
 // etcdProcess cannot be the name of a node.
@@ -53,11 +56,39 @@ func Strict(t testing.TB, organization string) string {
 	return text.String()
 }
 
+// AllowOwnSenders returns the objects with `refuseOwnDomains: false` in each virtual server that has no preset and does
+// not mention the setting, because tests send as the organisation's people without a password. Text that cannot be
+// decoded is returned as it is.
+func AllowOwnSenders(t testing.TB, text string) string {
+	t.Helper()
+	objects, err := document.DecodeYAML(strings.NewReader(text), "the test's objects")
+	changed := false
+	for _, o := range objects {
+		v := o.GetVirtualServer()
+		if v == nil || v.Preset != directoryv1.Preset_PRESET_UNSPECIFIED {
+			continue
+		}
+		if v.SenderPolicy = cmp.Or(v.SenderPolicy, &directoryv1.SenderPolicy{}); v.SenderPolicy.RefuseOwnDomains == nil {
+			v.SenderPolicy.RefuseOwnDomains = new(false)
+			changed = true
+		}
+	}
+	if err != nil || !changed {
+		return text
+	}
+	var out strings.Builder
+	Must(t, document.EncodeYAML(&out, objects))
+	return out.String()
+}
+
 // Up starts an organisation that is given as YAML, on ports of its own, and waits as [Cluster.Settle] does.
-// The organisation is made strict, because that is what users get.
+// The organisation is made strict, because that is what users get. Its listeners, and those of [Cluster.Apply],
+// get [AllowOwnSenders].
 func Up(t testing.TB, organization string, flags ...string) *Cluster {
 	t.Helper()
-	return up(t, Strict(t, organization), flags)
+	c := up(t, AllowOwnSenders(t, Strict(t, organization)), flags)
+	c.allowsOwnSenders = true
+	return c
 }
 
 // UpNotStrict is [Up] for a test that needs the organisation as it is given, and says why.

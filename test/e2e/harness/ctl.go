@@ -29,6 +29,9 @@ func (c *Cluster) Change(args ...string) Result {
 // Apply applies objects that are given as YAML. If that succeeds, it settles.
 func (c *Cluster) Apply(objects string, flags ...string) Result {
 	c.t.Helper()
+	if c.allowsOwnSenders {
+		objects = AllowOwnSenders(c.t, objects)
+	}
 	return c.settleAfter(c.Pipe(objects, append([]string{"apply", "-f", "-"}, flags...)...))
 }
 

@@ -24,7 +24,7 @@ func TestReconfigure(t *testing.T) {
 	added := s.run(t, "postroadctl node add relay2.example.com").OK(t)
 	second.start(t, regexp.MustCompile(`postroad join \S+`).FindString(added.Stdout))
 	// Version 0.6.0 has none of these answers.
-	newer := regexp.MustCompile(`\s*"(removesOmitted|completesAddresses|reservesQuota|sparesSigned|distrustsOwnAddress|forwards)": true,`)
+	newer := regexp.MustCompile(`\s*"(removesOmitted|completesAddresses|reservesQuota|sparesSigned|forwards)": true,`)
 	s.write(t, "/etc/postroad/setup.json", newer.ReplaceAllString(harness.ReadFile(t, s.root+"/etc/postroad/setup.json"), ""))
 
 	const (

@@ -142,7 +142,8 @@ func TestWithdrawnNodeIsCutOffAndLosesNoMail(t *testing.T) {
 
 func TestWithdrawalOutlivesEtcd(t *testing.T) {
 	t.Parallel()
-	w := world{t, harness.UpNotStrict(t, "nodes of a strict organisation cannot write a withdrawal back into etcd", organization())}
+	w := world{t, harness.UpNotStrict(t, "nodes of a strict organisation cannot write a withdrawal back into etcd",
+		harness.AllowOwnSenders(t, organization()))}
 	w.issue("--admin", "ada")
 	ada, operator := w.copyOf("ada"), w.copyOf("operator")
 	w.carriedOut(func() harness.Result { return w.asks(ada, "oslo-1") })
