@@ -15,6 +15,8 @@ import (
 const (
 	rightSubmit = "ms-Exch-SMTP-Submit"
 	rightRelay  = "ms-Exch-SMTP-Accept-Any-Recipient"
+	// rightOwnSender lets a client use a sender in an authoritative domain. The group AnonymousUsers has it.
+	rightOwnSender = "ms-Exch-SMTP-Accept-Authoritative-Domain-Sender"
 )
 
 // anonymousUser matches NT AUTHORITY\ANONYMOUS LOGON in the languages of Windows, and its SID. It
@@ -46,6 +48,15 @@ func (list rights) denies(right string) bool {
 	return slices.ContainsFunc(list, func(p *object) bool { return p.has("ExtendedRights", right) && p.is("Deny", "true") })
 }
 
+// refusesOwnSenders says whether the right to use our domains was taken from anonymous clients. If the export lacks
+// their permissions, the default of Exchange applies.
+func (list rights) refusesOwnSenders() bool {
+	denied := slices.ContainsFunc(list, func(p *object) bool {
+		return p.has("ExtendedRights", rightOwnSender) && p.is("Deny", "true") && anonymousUser().MatchString(p.text("User"))
+	})
+	return denied || list.anonymous(rightSubmit) && !list.anonymous(rightOwnSender)
+}
+
 // noteDenials reports the denied rights that concern SMTP. The others are inherited, and concern mailboxes.
 func (c *conversion) noteDenials(connector *object, list rights) {
 	for _, p := range list {
@@ -53,7 +64,7 @@ func (c *conversion) noteDenials(connector *object, list rights) {
 			if p.is("Deny", "true") && strings.HasPrefix(strings.ToLower(right), "ms-exch-smtp-") {
 				c.NotPossible("The denial of "+right+" to "+p.text("User")+" on "+connector.String(),
 					"Postroad has no rights for single users. A denied right to submit or to relay stops anonymous "+
-						"relay for all clients of the connector, and other denials have no effect.",
+						"relay for all clients of the connector. Anonymous clients keep a denial to use your domains as sender, and other denials have no effect.",
 					"Check relay, authentication and senderPolicy of the virtual server.")
 			}
 		}
@@ -101,6 +112,7 @@ func (c *conversion) access(o *object, v *directoryv1.VirtualServer, name string
 	} else if a.Required || a.NoBasic || a.BasicInClear || a.Windows != nil {
 		v.Authentication = a
 	}
+	c.KeepSenderChecks(v, rights.refusesOwnSenders())
 	c.converted(o, "authentication of "+name, "AuthMechanism", "PermissionGroups")
 	if users {
 		c.noteUsers(o, a)

@@ -119,6 +119,26 @@ func TestWhoIsAnonymous(t *testing.T) {
 	}
 }
 
+func TestSendersAreJudgedAsInExchange(t *testing.T) {
+	const ownSender = "ms-Exch-SMTP-Accept-Authoritative-Domain-Sender"
+	submit := right("a", anonymous, "ms-Exch-SMTP-Submit", false)
+	for name, c := range map[string]struct {
+		rights  []string
+		refuses bool
+	}{
+		"no permissions in the export": {nil, false},
+		"as installed":                 {[]string{submit, right("a", anonymous, ownSender, false)}, false},
+		"right removed":                {[]string{submit}, true},
+		"right denied":                 {[]string{right("a", anonymous, ownSender, false), right("a", anonymous, ownSender, true)}, true},
+	} {
+		_, conf := applied(t, append(c.rights, receive("a"))...)
+		v := conf.VirtualServersOf("ex1")[0].Spec
+		if directory.RefusesOwnDomains(v.GetSenderPolicy()) != c.refuses || directory.AuthenticatesSenders(v) {
+			t.Errorf("%s: %v", name, v)
+		}
+	}
+}
+
 func TestADenialWins(t *testing.T) {
 	secured := []string{"AuthMechanism=ExternalAuthoritative", "PermissionGroups=ExchangeServers"}
 	for denied, properties := range map[string][]string{relay: secured, "ms-Exch-SMTP-Submit": nil} {

@@ -70,6 +70,16 @@ func (c *converter) convertListeners() {
 	}
 }
 
+// keepSenderChecks turns the default checks of senders off. Postfix refuses its own domains only by a restriction, which
+// has become a check or a rule with all its exceptions.
+func (c *converter) keepSenderChecks() {
+	for _, l := range c.listeners {
+		if l.name != "" { // The stand-in for a Postfix without SMTP service has no clients.
+			c.KeepSenderChecks(l.spec, false)
+		}
+	}
+}
+
 // disableServices removes the ports that master_service_disable closes.
 func (c *converter) disableServices() {
 	const name = "master_service_disable"

@@ -85,6 +85,7 @@ func (s *source) convert(target convert.Target) (_ *convert.Result, err error) {
 	c.convertRecipients()
 	c.convertAccounts()
 	c.convertFilters()
+	c.keepSenderChecks()
 	c.addRules()
 	c.noteCertificates()
 	c.noteOldTLS()
