@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory/document"
 )
 
 func addresses(boxes []mailbox) []string {
@@ -120,5 +121,20 @@ func TestSweepDeletesOnlyTheDemosTraffic(t *testing.T) {
 	sweep(dir)
 	if left, _ := os.ReadDir(dir); len(left) != 1 || left[0].Name() != "quoted" {
 		t.Errorf("left are %v", left)
+	}
+}
+
+func TestLettersHaveASenderThatTheListenerAccepts(t *testing.T) {
+	ada := mailbox{server: "one", address: "ada@example.test"}
+	for settings, want := range map[string]string{
+		"":                                 outsideSender,
+		"relay: {networks: [10.0.0.0/8]}":  outsideSender,
+		"relay: {networks: [127.0.0.0/8]}": ada.address,
+		"senderPolicy: {refuseOwnDomains: false}": ada.address,
+	} {
+		objects, err := document.DecodeYAML(strings.NewReader("{kind: VirtualServer, name: mx, spec: {server: one, "+settings+"}}"), "test")
+		if got := (&organization{objects: objects}).envelopeSender(ada); err != nil || got != want {
+			t.Errorf("%s: got %s, %v, want %s", settings, got, err, want)
+		}
 	}
 }

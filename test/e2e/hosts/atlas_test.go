@@ -84,6 +84,7 @@ name: %[1]s-smtp
 spec:
   server: %[1]s
   bindings: ["%[2]s:25"]
+  senderPolicy: {refuseOwnDomains: false}
   retry: {first: 500ms, second: 1s, third: 1s, subsequent: 2s, delayNotice: 30m, expiration: 1h}`, h.Name, h.Addr),
 			fmt.Sprintf("kind: Recipient\nname: %[1]s\nspec: {addresses: [%[1]s@example.test], mailbox: {homeServer: %[1]s}}", h.Name))
 	}

@@ -25,7 +25,8 @@ func TestBridgeheadsDiskIsFull(t *testing.T) {
 		asInLife: true,
 	}, func(*wan.Network) {})
 	for name, p := range w.node {
-		w.apply(name, fmt.Sprintf("kind: VirtualServer\nname: %[1]s-smtp\nspec: {server: %[1]s, bindings: [\"%[2]s:25\"]}\n", name, p.host.Addr)).OK(t)
+		w.apply(name, fmt.Sprintf("kind: VirtualServer\nname: %[1]s-smtp\nspec: {server: %[1]s, bindings: [\"%[2]s:25\"], senderPolicy: {refuseOwnDomains: false}}\n",
+			name, p.host.Addr)).OK(t)
 	}
 	// first is the bridgehead that paris-1 prefers.
 	first, second := w.smallDisk("berlin-1"), w.smallDisk("berlin-2")

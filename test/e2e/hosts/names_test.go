@@ -153,7 +153,7 @@ func namedYAML() string {
 	for _, name := range byName.servers {
 		site, _, _ := strings.Cut(name, "-")
 		docs = append(docs, fmt.Sprintf("kind: Server\nname: %s\nspec: {routingGroup: %s, fqdn: %s}", name, site, fqdn(name)),
-			fmt.Sprintf("kind: VirtualServer\nname: %[1]s-smtp\nspec: {server: %[1]s}", name),
+			fmt.Sprintf("kind: VirtualServer\nname: %[1]s-smtp\nspec: {server: %[1]s, senderPolicy: {refuseOwnDomains: false}}", name),
 			fmt.Sprintf("kind: Recipient\nname: %[1]s\nspec: {addresses: [%[1]s@example.test], mailbox: {homeServer: %[1]s}}", name))
 	}
 	return strings.Join(docs, "\n---\n") + "\n"
