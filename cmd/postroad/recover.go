@@ -58,7 +58,7 @@ volume. Go back to the usual command when the recovery is complete.`,
 	f.StringVar(&r.As, "as", "", "the Server whose place a new host takes (default: the one whose name or address leads to this host)")
 	f.StringVar(&r.Address, "address", "", "IP address at which other nodes reach a new host; needed only if the Server's name or address does not lead to it")
 	f.StringVar(&r.Admin, "admin", "", "user name of the administrator who gets a context (default: the user who runs sudo, or admin)")
-	f.BoolVar(&r.BackupOnly, "backup-only", false, "restore the backup as it is, even if a surviving node has a newer configuration")
+	f.BoolVar(&r.BackupOnly, "backup-only", false, "restore the backup, even if a surviving node has a newer configuration")
 	f.BoolVar(&r.DryRun, "dry-run", false, "show what is lost and what would be done, and change nothing")
 	f.BoolVar(&r.Yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&r.Force, "force", false, "replace etcd or its majority although there are signs that the lost members still exist")

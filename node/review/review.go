@@ -70,7 +70,6 @@ func checks() []check {
 		{run: func(c *comparison, _ context.Context) { c.warnAll(directory.Resets(c.changes)) }, only: new(Written), instant: true},
 		{run: func(c *comparison, _ context.Context) { c.warnAll(directory.Stranded(c.changes, c.before.serverSpec)) }},
 		{run: func(c *comparison, _ context.Context) { c.warnAll(directory.Weakenings(c.changes)) }, instant: true},
-		{run: (*comparison).revivedAPIKeys, only: new(Restored), instant: true},
 		{run: (*comparison).accountsLeft},
 		{run: (*comparison).ignoredStrictness},
 		{run: (*comparison).unknownSettings},

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"bytes"
 	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
@@ -48,7 +49,7 @@ func indexAPIKeys(accounts []Account) map[apiKeyHash]APIKey {
 	index := map[apiKeyHash]APIKey{}
 	for _, a := range accounts {
 		for _, k := range a.Spec.GetApiKeys() {
-			if len(k.GetHash()) == sha256.Size && !k.GetWithdrawn() {
+			if isValidAPIKey(k) {
 				index[apiKeyHash(k.GetHash())] = APIKey{a, k}
 			}
 		}
@@ -111,6 +112,43 @@ func mergeAPIKeys(next, current *Object) error {
 	}
 	a.ApiKeys = keys
 	return nil
+}
+
+// APIKeysOnlyIn returns the valid keys that one object has and the other lacks. Either may be nil.
+func APIKeysOnlyIn(o, other *Object) (keys []*directoryv1.APIKey) {
+	for _, k := range o.GetAccount().GetApiKeys() {
+		isSame := func(has *directoryv1.APIKey) bool {
+			return isValidAPIKey(has) && bytes.Equal(has.GetHash(), k.GetHash())
+		}
+		if isValidAPIKey(k) && !slices.ContainsFunc(other.GetAccount().GetApiKeys(), isSame) {
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
+
+func isValidAPIKey(k *directoryv1.APIKey) bool {
+	return len(k.GetHash()) == sha256.Size && !k.GetWithdrawn()
+}
+
+// WithoutAPIKeys returns an object without some of its own keys. It leaves the object as it is.
+func WithoutAPIKeys(o *Object, keys []*directoryv1.APIKey) *Object {
+	if len(keys) == 0 {
+		return o
+	}
+	o = proto.CloneOf(o)
+	o.GetAccount().ApiKeys = slices.DeleteFunc(o.GetAccount().ApiKeys, func(k *directoryv1.APIKey) bool { return apiKeyNamed(keys, k.GetName()) >= 0 })
+	return o
+}
+
+// APIKeyFingerprint identifies a key in any account and under any name. It does not reveal the stored hash.
+func APIKeyFingerprint(k *directoryv1.APIKey) string {
+	return fmt.Sprintf("%x", sha256.Sum256(k.GetHash()))
+}
+
+// SameAccount reports whether two objects are states of one Account, and do not merely share its name.
+func SameAccount(a, b *Object) bool {
+	return a.GetAccount() != nil && b.GetAccount() != nil && a.GetMetadata().GetGuid() == b.GetMetadata().GetGuid()
 }
 
 // CheckEditedAPIKeys refuses an edit of the current object that leaves a key out. [Merge] would keep the

@@ -79,7 +79,7 @@ func CheckRequest(objs []*directoryv1.Object) error {
 // and the one that is there (or nil). It fails with ErrConflict when the asker
 // has seen another revision than the current one and wants something else than is there.
 func Merge(want, current *directoryv1.Object) (Change, error) {
-	next := proto.CloneOf(want)
+	next := proto.CloneOf(KeepingSecurity(want, current))
 	if next.Metadata == nil {
 		next.Metadata = &directoryv1.Metadata{}
 	}

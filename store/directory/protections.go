@@ -52,8 +52,8 @@ func Weakenings(changes []Change) (warnings []Problem) {
 			continue
 		}
 		if IsStrict(ch.Before) {
-			warnings = append(warnings, NewProblem(ch.Key(), "", "this change switches `security: strict` off, so any node can change the configuration "+
-				"and any user can send under a colleague's name; to stay strict, write `security: strict` into the spec and apply it"))
+			warnings = append(warnings, NewProblem(ch.Key(), "", "this change switches `security: strict` off, so any node can change the configuration; "+
+				"to stay strict, write `security: strict` into the spec and apply it"))
 			continue
 		}
 		warnings = append(warnings, NewProblem(ch.Key(), "", "this change switches a protection off; to keep it, write `%s` into the spec and apply it",

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -29,7 +30,10 @@ type plan struct {
 	whole       bool  // recipients are all there are
 	divisible   bool  // nobody was promised all or nothing
 	readdresses bool  // it must not miss a recipient that is written meanwhile
+	goesBack    bool  // it is an undo or a restore
 	latest      int64 // revision of the last of its transactions
+
+	removedAPIKeys map[string]string // the marks by their keys in etcd; nil until they are needed
 
 	files        []*directoryv1.AppliedFile // see filesOf
 	histories    map[string]*history        // by their keys in etcd
@@ -78,6 +82,7 @@ func (d *Directory) plan(ctx context.Context, req request) (*plan, error) {
 	author, _ := ctx.Value(directory.AuthorKey{}).(directory.Author)
 	p.files = filesOf(author.Apply, req)
 	p.changes = slices.Grow(p.changes, len(want))
+	var warnings []directory.Problem
 	for i, o := range want {
 		// Before the first change, a revision is that of another directory. The revisions of files are checked by field.
 		if o.GetMetadata().GetRevision() != 0 && (p.identity == "" || p.file(i) != nil) {
@@ -92,15 +97,11 @@ func (d *Directory) plan(ctx context.Context, req request) (*plan, error) {
 			p.changes, stale = append(p.changes, created), append(stale, deleted)
 			continue
 		}
-		change, err := directory.Merge(o, p.current(directory.KeyOf(o)))
+		change, ignored, err := d.merge(ctx, p, o, author.Apply.GetEdited())
 		if err != nil {
 			return nil, err
 		}
-		if author.Apply.GetEdited() {
-			if err := directory.CheckEditedAPIKeys(o, change.Before); err != nil {
-				return nil, err
-			}
-		}
+		warnings = append(warnings, ignored...)
 		if author.Apply.GetDetach() {
 			change = directory.Detached(change)
 		}
@@ -121,8 +122,27 @@ func (d *Directory) plan(ctx context.Context, req request) (*plan, error) {
 		return nil, err
 	}
 	err = d.complete(ctx, p, want)
-	p.warnings = slices.Concat(conflicts, p.warnings, directory.Reverted(p.changes), directory.KeptAPIKeys(p.changes))
+	p.warnings = slices.Concat(conflicts, warnings, p.warnings, directory.Reverted(p.changes), directory.KeptAPIKeys(p.changes))
 	return p, err
+}
+
+// merge works out the change for one object of a request, and warns of the parts that it ignores.
+// edited says that the author has read the stored object and changed it.
+func (d *Directory) merge(ctx context.Context, p *plan, o *directory.Object, edited bool) (_ directory.Change, ignored []directory.Problem, err error) {
+	o, revoked, err := d.withoutRevokedAPIKeys(ctx, p, o)
+	if err != nil {
+		return directory.Change{}, nil, err
+	}
+	key := directory.KeyOf(o)
+	for _, k := range revoked {
+		ignored = append(ignored, directory.NewProblem(key, "apiKeys",
+			"the key %s was revoked and is left out; add a new key with `postroadctl api-keys`", k.GetName()))
+	}
+	change, err := directory.Merge(o, p.current(key))
+	if err == nil && edited {
+		err = cmp.Or(directory.CheckEditedAPIKeys(o, change.Before), directory.CheckEditedSecurity(o, change.Before))
+	}
+	return change, ignored, err
 }
 
 // deletions returns what a request deletes. stale are the deletions of the objects that have left its label.

@@ -40,7 +40,7 @@ func (d *Directory) Origin(ctx context.Context) (*directoryv1.BackupOrigin, erro
 // Restore makes the directory what a backup says: objects that are not in it go. It returns
 // what changes, without objects that stay as they are. Seen is the revision at which
 // somebody was shown what would change, 0 if nobody was: ErrConflict if one of these objects
-// has changed since.
+// has changed since. Revoked API keys stay revoked, and a backup without `security` keeps the stored value.
 //
 // A thousand changes are made in one transaction. More come in several, so that what is
 // both there and in the backup is never missing: first configuration, then recipients,
@@ -120,6 +120,7 @@ func (d *Directory) planRestore(ctx context.Context, want []*directoryv1.Object)
 	if err != nil {
 		return nil, err
 	}
+	p.goesBack = true
 	if err := d.readAllRecipients(ctx, p); err != nil {
 		return nil, err
 	}
@@ -128,6 +129,10 @@ func (d *Directory) planRestore(ctx context.Context, want []*directoryv1.Object)
 	var changed []*directoryv1.Object
 	for _, o := range directory.PlaceConnectors(want, nil, nil) {
 		key := directory.KeyOf(o)
+		o, _, err := d.withoutRevokedAPIKeys(ctx, p, directory.KeepingSecurity(o, p.current(key)))
+		if err != nil {
+			return nil, err
+		}
 		ch, err := directory.Replace(o, p.current(key))
 		if err != nil {
 			return nil, err

@@ -77,6 +77,7 @@ func (t *transaction) add(i int) error {
 	if ch.Action == directoryv1.Action_ACTION_UNCHANGED {
 		return nil
 	}
+	t.markRemovedAPIKeys(ch)
 	if ch.After == nil {
 		t.delete(ch.Before)
 		return nil

@@ -125,6 +125,7 @@ func (d *Directory) planUndo(ctx context.Context, revision int64, logged []direc
 	if err != nil {
 		return nil, err
 	}
+	p.goesBack = true
 	var all, back []*directoryv1.Object
 	program := d.program()
 	for _, ch := range logged {
@@ -137,6 +138,9 @@ func (d *Directory) planUndo(ctx context.Context, revision int64, logged []direc
 		}
 	}
 	if err := d.readRecipients(ctx, p, all); err != nil {
+		return nil, err
+	}
+	if logged, err = d.reversible(ctx, p, revision, logged, rule); err != nil {
 		return nil, err
 	}
 	var touched []string
@@ -186,6 +190,28 @@ func (d *Directory) planUndo(ctx context.Context, revision int64, logged []direc
 		return nil, err
 	}
 	return p, d.complete(ctx, p, back)
+}
+
+// reversible returns the changes of a revision with only that in Before which an undo may put back.
+// It fails if the revision has only revoked API keys, so that nobody believes that they work again.
+func (d *Directory) reversible(ctx context.Context, p *plan, revision int64, logged []directory.Change, rule touchedRule) ([]directory.Change, error) {
+	changes := slices.Clone(logged)
+	onlyRevokes := len(changes) > 0
+	for i, ch := range changes {
+		before, revoked, err := d.withoutRevokedAPIKeys(ctx, p, ch.Before)
+		if err != nil {
+			return nil, err
+		}
+		onlyRevokes = onlyRevokes && len(revoked) > 0 && same(before, ch.After)
+		if current := p.current(ch.Key()); directory.IsStrict(current) && !directory.IsStrict(ch.After) { // strict mode came later
+			before = directory.KeepingSecurity(before, current)
+		}
+		changes[i].Before = before
+	}
+	if onlyRevokes && rule != leaveTouched {
+		return nil, fmt.Errorf("revision %d %w: a revoked API key stays revoked; add a new key with `postroadctl api-keys`", revision, directory.ErrFinal)
+	}
+	return changes, nil
 }
 
 // same says whether two objects differ in nothing but their revision and what the log

@@ -301,8 +301,11 @@ func (r *rescue) readKept(ctx context.Context, name string) error {
 		r.origin.Succeeds = append(r.origin.Succeeds, id)
 	}
 	merged, changed := newerObjects(r.backup.Objects, kept)
-	if r.BackupOnly || len(changed) == 0 {
+	if len(changed) == 0 {
 		return nil
+	}
+	if r.BackupOnly {
+		return r.use(r.origin, overNewer(r.backup.Objects, kept))
 	}
 	r.newer = fmt.Sprintf("the copy on %s, in which %s changed since the backup: %s",
 		name, syntax.Count(len(changed), "object"), strings.Join(changed[:min(len(changed), 20)], ", "))
@@ -312,13 +315,32 @@ func (r *rescue) readKept(ctx context.Context, name string) error {
 	return r.use(r.origin, merged)
 }
 
+// overNewer returns the objects of a backup as a restore would write them over a node's newer copy: without the
+// API keys that an Account has lost since, and with the newer `security` if the backup has none.
+func overNewer(backup, kept []*directoryv1.Object) (objs []*directoryv1.Object) {
+	now := byKey(kept)
+	for _, o := range backup {
+		current := now[directory.KeyOf(o)]
+		if directory.SameAccount(o, current) {
+			o = directory.WithoutAPIKeys(o, directory.APIKeysOnlyIn(o, current))
+		}
+		objs = append(objs, directory.KeepingSecurity(o, current))
+	}
+	return objs
+}
+
+func byKey(objs []*directoryv1.Object) map[directory.Key]*directoryv1.Object {
+	index := make(map[directory.Key]*directoryv1.Object, len(objs))
+	for _, o := range objs {
+		index[directory.KeyOf(o)] = o
+	}
+	return index
+}
+
 // lostSince returns the protections and the Servers that the backup has and a node's copy lacks. The
 // copy does not record deleted Servers, whose certificates a new etcd would otherwise accept again.
 func lostSince(backup, kept []*directoryv1.Object) (protections, servers []string) {
-	now := make(map[directory.Key]*directoryv1.Object, len(kept))
-	for _, o := range kept {
-		now[directory.KeyOf(o)] = o
-	}
+	now := byKey(kept)
 	for _, o := range backup {
 		key := directory.KeyOf(o)
 		if o.GetServer() != nil && now[key] == nil {
@@ -341,10 +363,7 @@ func newerObjects(backup, kept []*directoryv1.Object) (merged []*directoryv1.Obj
 		merged = slices.Concat(slices.DeleteFunc(slices.Clone(kept), isKey),
 			slices.DeleteFunc(slices.Clone(backup), func(o *directoryv1.Object) bool { return !isKey(o) }))
 	}
-	was := make(map[directory.Key]*directoryv1.Object, len(backup))
-	for _, o := range backup {
-		was[directory.KeyOf(o)] = o
-	}
+	was := byKey(backup)
 	for _, o := range merged {
 		if key := directory.KeyOf(o); !proto.Equal(o, was[key]) {
 			changed = append(changed, key.String())

@@ -151,3 +151,21 @@ func TestRecoveryAsks(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupRevivesNothingThatASurvivorHasEnded(t *testing.T) {
+	state := func(security directoryv1.Security, keys ...string) []*directoryv1.Object {
+		account := &directoryv1.Account{}
+		for _, name := range keys {
+			account.ApiKeys = append(account.ApiKeys, &directoryv1.APIKey{Name: name, Hash: slices.Repeat([]byte(name), 32)})
+		}
+		return []*directoryv1.Object{
+			{Metadata: &directoryv1.Metadata{Name: "o"}, Spec: &directoryv1.Object_Organization{Organization: &directoryv1.Organization{Security: security}}},
+			{Metadata: &directoryv1.Metadata{Name: "shop", Guid: "1"}, Spec: &directoryv1.Object_Account{Account: account}},
+		}
+	}
+	got := overNewer(state(directoryv1.Security_SECURITY_UNSPECIFIED, "a", "b"), state(directoryv1.Security_SECURITY_STRICT, "b", "c"))
+	keys := got[1].GetAccount().GetApiKeys()
+	if got[0].GetOrganization().GetSecurity() != directoryv1.Security_SECURITY_STRICT || len(keys) != 1 || keys[0].GetName() != "b" {
+		t.Errorf("got %v, want a strict organisation and only the key b", got)
+	}
+}

@@ -10,7 +10,7 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// withdrawnKeyLife is how long the last use of a withdrawn key is kept, so that an undo brings it back.
+// withdrawnKeyLife is how long the last use of a withdrawn key is kept, in case an undo or a restore has only dropped the key.
 const withdrawnKeyLife = 7 * day
 
 // UsedAPIKey notes a sign-in with a key, and does no I/O.

@@ -9,6 +9,7 @@
 //	succeeds/IDENTITY           this directory takes the place of the one with that
 //	                            identity, by an administrator's word
 //	deleted/server/NAME         this Server was deleted: its certificate opens nothing here
+//	removed/apikey/FINGERPRINT  "revoked" if this API key never comes back, or "dropped"
 //	ticket/END/NONCE/OPERATION  this permit has made its change
 //	trust/record                further authorities and withdrawn certificates, as JSON
 //	recovery/escrow             the public recovery key, the sealed root and the users

@@ -74,6 +74,11 @@ func (k Keys) Histories() string                { return string(k) + "log/histor
 // withdrawal back, and versions that do not know the record never read it.
 func (k Keys) TrustRecord() string { return string(k) + "trust/record" }
 
+// RemovedAPIKey is the key of the mark that says why the API key with a fingerprint has left its Account.
+func (k Keys) RemovedAPIKey(fingerprint string) string {
+	return string(k) + "removed/apikey/" + fingerprint
+}
+
 // Escrow is the key of the record of the recovery key, and Deposit that of a server's sealed ACME keys.
 func (k Keys) Escrow() string               { return string(k) + "recovery/escrow" }
 func (k Keys) Deposit(server string) string { return string(k) + "recovery/acme/" + server }

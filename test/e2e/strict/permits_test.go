@@ -168,7 +168,7 @@ func server(name, more string) string {
 	return fmt.Sprintf("{kind: Server, name: %[1]s, spec: {routingGroup: paris, fqdn: %[1]s.example.test, %s}}", name, more)
 }
 
-const notStrict = "{kind: Organization, name: example, spec: {postmaster: ann@example.test}}"
+const notStrict = "{kind: Organization, name: example, spec: {postmaster: ann@example.test, security: off}}"
 
 // The table of who may change what. The node is the one in the perimeter, which has the fewest rights.
 func TestWhoMayChangeWhat(t *testing.T) {

@@ -204,7 +204,8 @@ func (w *world) record(r trust.Record) {
 func TestOnlyAnAdministratorWeakensAProtection(t *testing.T) {
 	w := newWorld(t)
 	node := w.issue(w.root, trust.RoleServer, "inside")
-	lax := w.edited("Organization", "example", "signedOrders: true", "signedOrders: false")
+	lax := w.edited("Organization", "example", "signedOrders: true", "security: off")
+	omitted := w.edited("Organization", "example", "signedOrders: true", "signedOrders: false")
 	backup := filepath.Join(t.TempDir(), "backup.yaml")
 	w.asAdmin("", "directory", "backup", backup)
 	strict := w.edited("Organization", "example", "signedOrders: true", "security: strict")
@@ -235,7 +236,12 @@ func TestOnlyAnAdministratorWeakensAProtection(t *testing.T) {
 	w.WaitMail(patience, "inside", "ann@example.test", "still flows")
 
 	const plainly = "switches `security: strict` off"
-	for _, args := range [][]string{{"directory", "restore", backup, "--dry-run"}, {"directory", "undo", revision, "--dry-run"}, {"apply", "-f", "-"}} {
+	for _, args := range [][]string{{"directory", "restore", backup, "--dry-run"}, {"apply", "-f", "-", "--dry-run"}} {
+		if r := w.asAdmin(omitted, args...); strings.Contains(r.Stderr, plainly) {
+			t.Errorf("%v leaves strict mode without security: off: %q", args, r.Stderr)
+		}
+	}
+	for _, args := range [][]string{{"directory", "undo", revision, "--dry-run"}, {"apply", "-f", "-"}} {
 		if r := w.asAdmin(lax, args...); !strings.Contains(r.Stderr, plainly) {
 			t.Errorf("%v does not warn: %q", args, r.Stderr)
 		}
