@@ -135,7 +135,7 @@ func (d *drill) configure(ctx context.Context) (revision int64, err error) {
 			req.Objects = append(req.Objects, o)
 		}
 	}
-	mode := cmp.Or(taker.GetMode(), group.GetMode(), organization.GetMode(), directoryv1.SecondCopyMode_SECOND_COPY_MODE_OFF)
+	mode := cmp.Or(taker.GetMode(), group.GetMode(), organization.GetMode(), directoryv1.SecondCopyMode_SECOND_COPY_MODE_PREFER)
 	d.mode = view.Word(mode.String(), "SECOND_COPY_MODE_")
 	for domain, schedule := range map[string]string{d.mail.waiting: "never", d.mail.flowing: "always"} {
 		req.Objects = append(req.Objects, &directoryv1.Object{

@@ -17,7 +17,7 @@ func messageResend(c *cli) *cobra.Command {
 		Use:   "resend [ID...]",
 		Short: "Resend failed or expired mail",
 		Long: `Resend failed or expired mail, to the recipients that failed. 'queue messages failed'
-lists this mail. A node keeps it if the Organization sets failedMail.keep, by default for 7 days.
+lists this mail. A node keeps it for 7 days, unless failedMail of the Organization says otherwise.
 
 The message gets a new queue ID and a new lifetime, and meets the present routes and rules. The
 changes that rewrite rules made at its arrival are undone first, so a corrected rule takes effect.

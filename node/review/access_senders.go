@@ -246,9 +246,6 @@ func (s *survey) compareAccounts(ctx context.Context, p *peers) {
 
 // accountsToTry groups the accounts that an outside sender cannot tell apart. It leaves out those of which another warning speaks.
 func (s *survey) accountsToTry(p *peers) (groups [][]string) {
-	if s.before.conf.Strict() && !s.after.conf.Strict() { // see [directory.Weakenings]
-		return nil
-	}
 	type kind struct{ listed, free, disabled bool }
 	kindOf := func(a directory.Account) kind {
 		return kind{len(a.Spec.GetSendAs()) > 0, slices.Contains(a.Spec.GetSendAs(), directory.AnySender), a.Spec.GetDisabled()}

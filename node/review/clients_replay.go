@@ -293,8 +293,6 @@ func settingOf(o simulate.Outcome, e *simulate.Entrance, server directory.Server
 		return entranceName(e)
 	case o.Setting == "sendAs":
 		return "sendAs of the Account"
-	case o.Setting == "security":
-		return "security of the Organization"
 	case o.Setting == "" || o.Setting == "precheck" || o.Reason == simulate.ReasonUnknown:
 		return ""
 	}

@@ -75,10 +75,9 @@ func ownerKey(nameOrAddress string) string {
 	}, nameOrAddress)
 }
 
-// LimitsSenders reports whether a virtual server keeps an account without sendAs to its own addresses. The first two
-// arguments are the fields of its senderPolicy.
-func LimitsSenders(ownAddressesOnly, anyAddress, strict bool) bool {
-	return ownAddressesOnly || strict && !anyAddress
+// LimitsSenders reports whether a virtual server with a senderPolicy keeps an account without sendAs to its own addresses.
+func LimitsSenders(policy *directoryv1.SenderPolicy) bool {
+	return policy.GetOwnAddressesOnly() || !policy.GetAnyAddress()
 }
 
 // PatternKey is the form in which an entry of sendAs or a similar list is matched: the key of an address, "@domain"

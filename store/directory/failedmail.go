@@ -7,9 +7,7 @@ import (
 
 // FailedMail is the setting failedMail of the Organization, with its defaults filled in.
 type FailedMail struct {
-	Keep bool
-	// Decided says that an administrator has set keep, to either value.
-	Decided        bool
+	Keep           bool
 	MaxAge         time.Duration
 	MaxDiskPercent int64
 }
@@ -17,5 +15,6 @@ type FailedMail struct {
 // FailedMail says whether and how long servers keep the mail that has failed on them.
 func (c *Configuration) FailedMail() FailedMail {
 	f := c.Organization().Spec.GetFailedMail()
-	return FailedMail{f.GetKeep(), f != nil && f.Keep != nil, durationOr(f.GetMaxAge(), 7*24*time.Hour), int64(cmp.Or(f.GetMaxDiskPercent(), 10))}
+	keep := f == nil || f.Keep == nil || f.GetKeep()
+	return FailedMail{keep, durationOr(f.GetMaxAge(), 7*24*time.Hour), int64(cmp.Or(f.GetMaxDiskPercent(), 10))}
 }

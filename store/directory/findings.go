@@ -16,10 +16,8 @@ import (
 const (
 	CodeCleartextPasswords = "cleartext-passwords"
 	CodeDevices            = "devices"
-	CodeFailedMailNotKept  = "failed-mail-not-kept"
 	CodeInternalCert       = "internal-certificate"
 	CodeLoginWithoutHost   = "login-without-smart-host"
-	CodeNoSecondCopy       = "no-second-copy"
 	CodeOldDevices         = "old-devices"
 	CodeOpenRelay          = "open-relay"
 	CodeOutsideRecipients  = "outside-recipients"
@@ -85,7 +83,7 @@ func (c *Configuration) judge() (found []Finding) {
 		return found
 	}
 	found = slices.Concat(found, c.unusableSenders(time.Now()), c.unsatisfiableRules())
-	return slices.Concat(found, c.sharedPorts(), c.devicesWithoutEntrance(), c.unsignedPerimeter(), c.undecidedCopies(), c.undecidedFailedMail())
+	return slices.Concat(found, c.sharedPorts(), c.devicesWithoutEntrance(), c.unsignedPerimeter())
 }
 
 func runs(v VirtualServer) bool { return v.Spec.GetState() != directoryv1.RunState_RUN_STATE_STOPPED }

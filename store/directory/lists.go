@@ -85,7 +85,7 @@ func listDefaults() map[string]ListDefault {
 		"SecondCopy.keptIn":        {Means: "the setting of the Organization, or else each server's own routing group", entries: keepingGroups},
 
 		"Device.virtualServers": {Means: "all virtual servers with the preset relay or with relay.only", widens: true, entries: servingDevice},
-		"Account.sendAs": {Means: "the account's own addresses in a strict organisation or with senderPolicy.ownAddressesOnly, and otherwise for any address",
+		"Account.sendAs": {Means: "the account's own addresses, or for any address with senderPolicy.anyAddress",
 			widens: true, entries: ownSenders},
 
 		"Restrictions.priorities":          {Means: "all priorities", None: "disabled=true", entries: fixed(priorities()...)},
@@ -238,15 +238,13 @@ func servingDevice(o *Object, stock Stock) ([]string, error) {
 
 // ownSenders returns the addresses of an account's recipient, if the account can use no others anywhere.
 func ownSenders(o *Object, stock Stock) ([]string, error) {
-	objs, err := stock.all(KindOrganization, KindVirtualServer)
+	objs, err := stock.all(KindVirtualServer)
 	if err != nil {
 		return nil, err
 	}
-	strict := slices.ContainsFunc(objs, IsStrict)
 	for _, other := range objs {
 		v := other.GetVirtualServer()
-		policy := WithPreset(v).GetSenderPolicy()
-		limited := LimitsSenders(policy.GetOwnAddressesOnly(), policy.GetAnyAddress(), strict)
+		limited := LimitsSenders(WithPreset(v).GetSenderPolicy())
 		takesAccounts := OffersSignIn(v) || len(v.GetApi().GetBindings()) > 0
 		if v != nil && takesAccounts && !limited {
 			return nil, ErrNoEntries

@@ -16,7 +16,7 @@ type SecondCopy struct {
 	KeptIn        []string
 	InsideOnly    bool
 
-	// optional says that the mode is the Organization's prefer, which `init` sets before any server has a keeper.
+	// optional says that the mode is the Organization's prefer, which is the default and so holds before any server has a keeper.
 	optional bool
 	// placed says that a setting names KeptIn.
 	placed bool
@@ -62,7 +62,7 @@ func (c *Configuration) SecondCopies(s Server) []SecondCopy {
 
 // secondCopyOf lays settings over the defaults of a group, the Organization's first and the most specific last.
 func secondCopyOf(group string, sets ...*directoryv1.SecondCopy) SecondCopy {
-	out := SecondCopy{Mode: directoryv1.SecondCopyMode_SECOND_COPY_MODE_OFF, TakeOverAfter: 15 * time.Minute, KeptIn: []string{group}}
+	out := SecondCopy{Mode: directoryv1.SecondCopyMode_SECOND_COPY_MODE_PREFER, TakeOverAfter: 15 * time.Minute, KeptIn: []string{group}, optional: true}
 	for i, set := range sets {
 		if set.GetMode() != directoryv1.SecondCopyMode_SECOND_COPY_MODE_UNSPECIFIED {
 			out.Mode = set.GetMode()
@@ -78,19 +78,44 @@ func secondCopyOf(group string, sets ...*directoryv1.SecondCopy) SecondCopy {
 	return out
 }
 
+// placementOf is the setting by which the keepers of a server are chosen. takers are the settings of its virtual servers.
+// Copies stay out of the perimeter by default. The exceptions are copies that an administrator has both switched on and
+// placed, and a server that would refuse mail without them.
+func placementOf(group string, organization, ofGroup *directoryv1.SecondCopy, takers []*directoryv1.SecondCopy) SecondCopy {
+	out := secondCopyOf(group, organization, ofGroup)
+	required := out.Required()
+	hasMode := cmp.Or(organization.GetMode(), ofGroup.GetMode()) != directoryv1.SecondCopyMode_SECOND_COPY_MODE_UNSPECIFIED
+	for _, set := range takers {
+		required = required || set.GetMode() == directoryv1.SecondCopyMode_SECOND_COPY_MODE_REQUIRE
+		hasMode = hasMode || set.GetMode() != directoryv1.SecondCopyMode_SECOND_COPY_MODE_UNSPECIFIED
+	}
+	mayUsePerimeter := required || hasMode && out.placed
+	out.InsideOnly = out.InsideOnly || !mayUsePerimeter
+	return out
+}
+
+func (c *Configuration) placement(s Server) SecondCopy {
+	group, _ := c.Group(s.Spec.GetRoutingGroup())
+	var takers []*directoryv1.SecondCopy
+	for _, v := range c.virtualServersOf[s.Name] {
+		takers = append(takers, v.Spec.GetSecondCopy())
+	}
+	return placementOf(group.Name, c.Organization().Spec.GetSecondCopy(), group.Spec.GetSecondCopy(), takers)
+}
+
 // keepersInGroup bounds the streams of a server.
 const keepersInGroup = 4
 
 // Keepers are the servers that may keep second copies for one, the preferred first. Each
 // begins with another, so that all keep about as much. Drained ones count only if there is no other,
 // and those that leave never do.
-// A perimeter server keeps the mail of the inside only if keptIn is set or as the last resort, and never with insideOnly.
+// A perimeter server keeps the mail of the inside only where [placementOf] allows it, and without keptIn only as the last resort.
 func (c *Configuration) Keepers(server GUID) []Server {
 	self, ok := c.ServerByGUID(server)
 	if !ok {
 		return nil
 	}
-	setting := c.SecondCopy(server, GUID{})
+	setting := c.placement(self)
 	perimeterToo := self.Spec.GetPerimeter() || setting.placed
 	keepers := c.bestKeepers(self, perimeterToo)
 	if len(keepers) == 0 {
@@ -108,7 +133,7 @@ func (c *Configuration) bestKeepers(self Server, perimeterToo bool) []Server {
 
 func (c *Configuration) keepers(self Server, perimeterToo, drainedToo bool) []Server {
 	var keepers []Server
-	setting := c.SecondCopy(self.GUID, GUID{})
+	setting := c.placement(self)
 	for place, group := range setting.KeptIn {
 		ring := slices.DeleteFunc(slices.Clone(c.Servers()), func(s Server) bool {
 			return s.Spec.GetRoutingGroup() != group || setting.wrongSide(s.Spec, self.Spec) != "" || s.Spec.GetPerimeter() && !perimeterToo
@@ -177,7 +202,7 @@ func (s SecondCopy) wrongSide(keeper, owner *directoryv1.Server) string {
 	case !sameSide(keeper, owner):
 		return " with the same hashedRecipients"
 	case s.InsideOnly && keeper.GetPerimeter() && !owner.GetPerimeter():
-		return " that is not in the perimeter, as secondCopy.insideOnly demands"
+		return " that is not in the perimeter (see secondCopy.insideOnly)"
 	}
 	return ""
 }

@@ -33,11 +33,12 @@ func (c *checker) secondCopies() {
 			c.failf("failureDomain", "has %s, so it would not be the same as that of other servers; type it again", stray)
 		}
 		group := s.GetRoutingGroup()
-		own := secondCopyOf(group, organization, groups[group])
-		wanted := own.demanded()
+		wanted := secondCopyOf(group, organization, groups[group]).demanded()
 		effect := "its mail will have no second copy"
 		var refusing []Key
+		var ofTakers []*directoryv1.SecondCopy
 		for _, name := range takers[c.at.Name] {
+			ofTakers = append(ofTakers, c.virtualServers[name].GetSecondCopy())
 			set := secondCopyOf(group, organization, groups[group], c.virtualServers[name].GetSecondCopy())
 			wanted = wanted || set.demanded()
 			if set.Required() {
@@ -50,7 +51,7 @@ func (c *checker) secondCopies() {
 		if len(refusing) > 0 {
 			effect = "secondCopy.mode is require, so " + listed(refusing) + " will REFUSE ALL MAIL (451)"
 		}
-		if why := noKeeper(c.at.Name, c.servers, own); why != "" {
+		if why := noKeeper(c.at.Name, c.servers, placementOf(group, organization, groups[group], ofTakers)); why != "" {
 			c.warnf("", "%s: %s", effect, why)
 		}
 	})
@@ -84,7 +85,7 @@ func (c *Configuration) NoKeeper(s Server) string {
 	for _, other := range c.Servers() {
 		servers[other.Name] = other.Spec
 	}
-	return noKeeper(s.Name, servers, c.SecondCopy(s.GUID, GUID{}))
+	return noKeeper(s.Name, servers, c.placement(s))
 }
 
 func noKeeper(name string, servers map[string]*directoryv1.Server, setting SecondCopy) string {

@@ -79,7 +79,8 @@ func TestSecondCopyIsChecked(t *testing.T) {
 
 func TestMostSpecificSecondCopyCounts(t *testing.T) {
 	for want, settings := range map[string][3]string{
-		"OFF 15m0s [a]":    {},
+		"PREFER 15m0s [a]": {},
+		"OFF 15m0s [a]":    {"mode: off"},
 		"PREFER 2m0s [b]":  {"mode: prefer, takeOverAfter: 1m, keptIn: [b]", "takeOverAfter: 2m"},
 		"REQUIRE 3m0s [c]": {"mode: off, keptIn: [b]", "mode: require, takeOverAfter: 2m, keptIn: [c]", "takeOverAfter: 3m"},
 		"OFF 1m0s [a]":     {"takeOverAfter: 1m", "mode: require", "mode: off"},
@@ -103,8 +104,8 @@ func TestServerWithoutKeeperIsWarnedOf(t *testing.T) {
 		{[3]string{2: "mode: require"}, "b", "VirtualServer/v will REFUSE ALL MAIL"},
 		{[3]string{"mode: prefer"}, "b", "[]"},
 		{[3]string{"mode: prefer, insideOnly: true"}, "a, perimeter: true", "[]"},
-		{[3]string{"mode: require, insideOnly: true"}, "a, perimeter: true", "as secondCopy.insideOnly demands"},
-		{[3]string{"mode: prefer, insideOnly: true", "keptIn: [b]"}, "b, perimeter: true", "as secondCopy.insideOnly demands"},
+		{[3]string{"mode: require, insideOnly: true"}, "a, perimeter: true", "that is not in the perimeter"},
+		{[3]string{"mode: prefer, insideOnly: true", "keptIn: [b]"}, "b, perimeter: true", "that is not in the perimeter"},
 		{[3]string{1: "mode: prefer"}, "a, failureDomain: RACK", "outside the failureDomain rack"},
 		{[3]string{1: "mode: prefer"}, "a, hashedRecipients: true", "with the same hashedRecipients"},
 	} {
@@ -128,7 +129,14 @@ func TestCopiesStayOutOfThePerimeter(t *testing.T) {
 		copies   bool
 	}{
 		{[3]string{"mode: prefer"}, []string{inside}, "[]", false},
-		{[3]string{"mode: prefer"}, []string{inside, exposed}, "[s1]", true},
+		{[3]string{}, []string{inside}, "[]", false},
+		{[3]string{}, []string{inside, inside}, "[s1]", true},
+		{[3]string{}, []string{inside, exposed}, "[]", false},
+		{[3]string{}, []string{exposed, inside}, "[s1]", true},
+		{[3]string{1: "keptIn: [a]"}, []string{inside, exposed, inside}, "[s2]", true},
+		{[3]string{"mode: off"}, []string{inside, inside}, "[s1]", false},
+		{[3]string{"mode: prefer"}, []string{inside, exposed}, "[]", false},
+		{[3]string{2: "mode: require"}, []string{inside, exposed}, "[s1]", true},
 		{[3]string{"mode: prefer, insideOnly: true"}, []string{inside, exposed}, "[]", false},
 		{[3]string{"mode: prefer, insideOnly: true"}, []string{exposed, inside, exposed}, "[s1 s2]", true},
 		{[3]string{"mode: require, insideOnly: true", "keptIn: [a]"}, []string{inside, exposed}, "[]", true},

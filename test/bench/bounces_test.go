@@ -70,7 +70,7 @@ func serveOneMX(b *testing.B) {
 
 func countReports(b *testing.B, domains int, retry, smartHosts string, postfixSettings []string) {
 	homes := []*harness.Outside{harness.StartOutside(b), harness.StartOutside(b)}
-	cluster := harness.UpNotStrict(b, oneClient, fmt.Sprintf(bouncing, retry, smartHosts, homes[0].Host))
+	cluster := harness.UpNotStrict(b, asMeasured, fmt.Sprintf(bouncing, retry, smartHosts, homes[0].Host))
 	routes := map[string]string{"bench.test": fmt.Sprint("127.0.0.1:", homes[1].Port)}
 	relays := both(cluster, harness.StartPostfix(b, "unused.test", routes, append(postfixSettings, "smtpd_recipient_limit = 10000")...))
 	lines := make([]string, len(relays))

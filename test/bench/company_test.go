@@ -25,7 +25,7 @@ const hubs = 3
 // other group is a site that hangs on two hubs and prefers one of them. site0 and site3 both prefer hub0.
 func hubsAndSites(nodes int, urlFile string) string {
 	var s strings.Builder
-	s.WriteString("kind: Organization\nname: bench\nspec: {postmaster: far@bench.test, forwarding: true}\n")
+	s.WriteString("kind: Organization\nname: bench\nspec: {postmaster: far@bench.test, forwarding: true, secondCopy: {mode: off}}\n")
 	add := func(kind, name, spec string, args ...any) {
 		fmt.Fprintf(&s, "---\nkind: %s\nname: %s\nspec: {%s}\n", kind, name, fmt.Sprintf(spec, args...))
 	}

@@ -22,7 +22,7 @@ import (
 func BenchmarkConsole(b *testing.B) {
 	sink := newSink(b)
 	_, port, _ := strings.Cut(sink.Address(), ":")
-	cluster := harness.UpNotStrict(b, oneClient, fmt.Sprintf(single, port), append(upFlags(), "--console", "relay")...)
+	cluster := harness.UpNotStrict(b, asMeasured, fmt.Sprintf(single, port), append(upFlags(), "--console", "relay")...)
 	node := cluster.Node("relay")
 	r := relay{name: "postroad", address: node.SMTP, pids: func() []int { return []int{node.PID} }, rest: func() {}}
 	load := Load{Messages: 2 * messages, Size: 10 << 10, Sessions: 32, PerConn: 50, To: "someone@sink.test"}

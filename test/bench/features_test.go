@@ -85,7 +85,7 @@ func nodeWithFeatures(b *testing.B, types string, events int) *subject {
 func (s *subject) start(b *testing.B, objects string) *subject {
 	s.sink = newSink(b)
 	_, port, _ := strings.Cut(s.sink.Address(), ":")
-	node := harness.UpNotStrict(b, oneClient, fmt.Sprintf(objects, port), upFlags()...).Node("relay")
+	node := harness.UpNotStrict(b, asMeasured, fmt.Sprintf(objects, port), upFlags()...).Node("relay")
 	s.address, s.pid = node.SMTP, node.PID
 	return s
 }

@@ -52,7 +52,7 @@ func away(b *testing.B) (c *harness.Cluster, next string) {
 	l.Close()
 	_, port, _ := strings.Cut(next, ":")
 	org := strings.Replace(fmt.Sprintf(single, port), "name: bench\n", "name: bench\nspec: {maxRecipients: 100000}\n", 1)
-	return harness.UpNotStrict(b, oneClient, org, upFlags()...), next
+	return harness.UpNotStrict(b, asMeasured, org, upFlags()...), next
 }
 
 // use prints what the nodes spent on f, in all and for each of n.
@@ -163,7 +163,7 @@ func largeMessage(b *testing.B, n int) {
 // ring is an organisation of groups in a ring, with servers in turn and connectors to partners.
 func ring(groups, servers, partners int) string {
 	var s strings.Builder
-	s.WriteString("kind: Organization\nname: bench\n")
+	s.WriteString("kind: Organization\nname: bench\nspec: {secondCopy: {mode: off}}\n")
 	add := func(kind, name, spec string) {
 		fmt.Fprintf(&s, "---\nkind: %s\nname: %s\nspec: {%s}\n", kind, name, spec)
 	}

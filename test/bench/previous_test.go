@@ -25,10 +25,10 @@ func BenchmarkAgainstPrevious(b *testing.B) {
 	}{
 		{"Loopback", 2 * messages, 32, func(b *testing.B, sink *Sink) relay {
 			_, port, _ := strings.Cut(sink.Address(), ":")
-			return oneNode(harness.UpNotStrict(b, oneClient, fmt.Sprintf(single, port), upFlags()...))
+			return oneNode(harness.UpNotStrict(b, asMeasured, fmt.Sprintf(single, port), upFlags()...))
 		}},
 		{"Sites", messages, 32, func(b *testing.B, sink *Sink) relay {
-			return throughSites(b, harness.UpNotStrict(b, oneClient, row(3, sink.Address()), upFlags()...), sink)
+			return throughSites(b, harness.UpNotStrict(b, asMeasured, row(3, sink.Address()), upFlags()...), sink)
 		}},
 		{"Far", 1000, 8, func(b *testing.B, sink *Sink) relay { return oneNode(overOneConnection(b, farFrom(b, sink))) }},
 	} {

@@ -17,8 +17,8 @@ var profiles = flag.String("profiles", "", "folder for a CPU profile of the node
 
 var profileSeconds = flag.Int("profile-seconds", 1, "length of each CPU profile, from the beginning of a round")
 
-// oneClient is why the organisations here are not strict.
-const oneClient = "all load comes from one address, whose connections a strict organisation would limit"
+// asMeasured is why the organisations here are not strict.
+const asMeasured = "the published figures were measured without strict mode"
 
 // upFlags let the node serve profiles if they are wanted.
 func upFlags() []string {

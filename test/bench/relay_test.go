@@ -114,7 +114,7 @@ func farFrom(b *testing.B, sink *Sink) *Far {
 // overOneConnection starts a node that may open only one connection to its next hop.
 func overOneConnection(b *testing.B, far *Far) *harness.Cluster {
 	_, port, _ := strings.Cut(far.Address(), ":")
-	return harness.UpNotStrict(b, oneClient, fmt.Sprintf(strings.Replace(single, "  relay: {", "  outbound: {maxConnectionsPerLink: 1}\n  relay: {", 1), port), upFlags()...)
+	return harness.UpNotStrict(b, asMeasured, fmt.Sprintf(strings.Replace(single, "  relay: {", "  outbound: {maxConnectionsPerLink: 1}\n  relay: {", 1), port), upFlags()...)
 }
 
 // BenchmarkFanOut relays one message for 10,000 recipients at 50 domains.
@@ -126,7 +126,7 @@ func BenchmarkFanOut(b *testing.B) {
 	for i := range domains {
 		routes[fmt.Sprintf("d%d.sink.test", i)] = sink.Address()
 	}
-	cluster := harness.UpNotStrict(b, oneClient, strings.Replace(fmt.Sprintf(single, port), "name: bench\n", "name: bench\nspec: {maxRecipients: 20000}\n", 1), upFlags()...)
+	cluster := harness.UpNotStrict(b, asMeasured, strings.Replace(fmt.Sprintf(single, port), "name: bench\n", "name: bench\nspec: {maxRecipients: 20000}\n", 1), upFlags()...)
 	relays := both(cluster, startPostfix(b, "unused.test", routes, fmt.Sprintf("smtpd_recipient_limit = %d", recipients)))
 	to := addresses(recipients, domains)
 	rate := make(map[string][]float64)
@@ -182,7 +182,7 @@ func newSink(b *testing.B) *Sink {
 // relaying starts both with a next hop on loopback.
 func relaying(b *testing.B, next string, settings ...string) []relay {
 	_, port, _ := strings.Cut(next, ":")
-	cluster := harness.UpNotStrict(b, oneClient, fmt.Sprintf(single, port), upFlags()...)
+	cluster := harness.UpNotStrict(b, asMeasured, fmt.Sprintf(single, port), upFlags()...)
 	return both(cluster, startPostfix(b, "unused.test", map[string]string{"sink.test": next}, settings...))
 }
 

@@ -62,7 +62,7 @@ func compareCopies(b *testing.B, rate map[string][]float64) {
 
 func copying(b *testing.B, next string) relay {
 	_, port, _ := strings.Cut(next, ":")
-	c := harness.UpNotStrict(b, oneClient, strings.Replace(fmt.Sprintf(single, port), "name: bench\n", "name: bench\nspec: {secondCopy: {mode: require}}\n", 1)+secondNode, upFlags()...)
+	c := harness.UpNotStrict(b, asMeasured, strings.Replace(fmt.Sprintf(single, port), "name: bench\n", "name: bench\nspec: {secondCopy: {mode: require}}\n", 1)+secondNode, upFlags()...)
 	n := c.Node("relay")
 	harness.Eventually(b, time.Minute, Dialogues{n.SMTP, 1, 1, 1}.Run) // MAIL is refused until the keeper is there
 	return relay{"copies", n.SMTP, func() []int { return []int{n.PID, c.Node("keeper").PID} }, func() {}, n.Metrics}

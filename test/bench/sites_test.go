@@ -65,7 +65,7 @@ func BenchmarkSites(b *testing.B) {
 	sink := newSink(b)
 	alone := relaying(b, sink.Address())[0]
 	alone.name = "one node"
-	relays := []relay{throughSites(b, harness.UpNotStrict(b, oneClient, row(3, sink.Address()), upFlags()...), sink), alone, postfixRow(b, sink.Address())}
+	relays := []relay{throughSites(b, harness.UpNotStrict(b, asMeasured, row(3, sink.Address()), upFlags()...), sink), alone, postfixRow(b, sink.Address())}
 	rate := make(map[string][]float64)
 	cost := make(map[string][]float64)
 	transit := make(map[string][]float64)

@@ -23,7 +23,7 @@ func BenchmarkAlarm(b *testing.B) {
 		b.Run(r.name, func(b *testing.B) {
 			sink := newSink(b)
 			limited := strings.Replace(row(r.sites, sink.Address()), "addressSpaces:", "limits: {maxMessagesPerMinute: 30}, addressSpaces:", 1)
-			c := harness.UpNotStrict(b, oneClient, limited, upFlags()...)
+			c := harness.UpNotStrict(b, asMeasured, limited, upFlags()...)
 			send := func(l Load, host byte) {
 				l.Target = c.Node("s0").SMTP
 				l.Client = &net.TCPAddr{IP: net.IPv4(127, 0, 0, host)}

@@ -46,7 +46,7 @@
 //	queue redirect connector:NAME | HOST:PORT | auto [FILTER]
 //	queue freeze | thaw      the queues that have mail now
 //	message freeze [FILTER] | message thaw
-//	message resend           all failed mail; it needs `organization failedMail: {keep: true}`
+//	message resend           all failed mail
 //	fixes                    prints the advice for held mail
 //
 // The stages are connect, greeting, EHLO, AUTH, MAIL, RCPT and dot. A rule with "for" applies if the node's name, the password, the

@@ -59,7 +59,7 @@ func (e *episode) play(w *world, settings ...string) *logbook {
 		}
 		return review
 	}
-	do(append(settings, "reviews", "organization failedMail: {keep: true}", "mx "+mxHost))
+	do(append(settings, "reviews", "mx "+mxHost))
 	if e.layout != "" {
 		do([]string{e.layout + " " + farNode})
 	}

@@ -129,7 +129,6 @@ func (w *world) objects() []*directoryv1.Object {
 `, name, fmt.Sprint("198.51.100.", i+1), w.virtualServer, w.groupOf(name), w.relayOnly)
 	}
 	if w.diagnosis {
-		text = strings.Replace(text, "spec: {}", "spec: {failedMail: {keep: true}}", 1) // as after `postroad init`
 		text += "- {kind: Channel, name: pager, spec: {type: webhook, urlFile: /etc/postroad/pager.url}}\n"
 	}
 	text = strings.Replace(text, "name: example, spec: {}", "name: example, spec: {"+w.organization+"}", 1)

@@ -53,10 +53,7 @@ func readOrganizationFiles(paths []string, in io.Reader, say func(string, ...any
 	for _, fold := range folds {
 		say("warning: %v", fold)
 	}
-	given := len(objs)
-	if objs = directory.WithOrganization(objs); len(objs) > given { // a converted configuration has none
-		objs[given].GetOrganization().FailedMail = &directoryv1.FailedMail{Keep: new(true)}
-	}
+	objs = directory.WithOrganization(objs) // a converted configuration has none
 	return objs, checkOrganization(strings.Join(paths, ", "), objs)
 }
 

@@ -206,6 +206,9 @@ func (c *conversion) limits(o *object, v *directoryv1.VirtualServer, name string
 		MaxRecipients:            o.number("MaxRecipientsPerMessage"),
 		MaxConnectionsPerAddress: o.number("MaxInboundConnectionPerSource"),
 	}
+	if o.is("MaxInboundConnectionPerSource", "Unlimited") {
+		l.MaxConnectionsPerAddress = convert.UnlimitedConnections
+	}
 	if d := o.duration("ConnectionInactivityTimeout"); d > 10*time.Minute { // a shorter one only frees connections sooner
 		l.Timeout = durationpb.New(d)
 	}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/postroad/postroad/movein/convert"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -317,15 +318,24 @@ func (v view) period(name, into string) *durationpb.Duration {
 	return durationpb.New(v.time(name, time.Second))
 }
 
+// connectionsPerAddress is 0 for the default of Postfix, which is Postroad's too. Postfix itself takes 0 for no limit.
+func (l *listener) connectionsPerAddress() int32 {
+	const name = "smtpd_client_connection_count_limit"
+	n := l.count(name, "limits.maxConnectionsPerAddress, which also applies to clients that may relay")
+	if n == 0 && l.changed(name) {
+		return convert.UnlimitedConnections
+	}
+	return n
+}
+
 func (l *listener) convertLimits() {
 	l.spec.Limits = orNil(&directoryv1.InboundLimits{
-		MaxMessageSize: l.number("message_size_limit"),
-		MaxRecipients:  l.count("smtpd_recipient_limit", "limits.maxRecipients"),
-		MaxConnectionsPerAddress: l.count("smtpd_client_connection_count_limit",
-			"limits.maxConnectionsPerAddress, which also applies to clients that may relay"),
-		MaxErrors:        l.count("smtpd_hard_error_limit", "limits.maxErrors"),
-		Timeout:          l.period("smtpd_timeout", "limits.timeout"),
-		HandshakeTimeout: l.period("smtpd_starttls_timeout", "limits.handshakeTimeout"),
+		MaxMessageSize:           l.number("message_size_limit"),
+		MaxRecipients:            l.count("smtpd_recipient_limit", "limits.maxRecipients"),
+		MaxConnectionsPerAddress: l.connectionsPerAddress(),
+		MaxErrors:                l.count("smtpd_hard_error_limit", "limits.maxErrors"),
+		Timeout:                  l.period("smtpd_timeout", "limits.timeout"),
+		HandshakeTimeout:         l.period("smtpd_starttls_timeout", "limits.handshakeTimeout"),
 	})
 	l.converted("message_size_limit", "limits.maxMessageSize")
 	l.convertHeaderSize()

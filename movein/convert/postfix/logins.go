@@ -235,7 +235,7 @@ func (w *walk) keepToOwnSenders(s step) {
 	if s.conditional() || len(w.earlier) > 0 {
 		w.NotPossible(s.setting, "The restriction had exceptions for some senders or recipients, and sendAs has none.", "Add those senders to sendAs.")
 	}
-	w.Converted(s.setting, "sendAs, which is stricter: it holds for all clients and ports, and in a strict organisation for the From field too")
+	w.Converted(s.setting, "sendAs, which is stricter: it holds for all clients and ports, and for the From field too")
 }
 
 // convertAccounts adds the Accounts. Without a restriction, Postfix lets a user send from any address.

@@ -93,7 +93,7 @@ var clusterChecks = []Check{
 			"The package [does not restart the member](../upgrade.md#upgrade-the-package), so it runs the old program until you do."},
 	{Code: NotStrict, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "The organisation is strict.",
 		Impact: Advice, Title: "the organisation is not strict",
-		Explanation: "The Organization lacks `security: strict`, which protects it against a compromised node or account. " +
+		Explanation: "The Organization lacks `security: strict`, which protects it against a compromised node. " +
 			"[One step](../security.md#strict-mode) sets it while mail flows. The check is skipped in a demo."},
 	{Code: StrictIgnored, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "All nodes and members of etcd enforce `security: strict`.",
 		Impact: Endangers, Title: "strict security is not enforced",

@@ -39,7 +39,6 @@ const (
 	OutsideRecipients  = directory.CodeOutsideRecipients
 	ProviderSenders    = directory.CodeProviderSenders
 	LoginWithoutHost   = directory.CodeLoginWithoutHost
-	NoSecondCopy       = directory.CodeNoSecondCopy
 )
 
 // Codes of the area FiltersAndStores.
@@ -241,11 +240,6 @@ var worldChecks = []Check{
 			"[sender policy](../providers.md#sender-addresses) nor a rewrite rule. It also warns if a whole domain sends through one mailbox " +
 			"without either, if a policy for High Volume Email permits further senders, or if the rule `one-sender-postmaster` applies to a mailbox. " +
 			"It cannot see the permissions at the provider, so send a test message too."},
-	{Code: NoSecondCopy, Area: World, Limit: localLimit, Cheap: true, Passed: "Second copies are set up, declined, or not possible.",
-		Impact: Advice, Title: "second copies are not set up",
-		Explanation: "Queued mail is lost with its server unless another server has a second copy. " +
-			"The check warns if a server could keep copies and `secondCopy.mode` is not set anywhere. " +
-			"Set the mode to `off` to decline."},
 }
 
 // storeChecks are the rows of the area FiltersAndStores.

@@ -10,9 +10,8 @@ import (
 
 // Codes of the checks about mail that has failed.
 const (
-	MailFailed        = "mail-failed"
-	FailedMailNotKept = directory.CodeFailedMailNotKept
-	Badmail           = "badmail"
+	MailFailed = "mail-failed"
+	Badmail    = "badmail"
 )
 
 // BadmailAge is how long a message in a badmail folder is reported.
@@ -26,10 +25,6 @@ var failedChecks = []Check{
 			"ends when the mail is sent again, is deleted, or reaches `failedMail.maxAge`. The check also warns if the disk had no room for failed mail. " +
 			"It passes if a node keeps at most 20 messages, all have failed because of a wrong address or a full or closed mailbox, " +
 			"and no rate limit has suppressed their bounces. Suspected spam that a smart host has refused does not count."},
-	{Code: FailedMailNotKept, Area: Cluster, Limit: localLimit, Passed: "Mail that fails is kept, so it can be sent again.",
-		Impact: Advice, Title: "failed mail is not kept",
-		Explanation: "The Organization does not set `failedMail.keep`, so a bounced message cannot be sent again. Printers and programs " +
-			"read no bounces, and their mail is then lost unnoticed. Set it to false to silence this check."},
 	{Code: Badmail, Area: Cluster, Limit: LongestLimit, Passed: "No badmail has arrived in the last seven days.",
 		Causes: []string{MailFailing}, Impact: Endangers, Title: "mail could be neither delivered nor bounced",
 		Explanation: "In the last seven days, the node could neither deliver nor bounce some mail. " +
@@ -42,8 +37,6 @@ var failedChecks = []Check{
 type FailedMail struct {
 	Node     string
 	Settings directory.FailedMail
-	// Demo says that the node listens on a loopback address.
-	Demo bool
 	// Messages leaves out the suspected spam, which Spam counts.
 	Messages, Spam int
 	// Oldest is the time of the first failure, and LastError the reason for the latest.
@@ -59,17 +52,10 @@ type FailedMail struct {
 	Unreadable string
 }
 
-// Judge names the mail that is kept. [Configured] warns an organisation that has not decided whether to keep it.
+// Judge names the mail that is kept.
 func (f FailedMail) Judge() []Finding { return f.withSpam(f.judgeBesidesSpam()) }
 
 func (f FailedMail) judgeBesidesSpam() (found []Finding) {
-	switch {
-	case f.Settings.Keep:
-	case f.Settings.Decided:
-		found = append(found, Skipped(FailedMailNotKept, "The organisation has chosen not to keep failed mail."))
-	case f.Demo:
-		found = append(found, Skipped(FailedMailNotKept, "The node listens on a loopback address, as in a demo."))
-	}
 	if f.Unreadable != "" {
 		return append(found,
 			Finding{Code: MailFailed, Result: Fail, Object: server(f.Node), Text: "The node cannot read its folder of " + sentence(f.Unreadable),

@@ -7,14 +7,12 @@ import (
 )
 
 func TestFailedMailIsNamed(t *testing.T) {
-	keeps := directory.FailedMail{Keep: true, Decided: true}
+	keeps := directory.FailedMail{Keep: true}
 	for name, c := range map[string]struct {
 		facts  FailedMail
 		result Result
 		paste  string
 	}{
-		"declined":  {FailedMail{Settings: directory.FailedMail{Decided: true}}, Skip, ""},
-		"demo":      {FailedMail{Demo: true}, Skip, ""},
 		"kept mail": {FailedMail{Node: "paris-1", Settings: keeps, Messages: 2, LastError: "550 no"}, Warn, "postroadctl message resend --all --node paris-1"},
 		"mistyped":  {FailedMail{Settings: keeps, Messages: 1, BadRecipients: true}, Pass, ""},
 		"not bounced": {FailedMail{Node: "a", Settings: keeps, Messages: 1, BadRecipients: true, BouncesSuppressed: true}, Warn,

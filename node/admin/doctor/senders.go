@@ -3,7 +3,6 @@ package doctor
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -24,9 +23,8 @@ const (
 var senderChecks = []Check{
 	{Code: AccountSenders, Area: World, Limit: localLimit, Passed: "Every account has a sender address.",
 		Impact: Advice, Title: "an account has no sender address",
-		Explanation: "In a strict organisation, an account may send only from the addresses of its Recipient or from those in `sendAs`. " +
-			"The check warns of an account that has neither. Where the organisation is not strict yet, the check is " +
-			"skipped, and its text names the accounts that would be refused."},
+		Explanation: "An account may send only from the addresses of its Recipient or from those in `sendAs`. " +
+			"The check warns of an account that has neither."},
 	{Code: LocalSender, Area: World, Limit: localLimit, Cheap: true, Passed: "No local program has used a forbidden sender address since the node started.",
 		Impact: Advice, Title: "a local program has used a forbidden sender address",
 		Explanation: "In a strict organisation, a node replaces a sender address that a user of the host may not use. The check shows the " +
@@ -38,7 +36,7 @@ var senderChecks = []Check{
 	{Code: ClientLimit, Area: World, Limit: localLimit, Cheap: true, Passed: "No client address can take all connections of a public virtual server.",
 		Impact: Advice, Title: "one client can take all connections",
 		Explanation: "The check warns if `limits.maxConnectionsPerAddress` is not below `limits.maxConnections` on a virtual server that " +
-			"untrusted clients can reach. An organisation that is not strict has no limit for an address unless you set one."},
+			"untrusted clients can reach."},
 	{Code: RateLimit, Area: World, Limit: localLimit, Cheap: true, Passed: "No client or account has exceeded a rate limit.",
 		Impact: Hurts, Title: "a client or account has exceeded a rate limit",
 		Explanation: "The check names the clients and accounts whose mail has exceeded an entry of `rateLimits` in the last 15 minutes, also in a dry run. " +
@@ -62,23 +60,12 @@ var senderChecks = []Check{
 			"and if no node has made the key sign half an hour after that was due."},
 }
 
-// mostAccounts is how many accounts one finding names.
-const mostAccounts = 50
-
 // JudgeAccountSenders reports the accounts that have no address to send from.
-func JudgeAccountSenders(accounts []string, strict bool) (found []Finding) {
-	if !strict && len(accounts) > 0 {
-		list := strings.Join(accounts[:min(len(accounts), mostAccounts)], ", ")
-		if len(accounts) > mostAccounts {
-			list += fmt.Sprintf(" and %d more", len(accounts)-mostAccounts)
-		}
-		return []Finding{Skipped(AccountSenders,
-			"The organisation is not strict. Before you make it strict, give these accounts a sendAs or a Recipient: "+list+".")}
-	}
+func JudgeAccountSenders(accounts []string) (found []Finding) {
 	for _, name := range accounts {
 		object := directory.KindAccount + "/" + name
 		found = append(found, Finding{Code: AccountSenders, Result: Warn, Object: object,
-			Text: "The account has no Recipient and no sendAs, so a strict organisation refuses its mail.",
+			Text: "The account has no Recipient and no sendAs, so its mail is refused.",
 			Cure: "List its sender addresses in sendAs of " + object + ", or name its Recipient in recipient, as with `" +
 				patchCommand(object, "sendAs=ADDRESS") + "`.",
 			InPod: advise(instruction(setInValues(object, "sendAs", "its sender addresses")))})
@@ -101,21 +88,17 @@ func JudgeLocalSender(server, user, address string, listed bool) []Finding {
 }
 
 // JudgeClientLimits finds the public virtual servers that one client can fill.
-func JudgeClientLimits(conf *directory.Configuration, listeners []Listener) (found []Finding) {
+func JudgeClientLimits(listeners []Listener) (found []Finding) {
 	for _, l := range listeners {
 		all := l.Spec.GetLimits().GetMaxConnections()
 		each := l.Spec.GetLimits().GetMaxConnectionsPerAddress()
 		switch {
 		case !l.Strangers || !l.exposed():
-		case each == 0 && !conf.Strict(): // another check warns that it is not strict
-			found = append(found, Finding{
-				Code: ClientLimit, Result: Skip, Object: l.Object(), Text: "The organisation is not strict, so one client address has no limit.",
-			})
 		case all > 0 && each >= all:
 			found = append(found, Finding{Code: ClientLimit, Result: Warn, Object: l.Object(),
 				Text: "One client address can take all connections, and keep everybody else out.",
 				Cure: "Set limits.maxConnectionsPerAddress of " + l.Object() +
-					" well below limits.maxConnections. A strict organisation needs no such setting.",
+					" well below limits.maxConnections, or remove it for the default.",
 				Paste: patchCommand(l.Object(), fmt.Sprintf("limits.maxConnectionsPerAddress=%d", max(1, min(50, all/4))))})
 		}
 	}

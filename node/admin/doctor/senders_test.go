@@ -64,16 +64,11 @@ func TestJudgeDKIMKeys(t *testing.T) {
 }
 
 func TestJudgeClientLimits(t *testing.T) {
-	strict := strictWith(t)
-	old := new(directory.Configuration)
-	for _, c := range []struct {
-		conf            *directory.Configuration
-		all, each, want int32
-	}{{old, 0, 0, 1}, {old, 0, 50, 0}, {old, 50, 50, 1}, {strict, 100, 0, 0}, {strict, 100, 100, 1}} {
+	for _, c := range []struct{ all, each, want int32 }{{0, 0, 0}, {0, 50, 0}, {50, 50, 1}, {100, 0, 0}, {100, 100, 1}} {
 		l := Listener{Strangers: true, Addresses: []netip.Addr{netip.MustParseAddr("11.0.0.1")}}
 		l.Spec = &directoryv1.VirtualServer{Limits: &directoryv1.InboundLimits{MaxConnections: c.all, MaxConnectionsPerAddress: c.each}}
-		if found := JudgeClientLimits(c.conf, []Listener{l}); len(found) != int(c.want) {
-			t.Errorf("strict %v, %d of %d: got %+v", c.conf.Strict(), c.each, c.all, found)
+		if found := JudgeClientLimits([]Listener{l}); len(found) != int(c.want) {
+			t.Errorf("%d of %d: got %+v", c.each, c.all, found)
 		}
 	}
 }

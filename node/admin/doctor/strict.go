@@ -42,7 +42,7 @@ func (c ClusterFacts) strict() (found []Finding) {
 	}
 	patch := patchCommand(org, "security=strict")
 	return append(found, Finding{Code: NotStrict, Result: Warn, Object: org,
-		Text: "The organisation is not strict. An intruder on one host can change the configuration of all, and a user can send under a colleague's name.",
+		Text: "The organisation is not strict. An intruder on one host can change the configuration of all.",
 		Cure: read(manualOnHost), Paste: patch, InImage: &Variant{Cure: read(manualInImage), Paste: patch}})
 }
 

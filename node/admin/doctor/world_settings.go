@@ -27,7 +27,7 @@ func (l Listener) exposed() bool { return Face{Local: l.Addresses}.Exposed() }
 
 // SettingChecks are the checks that [JudgeSettings] and [Configured] decide together.
 func SettingChecks() []string {
-	return []string{OpenRelay, ForwardedClients, WideNetworks, OldDevices, CleartextPasswords, LoginWithoutHost, InternalCert, Backscatter, UnsignedOrders, NoSecondCopy}
+	return []string{OpenRelay, ForwardedClients, WideNetworks, OldDevices, CleartextPasswords, LoginWithoutHost, InternalCert, Backscatter, UnsignedOrders}
 }
 
 // JudgeSettings finds the settings that are unsafe because of the host on which this node runs.

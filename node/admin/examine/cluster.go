@@ -43,7 +43,7 @@ func (n *Node) ownExams() []Exam {
 		known(func() []doctor.Finding { return doctor.Objects(n.Operator.Objects(directory.KindVirtualServer, "")) }, doctor.ObjectDegraded),
 		known(func() []doctor.Finding { return doctor.Drains(name, topology()) }, doctor.Drained),
 		known(n.mailFailing, doctor.MailFailing),
-		known(n.failedMail, doctor.MailFailed, doctor.FailedMailNotKept),
+		known(n.failedMail, doctor.MailFailed),
 		{[]string{doctor.Badmail}, n.badmail},
 		known(n.channels, doctor.NoChannel, doctor.ChannelFails),
 		known(n.webhooks, doctor.WebhookUnusable, doctor.WebhookFailing, doctor.WebhookDropped),

@@ -41,8 +41,6 @@ func provocations() map[string]string {
 		doctor.UnsignedOrders:    with(second, ", hashedRecipients: true"),
 		doctor.SmallSizeLimit:    withSettings("limits: {maxMessageSize: 2048}"),
 		doctor.OpenRelay:         with(second, ", perimeter: true") + "---\n{kind: VirtualServer, name: edge, spec: {server: paris-2, relay: {networks: [10.0.0.0/8]}}}",
-		doctor.NoSecondCopy:      with(second, ""),
-		doctor.FailedMailNotKept: withSettings(""),
 	}
 }
 
@@ -98,7 +96,6 @@ func checkedFindings(t *testing.T, yaml string) (lines []string) {
 // examinedFindings returns the code and the object of each warning that doctor shows for all servers together.
 func examinedFindings(t *testing.T, yaml string, codes []string) (lines []string) {
 	n := newWorldRig(t, yaml, "", "").node
-	failedMail := Exam{[]string{doctor.FailedMailNotKept}, func(context.Context) []doctor.Finding { return n.failedMail() }}
 	var all []*doctorv1.Finding
 	for _, s := range n.Stages.Catalog.Config().Servers() {
 		n.Host.Name = s.Name
@@ -107,7 +104,7 @@ func examinedFindings(t *testing.T, yaml string, codes []string) (lines []string
 		w.addresses = func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("10.0.0.1")} }
 		w.lookUp = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
 		w.gateways = func() []netip.Addr { return nil }
-		all = append(all, Run(t.Context(), s.Name, append(w.exams(), failedMail), Only(codes))...)
+		all = append(all, Run(t.Context(), s.Name, w.exams(), Only(codes))...)
 	}
 	for _, f := range doctor.Fold(all) {
 		if f.GetResult() == doctor.Warn {

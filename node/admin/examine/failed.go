@@ -6,15 +6,10 @@ import (
 
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/outbound/badmail"
-	"github.com/postroad/postroad/store/directory"
 )
 
 func (n *Node) failedMail() []doctor.Finding {
-	conf := n.Stages.Catalog.Config()
-	self, _ := conf.Server(n.Host.Name)
-	f := doctor.FailedMail{
-		Node: n.Host.Name, Settings: conf.FailedMail(), Demo: directory.IsLoopback(directory.SMTPAddress(self.Spec)),
-	}
+	f := doctor.FailedMail{Node: n.Host.Name, Settings: n.Stages.Catalog.Config().FailedMail()}
 	kept, spam, err := n.Stages.Failed.SummaryBesidesSpam()
 	if time.Since(kept.Lost.Last) < f.Settings.MaxAge {
 		f.Lost = kept.Lost.Messages
@@ -35,7 +30,7 @@ func (n *Node) failedMail() []doctor.Finding {
 			found[i] = n.behindFailing(finding, time.Now())
 		}
 	}
-	return append(found, doctor.Configured(conf, n.Host.Name)...)
+	return found
 }
 
 func (n *Node) badmail(ctx context.Context) (found []doctor.Finding) {

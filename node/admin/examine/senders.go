@@ -29,7 +29,7 @@ func (w *world) accountSenders(context.Context) []doctor.Finding {
 	var without []string
 	var free, limited bool
 	for _, v := range w.conf.VirtualServers() {
-		anyAddress := v.Spec.GetSenderPolicy().GetAnyAddress() && !v.Spec.GetSenderPolicy().GetOwnAddressesOnly()
+		anyAddress := !directory.LimitsSenders(v.Spec.GetSenderPolicy())
 		free = free || anyAddress
 		limited = limited || !anyAddress && !v.Spec.GetAuthentication().GetNoBasic()
 	}
@@ -48,7 +48,7 @@ func (w *world) accountSenders(context.Context) []doctor.Finding {
 			without = append(without, a.Name)
 		}
 	}
-	return doctor.JudgeAccountSenders(without, w.conf.Strict())
+	return doctor.JudgeAccountSenders(without)
 }
 
 // hasRecipient is also true if the catalog cannot tell, which other checks report.
@@ -69,7 +69,7 @@ func (w *world) localSender(context.Context) []doctor.Finding {
 }
 
 func (w *world) clientLimits(context.Context) []doctor.Finding {
-	return doctor.JudgeClientLimits(w.conf, w.listeners())
+	return doctor.JudgeClientLimits(w.listeners())
 }
 
 func (w *world) rateLimits(context.Context) []doctor.Finding {

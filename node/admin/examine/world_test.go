@@ -181,7 +181,7 @@ func TestUnsafeSettings(t *testing.T) {
 		{"internal certificate inside", ownCertificate, private, ""},
 		{"internal certificate for users", strings.Replace(ownCertificate, "$MORE", "preset: submission, authentication: {dovecotSocket: /auth}", 1), private, "WARN internal-certificate"},
 		{"internal certificate without users", strings.Replace(ownCertificate, "$MORE", "preset: submission", 1), private, ""},
-		{"two public servers", internetHost + second, public, "WARN unsigned-orders, WARN no-second-copy"},
+		{"two public servers", internetHost + second, public, "WARN unsigned-orders"},
 		{"two inside servers without copies", withSettings("secondCopy: {mode: off}") + second, private, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -136,14 +136,9 @@ func (d *helpDesk) ownersOf(account *directory.Object) []*directory.Object {
 // whyAnySender says where every account may send as others, or returns "".
 func (d *helpDesk) whyAnySender() string {
 	for _, v := range d.conf.VirtualServers() {
-		policy := v.Spec.GetSenderPolicy()
 		takesPasswords := !v.Spec.GetAuthentication().GetNoBasic() || v.Spec.GetApi() != nil
-		switch {
-		case !takesPasswords || directory.LimitsSenders(policy.GetOwnAddressesOnly(), policy.GetAnyAddress(), d.conf.Strict()):
-		case policy.GetAnyAddress():
+		if takesPasswords && !directory.LimitsSenders(v.Spec.GetSenderPolicy()) {
 			return fmt.Sprintf("senderPolicy.anyAddress of VirtualServer/%s lets every account send as others", v.Name)
-		default:
-			return fmt.Sprintf("every account may send as others at VirtualServer/%s while the organisation is not strict", v.Name)
 		}
 	}
 	return ""

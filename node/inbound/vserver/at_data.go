@@ -85,14 +85,14 @@ func (s *session) receive(content io.Reader) error {
 // readHeaderAhead does the work that needs the header but not the body, and returns a reader of the whole message.
 // isHeld says that content steps will hold the header in memory later.
 func (s *session) readHeaderAhead(r *rules, content io.Reader, isHeld bool) (_ io.Reader, err error) {
-	judgesAuthors := r.strict && s.client.account != "" && !s.client.isNode
+	judgesAuthors := s.judgesAuthors(r)
 	removesResults := s.distrustsResults(r) && !s.authenticatesClient(r) // DKIM is verified before any change.
 	if judgesAuthors || removesResults || isHeld {
 		content = s.withHeaderMemory(content)
 	}
 	if judgesAuthors {
 		if content, err = s.requireOwnAuthors(r, content); err != nil {
-			return nil, bySetting("security", err)
+			return nil, bySetting("sendAs", err)
 		}
 	}
 	if removesResults {

@@ -237,12 +237,8 @@ func (s *session) requireOwnSender(r *rules) error {
 		return denyDirectoryDown(err)
 	case may:
 		return s.requireOwnRewrites(r, sender, rewrite.Sender, sender)
-	case r.strict:
-		err = denySendAsStrict(s.user, sender, "envelope sender")
-	default:
-		err = denySendAs(s.user.name, sender)
 	}
-	return bySetting(r.sendAsSetting(s.user), err)
+	return bySetting("sendAs", denySendAs(s.user, sender, "envelope sender"))
 }
 
 // usePrimaryAddress replaces the sender by the primary address of its mailbox (senderPolicy.usePrimaryAddress). It

@@ -192,8 +192,8 @@ func (s *session) authDovecot(socket, name, password string) error {
 }
 
 // authNode signs the client in as the node that its TLS certificate names. The authorization identity must be empty or
-// that node's name (RFC 4422 appendix A). In an organisation with strict security, the connection then stops counting
-// towards the limit for its address.
+// that node's name (RFC 4422 appendix A). The connection then stops counting towards
+// the limit for its address.
 func (s *session) authNode(identity string) error {
 	guid, ok := s.nodeOfCertificate()
 	if !ok {
@@ -212,9 +212,7 @@ func (s *session) authNode(identity string) error {
 	stopWatching := s.v.deps.Connections.Watch(state.PeerCertificates, s.conn.Abort)
 	context.AfterFunc(s.conn.Context(), stopWatching)
 	s.v.nodes.note(guid, s.client.ip)
-	if s.rules().strict {
-		s.conn.Exempt()
-	}
+	s.conn.Exempt()
 	return nil
 }
 

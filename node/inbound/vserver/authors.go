@@ -10,8 +10,13 @@ import (
 	"github.com/postroad/postroad/node/mail/header"
 )
 
-// This file keeps a signed-in user from naming other people as the author of a message. It applies in an organisation
-// with strict security. The envelope sender is judged earlier, at MAIL.
+// This file keeps a signed-in user from naming other people as the author of a message.
+// The envelope sender is judged earlier, at MAIL.
+
+// judgesAuthors reports whether the client is a user who may not name everybody as the author.
+func (s *session) judgesAuthors(r *rules) bool {
+	return s.client.account != "" && !s.client.isNode && r.limitsSendersOf(s.user)
+}
 
 // requireOwnAuthors reads the header, and refuses the message if a field such as From or Sender has an address that the
 // user may not use. Otherwise the organisation would sign a message in a colleague's name. The result is a reader of
@@ -69,16 +74,16 @@ func (s *session) requireOwnAuthorsIn(r *rules, field header.RawField, allowed m
 			return denyDirectoryDown(err)
 		}
 		if !may {
-			return bySetting(r.sendAsSetting(s.user), denySendAsStrict(s.user, author, field.Name()+" header field"))
+			return bySetting("sendAs", denySendAs(s.user, author, field.Name()+" header field"))
 		}
 		allowed[author.Key()] = true
 	}
 	return nil
 }
 
-// denySendAsStrict builds the refusal of an address that the user may not use, and tells the user how to get the right.
+// denySendAs builds the refusal of an address that the user may not use, and tells the user how to get the right.
 // place says where the address stands, such as "envelope sender".
-func denySendAsStrict(u user, a mail.Address, place string) error {
+func denySendAs(u user, a mail.Address, place string) error {
 	list := "sendAs of the Account"
 	if u.ldap != nil {
 		list = "your entry in the LDAP directory"

@@ -23,14 +23,6 @@ const colleagues = `
 {kind: Account, name: eve@shared.test, spec: {password: secret}}
 `
 
-// strictSite has a virtual server without a preset, like the one on port 25.
-func strictSite(t *testing.T, virtualServer string, change ...func(*Deps)) *site {
-	s := newSite(t, virtualServer, colleagues, change...)
-	s.book.set(t, strings.Replace(base, "{maxMessageSize: 5000}", "{security: strict}", 1)+fmt.Sprintf(anyVirtualServer, virtualServer)+colleagues)
-	s.set.Update()
-	return s
-}
-
 func (s *site) signedIn(account string) *typist {
 	p := s.connect()
 	p.startTLS()
@@ -38,8 +30,10 @@ func (s *site) signedIn(account string) *typist {
 	return p
 }
 
-func TestStrictChecksTheAuthorsInTheHeader(t *testing.T) {
-	s := strictSite(t, "")
+func TestAuthorsInTheHeaderAreChecked(t *testing.T) {
+	s := newSite(t, "", colleagues)
+	s.book.set(t, strings.Replace(base, "{maxMessageSize: 5000}", "{}", 1)+fmt.Sprintf(anyVirtualServer, "")+colleagues)
+	s.set.Update()
 	const bob, unreadable = "send as bob@example.test (", "has no address that can be checked"
 	for _, c := range []struct{ account, header, refusal string }{
 		{"ada", "From: Ada <ADA@example.test>", ""},
@@ -85,23 +79,33 @@ func TestStrictChecksTheAuthorsInTheHeader(t *testing.T) {
 	}
 }
 
-func TestStrictChecksTheEnvelopeWithoutAPreset(t *testing.T) {
-	strictSite(t, "").signedIn("ada").say("MAIL FROM:<bob@example.test>", "550 5.7.1 Account ada does not have permission to send as bob@example.test (envelope sender)")
-	if reply := newSite(t, "", colleagues).signedIn("ada").send("bob@example.test", "bob@example.test", "From: bob@example.test\r\n"); !strings.HasPrefix(reply, "250") {
-		t.Errorf("an organisation that is not strict answers %q", reply)
+func TestAccountSendsOnlyFromItsOwnAddresses(t *testing.T) {
+	p := newSite(t, "", colleagues).signedIn("ada")
+	p.say("MAIL FROM:<bob@example.test>", "550 5.7.1 Account ada does not have permission to send as bob@example.test (envelope sender)")
+	p.say("MAIL FROM:<lovelace@example.test>", "250")
+}
+
+func TestAccountThatMayUseAnyAddressIsNotChecked(t *testing.T) {
+	for account, settings := range map[string]string{"ada": ", senderPolicy: {anyAddress: true}", "gateway": ""} {
+		p := newSite(t, settings, colleagues).signedIn(account)
+		for _, header := range []string{"From: bob@example.test\r\n", "From: Scanner\r\n"} {
+			if reply := p.send("bob@example.test", "bob@example.test", header); !strings.HasPrefix(reply, "250") {
+				t.Errorf("%s, %q: got %q", account, header, reply)
+			}
+		}
 	}
 }
 
-func TestStrictRefusesAFromBehindABareCR(t *testing.T) {
-	p := strictSite(t, "").signedIn("ada")
+func TestFromBehindABareCRIsRefused(t *testing.T) {
+	p := newSite(t, "", colleagues).signedIn("ada")
 	p.say("MAIL FROM:<ada@example.test> BODY=BINARYMIME", "250")
 	p.say("RCPT TO:<bob@example.test>", "250")
 	const text = "From: ada@example.test\r\nSubject: a\rFrom: bob@example.test\r\n\r\ntext"
 	p.say(fmt.Sprintf("BDAT %d LAST\r\n%s", len(text)+2, text), "55")
 }
 
-func TestStrictLimitsAClientButNoNode(t *testing.T) {
-	s := strictSite(t, "")
+func TestClientIsLimitedButNoNode(t *testing.T) {
+	s := newSite(t, "", colleagues)
 	for range strangerConnections + 1 {
 		p := s.connect()
 		p.startTLS(serial(t, nodeSerial))
@@ -118,14 +122,10 @@ func TestStrictLimitsAClientButNoNode(t *testing.T) {
 	if line, _ := newReader(c).ReadString('\n'); !strings.HasPrefix(line, "421 ") || !strings.Contains(line, "from your address") {
 		t.Errorf("one connection too many is greeted with %q", line)
 	}
-	old := newSite(t, "", "")
-	for range strangerConnections + 1 {
-		old.connect()
-	}
 }
 
 func TestConnectionsPerClient(t *testing.T) {
-	s := strictSite(t, ", relay: {networks: [10.0.0.0/8]}")
+	s := newSite(t, ", relay: {networks: [10.0.0.0/8]}", colleagues)
 	conf := s.book.Config()
 	e, _ := conf.VirtualServer("default")
 	for _, c := range []struct {

@@ -10,8 +10,8 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// This file limits the connections of each client address, in an organisation with strict security, so that one client
-// cannot occupy a virtual server. A node is another server of this cluster.
+// This file limits the connections of each client address, so that one client cannot occupy a virtual server.
+// A node is another server of this cluster.
 
 // These are the default limits for one address at one virtual server. Relay clients, proxies and nodes get the larger.
 const (

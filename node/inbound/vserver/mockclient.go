@@ -240,7 +240,7 @@ func (c *mockClient) maySignIn() bool {
 // with it only if a real user could. A list that allows just the sender still lets it meet the refusal of a rewritten address.
 func (c *mockClient) strictestUser() user {
 	r, dir := c.v.rules.Load(), c.v.deps.Directory
-	ownOnly := directory.LimitsSenders(r.sender.ownAddressesOnly, r.sender.anyAddress, r.strict)
+	ownOnly := r.sender.ownAddressesOnly
 	limited, notOwner := ownOnly, ownOnly && c.hasOtherUsers()
 	var sender mail.Address
 	if c.q.Sender != nil {

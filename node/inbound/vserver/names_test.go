@@ -94,7 +94,7 @@ func TestWhoseNamesAreResolved(t *testing.T) {
 		"nobody's recipients too": {", displayNames: {recipients: true}", true, false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t, c.settings, accounts)
+			s := newSite(t, c.settings, strings.Replace(accounts, "[alice@example.test]", "[alice@example.test, bob@example.test]", 1))
 			p := s.connect()
 			p.startTLS()
 			from := "a@outside.test"

@@ -130,9 +130,7 @@ MAIL own_domain senderPolicy.refuseOwnDomains
 MAIL paused state
 MAIL rate_limit rateLimits
 MAIL second_copy secondCopy
-MAIL send_as security
 MAIL send_as sendAs
-MAIL send_as senderPolicy.ownAddressesOnly
 MAIL session_size limits.maxSessionSize
 MAIL tls_required tls.required
 RCPT block_list blockLists
@@ -159,9 +157,7 @@ END hopeless_recipient precheck
 END mail_rule MailRule by-subject
 END message_filter MessageFilter spam
 END milter milters[scan]
-END send_as security
-END send_as sendAs
-END send_as senderPolicy.ownAddressesOnly`
+END send_as sendAs`
 
 func randomDialogues(t *testing.T) (all []dialogue) {
 	synctest.Test(t, func(t *testing.T) {

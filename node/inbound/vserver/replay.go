@@ -266,7 +266,7 @@ func (rehearsal *Rehearsal) replaySignIn(s *session, a *Attempt) *Refusal {
 	case r.ldap != nil:
 		s.login(user{name: a.Account, sendAs: []string{directory.AnySender}}, credential{})
 		p.doubt(true, "the LDAP directory", wireOf(rehearsal.spec.Spec.GetAuthentication().GetLdap()))
-		p.doubt(directory.LimitsSenders(r.sender.ownAddressesOnly, r.sender.anyAddress, r.strict), "their addresses in the LDAP directory", "")
+		p.doubt(r.sender.ownAddressesOnly, "their addresses in the LDAP directory", "")
 	default:
 		s.login(user{name: a.Account}, credential{})
 		p.doubt(true, "the answer of Dovecot", r.dovecotSocket)
@@ -312,7 +312,7 @@ func (rehearsal *Rehearsal) doubtClient(s *session, a *Attempt) {
 			p.doubt(true, DoubtHostName, domain)
 		}
 	}
-	p.doubt(r.strict && s.client.account != "", "the From field of their mail", "")
+	p.doubt(s.judgesAuthors(r), "the From field of their mail", "")
 	if s.client.isStranger() && !s.trusted {
 		p.doubt(rehearsal.hasBlockLists, "DNS block lists", "")
 		p.doubt(r.sender.refuseNullMX, "the MX records of their senders", "")

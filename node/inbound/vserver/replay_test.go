@@ -26,7 +26,7 @@ func (l *sessionLog) Session(_ netip.Addr, s *trackingv1.ClientSession) {
 func recorded(t *testing.T, settings, typed string) (*site, []*trackingv1.ClientSession) {
 	t.Helper()
 	var log sessionLog
-	s := newSite(t, settings, "---\nkind: Account\nname: ann\nspec: {password: correct horse battery}\n", func(d *Deps) { d.Devices = &log })
+	s := newSite(t, settings, "---\nkind: Account\nname: ann\nspec: {password: correct horse battery, sendAs: [a@b.test]}\n", func(d *Deps) { d.Devices = &log })
 	conn, err := net.Dial("tcp", s.set.Addresses()[0].Addr.String())
 	if err != nil {
 		t.Fatal(err)

@@ -248,11 +248,6 @@ func denyNullMX(a mail.Address) error {
 	return deny(reasonNullMX, 550, mail.StatusSenderNullMX, "The domain %s takes no mail, so nothing could be sent back", a.Domain)
 }
 
-// denySendAs refuses a sender address that the signed-in user may not use.
-func denySendAs(account string, a mail.Address) error {
-	return deny(reasonSendAs, 550, mail.StatusNoPermission, "Account %s does not have permission to send as %s", account, a)
-}
-
 // denyBadAddress refuses an address with bad syntax. The status says whether it is a sender or a recipient.
 func denyBadAddress(s mail.Status) error {
 	return deny(reasonSyntax, 501, s, "Address cannot be read")

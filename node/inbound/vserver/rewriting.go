@@ -36,7 +36,7 @@ func Rewritable(conf *directory.Configuration, server string, e *mail.Envelope, 
 		m.Forged = found.Failed()
 	}
 	signedIn := e.Authenticated() || e.BeforeScanner.Authenticated
-	m.OwnAuthors = conf.Strict() && signedIn && !e.System
+	m.OwnAuthors = signedIn && !e.System
 
 	var relay *relayRules // It is built when it is first needed.
 	m.MayName = func(a mail.Address) bool {
@@ -172,7 +172,7 @@ func (s *session) requireOwnRewrites(r *rules, sender mail.Address, field string
 			return denyDirectoryDown(err)
 		}
 		if !may {
-			return bySetting(r.sendAsSetting(s.user), deny(reasonSendAs, 550, mail.StatusNoPermission,
+			return bySetting("sendAs", deny(reasonSendAs, 550, mail.StatusNoPermission,
 				"Account %s does not have permission to send as %s, to which rule %s rewrites %s; "+
 					"ask your administrator to add the new address to sendAs of the Account",
 				s.user.name, mail.Visible([]byte(step.New.String())), step.Rule, mail.Visible([]byte(a.String()))))

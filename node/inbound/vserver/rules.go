@@ -38,8 +38,6 @@ type rules struct {
 	paused      bool
 	// reverseLookup puts each client's verified host name into the Received field.
 	reverseLookup bool
-	// strict is true if the organisation has strict security.
-	strict bool
 
 	onlyListedClients bool
 	clients           []netip.Prefix
@@ -108,7 +106,6 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 		answersVRFY:       v.Spec.GetVerifyRecipients(),
 		paused:            v.Spec.GetState() == directoryv1.RunState_RUN_STATE_PAUSED,
 		reverseLookup:     v.Spec.GetReverseLookup(),
-		strict:            conf.Strict(),
 		onlyListedClients: len(v.Spec.GetClients()) > 0,
 		clients:           parseNetworks(directory.ClientNetworks(v.Spec)),
 		oldDevices:        v.Spec.GetOldDevices(),

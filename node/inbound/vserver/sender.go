@@ -25,10 +25,8 @@ type senderRules struct {
 	refusesFetched bool
 	// ownDomainsFrom has the clients that are exempt from refuseOwnDomains.
 	ownDomainsFrom clientList
-	// ownAddressesOnly limits users without a sendAs list to their own addresses.
+	// ownAddressesOnly limits users without a sendAs list to their own addresses. It is true by default.
 	ownAddressesOnly bool
-	// anyAddress lets users without a sendAs list use every address, even with strict security.
-	anyAddress bool
 	// refuseNullMX refuses untrusted strangers whose sender's domain takes no mail.
 	refuseNullMX bool
 	// usePrimaryAddress replaces an alias of a mailbox by its primary address.
@@ -43,8 +41,7 @@ func newSenderRules(p *directoryv1.SenderPolicy) senderRules {
 		refuseOwnDomains:  directory.RefusesOwnDomains(p),
 		refusesFetched:    p.GetRefuseOwnDomains(),
 		ownDomainsFrom:    newClientList(p.GetOwnDomainsFrom(), nil),
-		ownAddressesOnly:  p.GetOwnAddressesOnly(),
-		anyAddress:        p.GetAnyAddress(),
+		ownAddressesOnly:  directory.LimitsSenders(p),
 		refuseNullMX:      p.GetRefuseNullMx(),
 		usePrimaryAddress: p.GetUsePrimaryAddress(),
 	}
@@ -92,17 +89,13 @@ func (r *rules) maySendAs(dir Directory, u user, a mail.Address) (bool, error) {
 }
 
 // allowsSender decides for maySendAs. The null sender is always allowed. A user with a sendAs list is limited to that
-// list. Any other user may use every address, unless ownAddressesOnly or the organisation's strict security limits
-// users to their own.
+// list. Any other user is limited to the user's own addresses, unless senderPolicy.anyAddress allows all.
 func (r *rules) allowsSender(dir Directory, u user, a mail.Address) (bool, error) {
-	if a.IsZero() {
+	if a.IsZero() || !r.limitsSendersOf(u) {
 		return true, nil
 	}
 	if len(u.sendAs) > 0 {
 		return SendAsCovers(dir, r.completingServer(), u.sendAs, a)
-	}
-	if !directory.LimitsSenders(r.sender.ownAddressesOnly, r.sender.anyAddress, r.strict) {
-		return true, nil
 	}
 	holder, _, err := holderOf(dir, a)
 	switch {
@@ -112,7 +105,7 @@ func (r *rules) allowsSender(dir Directory, u user, a mail.Address) (bool, error
 		return u.ldap.ownsAddress(a, holder), nil
 	case holder != nil:
 		return directory.SendsAsOwner(u.name, u.recipient, holder), nil
-	case !r.strict || u.recipient != "":
+	case u.recipient != "":
 		return false, nil
 	}
 	// No recipient has the address, but it may be the name with which the user signs in, as Dovecot's users often do.
@@ -122,15 +115,12 @@ func (r *rules) allowsSender(dir Directory, u user, a mail.Address) (bool, error
 	return coversCompleted(dir, r.completingServer(), []string{u.name}, a)
 }
 
-// sendAsSetting names the setting by which maySendAs refuses an address to a user.
-func (r *rules) sendAsSetting(u user) string {
-	switch {
-	case len(u.sendAs) > 0:
-		return "sendAs"
-	case r.sender.ownAddressesOnly:
-		return "senderPolicy.ownAddressesOnly"
+// limitsSendersOf reports whether there is any sender address that a user may not use.
+func (r *rules) limitsSendersOf(u user) bool {
+	if len(u.sendAs) > 0 {
+		return !slices.Contains(u.sendAs, directory.AnySender)
 	}
-	return "security"
+	return r.sender.ownAddressesOnly
 }
 
 // SendAsCovers reports whether a sendAs list allows an address. server names the Server that has completed the address,

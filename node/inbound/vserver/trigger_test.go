@@ -26,7 +26,7 @@ spec: {routingGroup: paris, addressSpaces: ["SMTP:other.test"], remoteTriggered:
 ---
 kind: Account
 name: branch
-spec: {password: secret}
+spec: {password: secret, sendAs: ["*"]}
 ---
 kind: Account
 name: guest

@@ -125,9 +125,7 @@ func (v *virtual) prepare(settings directory.VirtualServer, conf *directory.Conf
 	if err != nil {
 		return nil, err
 	}
-	if r.strict { // An organisation with strict security limits the connections of each client address.
-		c.ConnectionsOf = v.connectionsPerClient(r, c, conf)
-	}
+	c.ConnectionsOf = v.connectionsPerClient(r, c, conf)
 	return func() {
 		if certs != v.certs {
 			v.certs = certs

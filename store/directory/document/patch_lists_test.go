@@ -156,7 +156,7 @@ func TestADefaultIsNotGuessed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lenient := stockOf(strings.Replace(neighbours, "security: strict", "", 1))
+	lenient := stockOf(neighbours + "\n---\n{kind: VirtualServer, name: free, spec: {server: a, senderPolicy: {anyAddress: true}}}")
 	if _, err := Patched(objectWith(t, "Account", ""), []Patch{p}, lenient); err == nil || !strings.Contains(err.Error(), "any address") {
 		t.Errorf("an account that may use any address: %v", err)
 	}

@@ -27,7 +27,7 @@ import (
 
 // Mail enters at the node mail, and leaves at the node edge.
 const organization = `
-{kind: Organization, name: example}
+{kind: Organization, name: example, spec: {secondCopy: {mode: off}}}
 ---
 {kind: RecipientPolicy, name: default, spec: {domains: [{domain: example.com}]}}
 ---

@@ -18,7 +18,7 @@ import (
 func TestFirstMinute(t *testing.T) {
 	browser := harness.Chromium(t)
 	// Other tests rely on silence at the demo's usual smart host.
-	c := harness.Up(t, strings.ReplaceAll(harness.Demo(t), ":2599", fmt.Sprint(":", harness.Ports(t, 1))), "--demo", "--no-restart", "--quiet=false")
+	c := harness.Up(t, strings.ReplaceAll(harness.DemoWithoutCopies(t), ":2599", fmt.Sprint(":", harness.Ports(t, 1))), "--demo", "--no-restart", "--quiet=false")
 	var link string
 	harness.Eventually(t, time.Minute, func() error {
 		if link = regexp.MustCompile(`http://\S+/sign-in/\w+`).FindString(c.Output()); link == "" {

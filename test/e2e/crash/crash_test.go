@@ -47,7 +47,7 @@ func random(t *testing.T) uint64 {
 // while, and etcd dies too.
 func TestNodesDie(t *testing.T) {
 	seed := random(t)
-	c := harness.Up(t, harness.Demo(t), "--restart-delay", "300ms")
+	c := harness.Up(t, harness.DemoWithoutCopies(t), "--restart-delay", "300ms")
 	l := new(ledger)
 	quiet := l.load(c, seed)
 	kills := assassin(t, c, l, rand.New(rand.NewPCG(seed, 99)))
@@ -98,7 +98,7 @@ func TestUpDies(t *testing.T) {
 	seed := random(t)
 	base := fmt.Sprint(harness.Ports(t, 64))
 	data := t.TempDir()
-	file := harness.TempFile(t, harness.Strict(t, harness.Demo(t)))
+	file := harness.TempFile(t, harness.Strict(t, harness.DemoWithoutCopies(t)))
 	start := func() *harness.Cluster { return harness.UpAgain(t, data, "--file", file, "--base-port", base) }
 	l := new(ledger)
 	r := rand.New(rand.NewPCG(seed, 98))

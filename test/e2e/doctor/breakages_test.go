@@ -122,8 +122,6 @@ var settingBreakages = []breakage{
 			}
 			s.repair()
 		}},
-	{name: "mail has no second copy", result: warn, code: "no-second-copy", about: "RoutingGroup/paris",
-		harm: func(s *site) { s.edit("{secondCopy: {mode: prefer}}", "{description: Paris}") }, cure: pasteFields},
 }
 
 var clusterBreakages = []breakage{

@@ -32,7 +32,7 @@ func (f finding) String() string {
 
 // byHand are the warnings that every installation by hand has until it is adopted, and those of hosts
 // that share the CA's folder and one gateway. Other packages test them.
-var byHand = []string{"no-channel", "no-issuer", "no-recovery-key", "not-strict", "failed-mail-not-kept", "ca-key-on-host", "single-exit"}
+var byHand = []string{"no-channel", "no-issuer", "no-recovery-key", "not-strict", "ca-key-on-host", "single-exit"}
 
 // faults returns the other failures and warnings in doctor's output, in their order. It checks what holds
 // for every run: the exit code is 1 exactly if a check fails, and every fault has a cure.

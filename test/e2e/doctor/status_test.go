@@ -11,7 +11,7 @@ import (
 
 func TestStatusAnswersWhileHostsAreDown(t *testing.T) {
 	t.Parallel()
-	c := harness.Up(t, harness.Demo(t), "--no-restart")
+	c := harness.Up(t, harness.DemoWithoutCopies(t), "--no-restart")
 	says := func(code int, parts ...string) {
 		t.Helper()
 		harness.Eventually(t, *patience, func() error { return c.Ctl("status").Says(code, parts...) })

@@ -49,7 +49,7 @@ func path(t *testing.T, c *harness.Cluster, id string) string {
 }
 
 func TestBridgeheadDies(t *testing.T) {
-	c := harness.Up(t, harness.Demo(t), "--no-restart")
+	c := harness.Up(t, harness.DemoWithoutCopies(t), "--no-restart")
 	l := &letters{t: t, c: c}
 	c.WaitMail(10*time.Second, "oslo-1", "olav@example.test", l.send("paris-1", "alice@example.test", "olav@example.test"))
 
@@ -89,7 +89,7 @@ func TestBridgeheadDies(t *testing.T) {
 }
 
 func TestEtcdStops(t *testing.T) {
-	c := harness.Up(t, harness.Demo(t), "--no-restart")
+	c := harness.Up(t, harness.DemoWithoutCopies(t), "--no-restart")
 	l := &letters{t: t, c: c}
 	// No process ends by SIGHUP: it means to look at files again.
 	for _, pid := range append(c.PIDs(), c.Endpoints().PID) {

@@ -18,7 +18,7 @@ import (
 // kernel goes on accepting for it, and nothing ever answers. Mail flows around
 // it, also what was in flight to it, and is in its mailbox once.
 func TestBridgeheadHangs(t *testing.T) {
-	c := harness.Up(t, harness.Demo(t), "--no-restart")
+	c := harness.Up(t, harness.DemoWithoutCopies(t), "--no-restart")
 	l := &letters{t: t, c: c}
 	first := l.send("paris-1", "alice@example.test", "olav@example.test")
 	c.WaitMail(10*time.Second, "oslo-1", "olav@example.test", first)

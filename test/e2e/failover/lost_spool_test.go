@@ -35,7 +35,7 @@ func talks(t *testing.T, c *harness.Cluster, node string) {
 // A node loses its disk with waiting mail. It is told by the others, and says so until the
 // loss is accepted.
 func TestSpoolIsLost(t *testing.T) {
-	c := harness.Up(t, harness.Demo(t), "--no-restart")
+	c := harness.Up(t, harness.DemoWithoutCopies(t), "--no-restart")
 	l := &letters{t: t, c: c}
 	c.Kill("berlin-2")
 	l.send("berlin-1", "bruno@example.test", "britta@example.test")

@@ -21,7 +21,7 @@ import (
 // then somebody imports the organisation's first file. Mail goes on, and the nodes take
 // nothing over that is not the continuation of what they have, until it is accepted.
 func TestEtcdIsReplaced(t *testing.T) {
-	c := harness.Up(t, harness.Demo(t), "--restart-delay", "300ms")
+	c := harness.Up(t, harness.DemoWithoutCopies(t), "--restart-delay", "300ms")
 	l := &letters{t: t, c: c}
 	exchange := func() {
 		t.Helper()

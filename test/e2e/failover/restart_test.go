@@ -12,7 +12,7 @@ import (
 // `postroad up` starts a node again even with --no-restart, and a node without a supervisor replaces itself.
 func TestNodeRestart(t *testing.T) {
 	t.Parallel()
-	c := harness.Up(t, harness.Demo(t), "--no-restart")
+	c := harness.Up(t, harness.DemoWithoutCopies(t), "--no-restart")
 	c.Kill("oslo-1")
 	c.StartNode("oslo-1")
 	c.Await(time.Minute, "node", "restart", "oslo-1", "--dry-run")

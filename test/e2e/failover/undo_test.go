@@ -16,7 +16,7 @@ const newcomer = "kind: Recipient\nname: newcomer\nspec:\n  addresses: [newcomer
 
 // A change is undone by hand, and without one when the node that made it is dead.
 func TestUndo(t *testing.T) {
-	c := harness.Up(t, harness.Demo(t), "--no-restart")
+	c := harness.Up(t, harness.DemoWithoutCopies(t), "--no-restart")
 	there := func() bool { return c.Ctl("get", "recipient", "newcomer").Code == 0 }
 
 	c.Apply(newcomer, "--reason", "the first day").OK(t)

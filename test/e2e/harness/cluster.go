@@ -40,6 +40,14 @@ func Demo(t testing.TB) string {
 	return ReadFile(t, filepath.Join(Root(t), "deploy", "scenarios", "three-sites.yaml"))
 }
 
+// DemoWithoutCopies is [Demo] for a test that loses a node, and whose subject is the mail or the report without a keeper's help.
+func DemoWithoutCopies(t testing.TB) string {
+	t.Helper()
+	const start = "kind: Organization\nname: example\nspec:\n"
+	Has(t, Demo(t), start)
+	return strings.Replace(Demo(t), start, start+"  secondCopy: {mode: off}\n", 1)
+}
+
 // Strict returns the objects with `security: strict` in their Organization, as `postroad init` writes it.
 // It adds an Organization if there is none.
 func Strict(t testing.TB, organization string) string {

@@ -63,6 +63,7 @@ func (m atlas) yaml(hosts []*wan.Host) string {
 name: ` + organization + `
 spec:
   postmaster: ` + m.servers[0] + `@example.test
+  secondCopy: {mode: off}
   linkState: {keepalive: 300ms, suspectAfter: 1500ms, refuteWithin: 1s, antiEntropy: 5s}`,
 		`kind: RecipientPolicy
 name: default

@@ -35,7 +35,7 @@ func up(t *testing.T) *harness.Cluster {
 		"  postmaster: alice@example.test\n", "  postmaster: alice@example.test\n  probeInterval: 10s\n",
 		"\n  server: oslo-1\n", "\n  server: oslo-1\n  relay: {networks: [127.0.0.1/32]}\n",
 		"\n  server: paris-2\n", "\n  server: paris-2\n  milters: [{name: gone, address: '"+t.TempDir()+"/milter', onFailure: accept}]\n",
-	).Replace(harness.Demo(t)))
+	).Replace(harness.DemoWithoutCopies(t)))
 }
 
 // top returns the totals and all rows, without the sizes.

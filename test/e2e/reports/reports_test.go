@@ -25,7 +25,7 @@ const (
 const organization = `
 kind: Organization
 name: example
-spec: {postmaster: alice@example.test, reports: {perSender: 3}}
+spec: {postmaster: alice@example.test, reports: {perSender: 3}, failedMail: {keep: false}}
 ---
 kind: RecipientPolicy
 name: default

@@ -5,6 +5,7 @@
 package secondcopy
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -82,10 +83,11 @@ spec: {routingGroup: here, smartHosts: [%q], addressSpaces: ["SMTP:%[1]s.test;1"
 }
 
 // up starts a site whose mail for flow.test leaves, and for wait.test waits until release.
+// It makes no copies if secondCopy is empty.
 func up(t *testing.T, secondCopy, objects string) *site {
 	t.Parallel()
 	s := &site{T: t, record: newRecord(t), running: map[string]int{}}
-	s.Cluster = harness.Up(t, organization(secondCopy)+objects+s.connector("flow", "always")+s.connector("wait", "never")+
+	s.Cluster = harness.Up(t, organization(cmp.Or(secondCopy, "mode: off"))+objects+s.connector("flow", "always")+s.connector("wait", "never")+
 		"---\nkind: RoutingGroup\nname: here\n---\nkind: RecipientPolicy\nname: ours\nspec: {domains: [{domain: example.test}]}\n", "--no-restart")
 	for _, n := range s.Endpoints().Nodes {
 		s.running[n.Name] = n.PID

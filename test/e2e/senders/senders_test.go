@@ -101,7 +101,7 @@ func TestALocalUserCannotSendAsAColleague(t *testing.T) {
 	w.admin("{kind: VirtualServer, name: free, spec: {server: inner, state: stopped, bindings: ['127.0.0.1:2599'], senderPolicy: {anyAddress: true}}}",
 		"apply -f -").OK(t)
 	w.admin("{kind: Account, name: printer, spec: {password: k3Xq9vLm2Zp7}}", "apply -f -").OK(t)
-	harness.ShowsMatch(w.T, time.Minute, func() string { return said(w.admin("", "doctor --all --check account-senders")) }, `Recipient:\s+printer`)
+	harness.ShowsMatch(w.T, time.Minute, func() string { return said(w.admin("", "doctor --all --check account-senders")) }, `Account/printer`)
 	w.makeStrict()
 	harness.ShowsMatch(w.T, time.Minute, asBoss, `(?s)FROM:<nobody@.*DKIM-Signature.*\nX-Original-From: The Boss <boss@example.test>\r\nFrom: The Boss <nobody@example.test>`)
 	for _, c := range []struct {

@@ -22,7 +22,7 @@ func deliver(t *testing.T, c *harness.Cluster, through, to, home string) string 
 
 func TestGroupCommandsSteerMail(t *testing.T) {
 	t.Parallel()
-	c := harness.Up(t, harness.Demo(t))
+	c := harness.Up(t, harness.DemoWithoutCopies(t))
 	passes := func(want, unwanted string) {
 		t.Helper()
 		c.Settle()

@@ -1,4 +1,4 @@
-{kind: Organization, name: example, spec: {postmaster: chief@example.test}}
+{kind: Organization, name: example, spec: {postmaster: chief@example.test, failedMail: {keep: false}}}
 ---
 {kind: RecipientPolicy, name: default, spec: {domains: [{domain: example.test}]}}
 ---

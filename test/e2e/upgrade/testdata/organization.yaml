@@ -6,6 +6,7 @@ spec:
   postmaster: alice@example.test
   distrustOwnAddress: true
   forwarding: true
+  failedMail: {keep: false} # so that the refused bounce goes to badmail
 ---
 kind: RecipientPolicy
 name: default
