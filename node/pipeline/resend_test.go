@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/postroad/postroad/deploy/scenarios"
 	"github.com/postroad/postroad/internal/testnode"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue"
@@ -15,7 +16,7 @@ import (
 
 func TestWhichFailedMailIsKept(t *testing.T) {
 	keeping := newPipeline(t)
-	older := pipelineOf(t, rewritingOrganization)
+	declining := pipelineOf(t, strings.Replace(rewritingOrganization, "security: strict", "failedMail: {keep: false}", 1))
 	from := mail.Address{Local: "scan", Domain: "mfp3.local"}
 	to := mail.Address{Local: "pat", Domain: "far.test"}
 	refused := mail.Fail(mail.StatusNoPermission, "no")
@@ -32,7 +33,7 @@ func TestWhichFailedMailIsKept(t *testing.T) {
 		"delayed":             {keeping, queue.ReportDelay, mail.Envelope{From: from}, mail.Defer(mail.StatusNoAnswer, "later"), false},
 		"deleted":             {keeping, queue.ReportFailure, mail.Envelope{From: from}, mail.Delete(mail.StatusNotAccepting, "spam"), false},
 		"a bounce of our own": {keeping, queue.ReportFailure, mail.Envelope{System: true}, refused, false},
-		"without the setting": {older, queue.ReportFailure, mail.Envelope{From: from}, refused, false},
+		"keep: false":         {declining, queue.ReportFailure, mail.Envelope{From: from}, refused, false},
 	} {
 		n++
 		c.env.ID = mail.ID{n}
@@ -49,7 +50,8 @@ func TestWhichFailedMailIsKept(t *testing.T) {
 
 func TestExpiredMailIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPipeline(t)
+		// No keeper runs here, and the queues would wait for one.
+		p := pipelineOf(t, strings.Replace(string(scenarios.ThreeSites), "  failedMail:", "  secondCopy: {mode: off}\n  failedMail:", 1))
 		ctx, stop := context.WithCancel(t.Context())
 		stopped := make(chan error)
 		go func() { stopped <- p.Queues.Run(ctx) }()

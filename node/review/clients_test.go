@@ -43,7 +43,7 @@ func clientsMX(spec string) string {
 
 const (
 	officeRelay = "relay: {networks: [10.0.0.0/24]}"
-	annAccount  = `{kind: Account, name: ann, spec: {password: "correct horse battery"}}` + "\n"
+	annAccount  = `{kind: Account, name: ann, spec: {password: "correct horse battery", sendAs: ["@example.test"]}}` + "\n"
 )
 
 // sessionFrom has sent 2,000 bytes to the Internet and to a mailbox.
@@ -187,7 +187,7 @@ func TestWhatAChangeDoesToARecentClient(t *testing.T) {
 		"a disabled Account":    {ann, annAccount, `{kind: Account, name: ann, spec: {disabled: true}}`, refusesAnn + "because the Account is disabled"},
 		"other senders":         {ann, annAccount, `{kind: Account, name: ann, spec: {sendAs: [ann@example.test]}}`, refusesAnn + "with 550...(sendAs of the Account)"},
 		"its own sender":        {ann, annAccount, `{kind: Account, name: ann, spec: {sendAs: [scan@example.test]}}`, ""},
-		"a new password":        {ann, annAccount, `{kind: Account, name: ann, spec: {password: "another long password"}}`, "this change may refuse...new password"},
+		"a new password":        {ann, annAccount, `{kind: Account, name: ann, spec: {password: "another long password", sendAs: ["@example.test"]}}`, "this change may refuse...new password"},
 		"AUTH is switched off":  {ann, annAccount, mx("protocol: {without: [AUTH]}"), refusesAnn + "with 502"},
 		"the API is closed":     {annByAPI, annAccount + mx(`api: {bindings: [":443"]}`), mx("greeting: hello"), refusesAnn + "because no virtual server listens on port 443"},
 		"the API keeps running": {annByAPI, annAccount + mx(`api: {bindings: [":443"]}`), mx(`api: {bindings: [":443"]}, bindings: [":26"]`), ""},
@@ -273,7 +273,8 @@ func TestNoNodeIsAskedForClientsIfTheChangeCannotStopAny(t *testing.T) {
 
 func TestTheWordsOfAClientStayOnOneLine(t *testing.T) {
 	s := sessionFrom("10.9.0.8", asAnn, func(s *trackingv1.ClientSession) { s.Account = "a\x1b[2J\nwarning: b" })
-	got := clientWarnings(t, sessionsAtMail(s), clientsMX("authentication: {dovecotSocket: /run/auth}"), clientsMX("greeting: hello"))
+	got := clientWarnings(t, sessionsAtMail(s),
+		clientsMX("authentication: {dovecotSocket: /run/auth}, senderPolicy: {anyAddress: true}"), clientsMX("greeting: hello"))
 	if len(got) != 1 || strings.ContainsAny(got[0], "\x1b\n") {
 		t.Errorf("got %q", got)
 	}
