@@ -43,10 +43,13 @@ type bodyFiles struct {
 	dir    string
 	newest atomic.Uint64 // the highest file number seen
 	octets atomic.Int64  // approximate size of the files that envelopes refer to
+	// recycled counts the files that became spare or were accepted. Both may have the text of an earlier body.
+	recycled atomic.Uint64
 
-	mu    sync.Mutex
-	spare []spareFile
-	kept  int64 // total size of the spare files
+	mu        sync.Mutex
+	spare     []spareFile
+	kept      int64 // total size of the spare files
+	suspended bool  // no file becomes spare
 }
 
 type spareFile struct {
@@ -115,7 +118,24 @@ func (f *bodyFiles) take() (*bodyFile, error) {
 }
 
 // countUsed counts the size of a file that an envelope now refers to.
-func (f *bodyFiles) countUsed(length int64) { f.octets.Add(length) }
+func (f *bodyFiles) countUsed(length int64) {
+	f.octets.Add(length)
+	f.recycled.Add(1)
+}
+
+// suspendReuse hands the spare files to the caller, and lets giveBack remove all files until resumeReuse.
+func (f *bodyFiles) suspendReuse() (spare []spareFile) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	spare, f.spare, f.kept, f.suspended = f.spare, nil, 0, true
+	return spare
+}
+
+func (f *bodyFiles) resumeReuse() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.suspended = false
+}
 
 // giveBack keeps a file for reuse, or removes it. No envelope may refer to the file, not even after a crash.
 func (f *bodyFiles) giveBack(number uint64, fresh bool) error {
@@ -127,7 +147,8 @@ func (f *bodyFiles) giveBack(number uint64, fresh bool) error {
 	}
 	file := spareFile{number, info.Size(), fresh}
 	f.mu.Lock()
-	if file.length <= spareEach && f.kept+file.length <= spareAll {
+	if !f.suspended && file.length <= spareEach && f.kept+file.length <= spareAll {
+		f.recycled.Add(1)
 		f.spare = append(f.spare, file)
 		f.kept += file.length
 		f.mu.Unlock()

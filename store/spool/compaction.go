@@ -274,6 +274,7 @@ const (
 
 // tidier measures the spool's disk usage, and compacts tables of finished mail when no new
 // mail comes. While mail is refused for lack of space, it also frees the logs that Pebble keeps for reuse.
+// In a pause it erases the text of finished mail (erase.go).
 type tidier struct {
 	store     *store
 	compactor *compactor
@@ -294,6 +295,8 @@ type tidier struct {
 	after time.Duration
 	seen  uint64    // bodies.begun at the last call
 	since time.Time // the start of the idle period
+
+	erasure erasure
 }
 
 func (t *tidier) begin() {
@@ -316,8 +319,7 @@ func (t *tidier) tidy(tables int64) {
 	scarce := t.space.Full() || t.lowOnSpace != nil && t.lowOnSpace()
 	mostlyFinished := tables >= tidyAbove+2*mail || scarce && tables >= tidyAboveWhenLow+2*mail
 	wanted := scarce || idle && mostlyFinished
-	mayCompact := !t.store.readOnly && t.counts.complete.Load() && t.compactor.stalled.Load() <= 0
-	if !wanted || !mayCompact {
+	if !wanted || !t.mayCompact() {
 		t.seen, t.since = n, now
 		return
 	}
@@ -362,6 +364,10 @@ func (t *tidier) tidy(tables int64) {
 		low = high
 	}
 	t.store.log.Info("spool_tidied", zap.Int64("table_bytes_before", tables), zap.Duration("took", time.Since(now)))
+}
+
+func (t *tidier) mayCompact() bool {
+	return !t.store.readOnly && t.counts.complete.Load() && t.compactor.stalled.Load() <= 0
 }
 
 // replaceLogs makes Pebble offer each of its logs for reuse, so that a disk that saves space deletes them. Each flush
@@ -419,7 +425,8 @@ func pieces(levels [][]pebble.SSTableInfo) (cuts [][]byte) {
 // usageWait is how long a caller waits for a measurement.
 const usageWait = time.Second
 
-// used returns the size of all the spool's files, or the last known size if it cannot be measured now. It also triggers tidy.
+// used returns the size of all the spool's files, or the last known size if it cannot be measured now. It also triggers tidy
+// and eraseIfDue.
 func (t *tidier) used() uint64 {
 	if t.store.usable() != nil || !t.measuring.CompareAndSwap(false, true) {
 		return t.usage.Load()
@@ -435,6 +442,7 @@ func (t *tidier) used() uint64 {
 		t.measuring.Store(false)
 		close(done)
 		t.tidy(int64(m.Total().TablesSize))
+		t.eraseIfDue(int64(m.Total().TablesSize))
 	}()
 	limit := time.NewTimer(usageWait)
 	defer limit.Stop()

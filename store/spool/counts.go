@@ -18,6 +18,7 @@ type counts struct {
 	bodies *bodies
 
 	messages, bytes, entries atomic.Int64
+	finished                 atomic.Uint64 // changes since Open that have deleted a message
 	mu                       sync.Mutex
 	queues                   map[string]Weight
 	done                     chan struct{} // closed when the scan has ended
@@ -76,6 +77,9 @@ func (t *tally) entry(queue string, w Weight) {
 }
 
 func (c *counts) add(t *tally) {
+	if t.messages < 0 {
+		c.finished.Add(1)
+	}
 	c.messages.Add(t.messages)
 	c.bytes.Add(t.bytes)
 	for queue, w := range t.queues {

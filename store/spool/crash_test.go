@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -105,6 +106,36 @@ func TestCrashAtEveryFaultPoint(t *testing.T) {
 		checkImage(t, im)
 	}
 	t.Logf("%d images", len(c.images))
+}
+
+// The fault points of erasing are far apart, so the power is also cut before each of its operations on files.
+func TestCrashAtEveryStepOfErasing(t *testing.T) {
+	c := &camera{fs: vfs.NewCrashableMem(), rng: rand.New(rand.NewPCG(20, 0))}
+	c.told = told{map[ID]fate{}, map[ID][]byte{}, map[ID]string{}}
+	var mu sync.Mutex
+	erasing := false
+	fs := vfs.WithLogging(c.fs, func(format string, args ...any) {
+		mu.Lock()
+		defer mu.Unlock()
+		if erasing {
+			_ = c.take(fmt.Sprintf(format, args...))
+		}
+	})
+	s := opened(t, fs, weighed, func(o *Options) {
+		o.Faults = func(point string) error {
+			mu.Lock()
+			defer mu.Unlock()
+			erasing = point == faultEraseBegin || erasing && point != faultEraseDone
+			return nil
+		}
+	})
+	script(t, s, c)
+	if len(c.images) < 50 {
+		t.Errorf("only %d images", len(c.images))
+	}
+	for _, im := range c.images {
+		checkImage(t, im)
+	}
 }
 
 func checkImage(t *testing.T, im image) {
@@ -221,6 +252,16 @@ func script(t *testing.T, s *Spool, c *camera) {
 	taken := incoming(content(chunkSize+1, 7), ID{6})
 	call(there, func() error { return s.Transfer(Transfer{In: taken, Notes: []Note{{"6", []byte("here")}}}) }, ID{6})
 	call(gone, func() error { return s.Transfer(Transfer{Out: []ID{{6}}, Notes: []Note{{Key: "6"}}}) }, ID{6})
+
+	// Erasing meets queued mail in the log and in a reused file, and new mail follows it.
+	longer := incoming(content(3*chunkSize, 8), ID{7})
+	call(there, func() error { return s.Accept(longer...) }, ID{7})
+	call(gone, func() error { return s.Remove(ID{7}) }, ID{7})
+	queued := append(incoming(content(chunkSize+9, 9), ID{8}), incoming(content(900, 10), ID{9})...)
+	call(there, func() error { return s.Accept(queued...) }, ID{8}, ID{9})
+	call(there, s.erase)
+	later := incoming(content(900, 11), ID{10})
+	call(there, func() error { return s.Accept(later...) }, ID{10})
 }
 
 // An error at a point must fail the call and leave nothing illegal behind.
@@ -279,7 +320,10 @@ func firstErrorOf(s *Spool) error {
 	if err := s.Transfer(Transfer{Notes: []Note{{"k", []byte("v")}}}); err != nil {
 		return err
 	}
-	return s.Remove(ID{2})
+	if err := s.Remove(ID{2}); err != nil {
+		return err
+	}
+	return s.erase()
 }
 
 // streamInStore is a body that streams in as it did in the first format.

@@ -36,7 +36,7 @@
 //	folder      folder.go, identity.go          creates, opens and migrates the store
 //	repairer    repair*.go                      repairs damaged tables during Open
 //	compactor   compaction.go                   handles errors in Pebble's compactions
-//	tidier      compaction.go                   frees disk space while no mail arrives or mail is refused
+//	tidier      compaction.go, erase.go         frees disk space and erases finished mail while no mail arrives
 //
 // Package disk is the file system under Pebble, and package salvage reads damaged tables.
 //
@@ -105,6 +105,8 @@
 //	any <-> quarantine       aside.begin, .synced      before or after           the queue meets it again; the administrator sees it
 //	absent <-> submitted     transfer.begin, .synced   before or after           the caller, by its notes
 //	'o' key -> absent        sweep.begin, .done        before or after           the next Open
+//	(no change of state)     erase.begin, .files,      text of finished mail     the first pause after the next Open
+//	                         .logs, .done
 //
 // A plan is not synced, because losing it is harmless: no visible effect (a 250, a settled recipient,
 // a report) can be durable without the plan that precedes it in the log. Body files are not in the

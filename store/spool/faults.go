@@ -25,6 +25,10 @@ const (
 	faultTransferSynced   = "transfer.synced"
 	faultSweepBegin       = "sweep.begin"
 	faultSweepDone        = "sweep.done"
+	faultEraseBegin       = "erase.begin"
+	faultEraseFiles       = "erase.files"
+	faultEraseLogs        = "erase.logs"
+	faultEraseDone        = "erase.done"
 )
 
 // FaultPoints lists the points at which Options.Faults is called. An error from Faults fails the
@@ -41,6 +45,7 @@ func FaultPoints() []string {
 		faultQuarantineBegin, faultQuarantineSynced,
 		faultTransferBegin, faultTransferSynced,
 		faultSweepBegin, faultSweepDone,
+		faultEraseBegin, faultEraseFiles, faultEraseLogs, faultEraseDone,
 	}
 }
 

@@ -59,6 +59,12 @@ func TestKilledProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	fmt.Println("ready")
+	go func() {
+		for life%2 == 1 { // Mail interrupts most passes, so the steps are called one by one.
+			never := func() error { return nil }
+			_, _ = s.eraseFiles(never), s.eraseStore(never) // a file may go while it is cleared
+		}
+	}()
 	for worker := range 4 {
 		go func() {
 			mine := []ID{}

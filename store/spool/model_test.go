@@ -82,7 +82,7 @@ func (m *machine) open(t *rapid.T) {
 func (m *machine) newBody(t *rapid.T) (*Body, []byte) {
 	sizes := m.sizes
 	if sizes == nil {
-		sizes = []int{0, 10, 500, 3000, 20_000, chunkSize + 1}
+		sizes = []int{0, 10, 500, 3000, 20_000, chunkSize + 1, chunkSize + 9000}
 	}
 	size := rapid.SampledFrom(sizes).Draw(t, "size")
 	text := content(size, uint64(m.next))
@@ -265,6 +265,14 @@ func (m *machine) Crash(t *rapid.T) {
 	}
 }
 
+// Erase removes the text of finished mail, which changes no message.
+func (m *machine) Erase(t *rapid.T) {
+	if err := m.s.erase(); err != nil {
+		t.Fatal(err)
+	}
+	m.synced()
+}
+
 // Forget makes the spool read from disk what it would have known.
 func (m *machine) Forget(*rapid.T) {
 	for i := range m.s.shards {
@@ -343,7 +351,8 @@ func TestAgainstModel(t *testing.T) {
 		}()
 		rt.Repeat(map[string]func(*rapid.T){
 			"accept": m.Accept, "accept too": m.Accept, "abandon": m.Abandon, "plan": m.Plan, "plan too": m.Plan,
-			"settle": m.Settle, "settle too": m.Settle, "remove": m.Remove, "transfer": m.Transfer, "aside": m.Aside, "reopen": m.Reopen, "crash": m.Crash, "forget": m.Forget, "": m.Check,
+			"settle": m.Settle, "settle too": m.Settle, "remove": m.Remove, "transfer": m.Transfer, "aside": m.Aside, "reopen": m.Reopen, "crash": m.Crash, "forget": m.Forget,
+			"erase": m.Erase, "": m.Check,
 		})
 	})
 }
