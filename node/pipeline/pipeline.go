@@ -379,7 +379,7 @@ func (p *Pipeline) wireOut() {
 		Submitter: p.submit, Directory: c.Catalog.Config, Postmaster: categorize.Postmaster, Genuine: p.Category.Genuine,
 		Hostname: c.Self.Spec.GetFqdn(), Server: c.Self.Name, Badmail: filepath.Join(c.Data, "badmail"), Counts: filepath.Join(c.Data, "reports"),
 		Addressee: p.departure.ReportsTo, KeepFailed: p.keepFailed, HasFailed: p.Failed.Has, Skipped: filepath.Join(c.Data, "refused-bounces"),
-		Room: p.badmailRoom, Routes: reportRoutes{p.Category, p.Table.Route}, Logger: c.Logger.Named("reports"),
+		Room: p.badmailRoom, Routes: reportRoutes{p.Category, p.Table.Route}, Lookup: c.Catalog.Lookup, Logger: c.Logger.Named("reports"),
 	}, c.Metrics)
 }
 
@@ -466,7 +466,7 @@ func (p *Pipeline) settings(h mail.Hop) deliver.Settings {
 	}
 	s.ReversePath = func(t *mail.Transaction) mail.Address { return p.signer.ReversePath(h, hello, t) }
 	s.Rewrite = func(e *mail.Envelope, out deliver.Outgoing) (deliver.Outgoing, error) {
-		return p.departure.Apply(&h, e, out)
+		return p.depart(&h, e, out)
 	}
 	s.UnpackTNEF = func(domain string) bool { return p.Catalog.Config().UnpacksTNEF(domain) }
 	if h.ByHand && h.Kind == mail.HopSmartHost { // a rule leads to a scanner, a connector may lead past it

@@ -30,7 +30,8 @@ func TestWhoHearsOfANewslettersDeadAddresses(t *testing.T) {
 		{name: "permitted at a provider", from: news, objects: oneSender, connector: "senderPolicy: {allow: [" + news + "]}",
 			want: map[string]int{news: dead, administrator: 0}},
 		{name: "behind a second node", from: news, connector: "localBridgeheads: [edge]", want: map[string]int{news: dead}},
-		{name: "with a replaced sender", from: news, objects: oneSender, want: map[string]int{news: 0, administrator: limited}},
+		{name: "with a replaced sender", from: news, objects: oneSender, want: map[string]int{news: dead, administrator: limited}},
+		{name: "with a replaced foreign sender", from: "news@app.local", objects: oneSender, want: map[string]int{"news@app.local": 0, administrator: limited}},
 		{name: "as an alias of the administrator", from: "cron@example.com", objects: alias, want: map[string]int{administrator: limited}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -58,6 +59,28 @@ func TestWhoHearsOfANewslettersDeadAddresses(t *testing.T) {
 	}
 }
 
+func TestWhoSeesAPayslipThatWasScannedToAMistypedAddress(t *testing.T) {
+	const colleague, device = "bo@example.com", "scan@example.com"
+	simulate(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.organization, w.moreObjects = "postmaster: "+administrator, relayDomain+oneSender
+		w.connectors, w.reports = []connector{{"main", "smartHosts: [main.example]"}}, true
+		bag := w.collect("main")
+		w.start()
+		w.do("host main at RCPT for dead replies 550 5.1.1 No such user")
+		w.do("host main at RCPT for scan replies 550 5.1.1 No such user")
+		w.send(colleague, "dead1"+usualDomain)
+		w.send(device, "dead2"+usualDomain)
+		w.wait(time.Hour)
+		if got := bag.reportsTo(colleague); len(got) != 1 || !got[0].hasText {
+			t.Errorf("the colleague gets %+v", got)
+		}
+		if got := bag.reportsTo(administrator); len(got) != 2 || got[0].hasText || got[1].hasText {
+			t.Errorf("the administrator gets %+v", got)
+		}
+	})
+}
+
 func TestABounceKeepsTheTextInItsTenant(t *testing.T) {
 	const shopper, boss, copies = "web@shop.example", "boss@example.com", "copies@example.com"
 	const refuses, whole, header = "host shop at RCPT for dead replies 550 5.1.1 No such user", "whole", "header"
@@ -78,7 +101,7 @@ func TestABounceKeepsTheTextInItsTenant(t *testing.T) {
 			faults: []string{refuses}, want: fields{boss: "main " + header}},
 		{name: "the first tenant's own mail", from: usualSender, virtualServer: "ndrCopyTo: " + copies,
 			faults: []string{"host main at RCPT for dead replies 550 5.1.1 No such user"},
-			want:   fields{usualSender: "main " + whole, copies: "main " + whole}},
+			want:   fields{usualSender: "main " + whole, copies: "main " + header}},
 		{name: "its copy", virtualServer: "ndrCopyTo: " + copies, faults: []string{refuses}, want: fields{copies: "main " + header}},
 		{name: "the shop takes bounces", senders: map[string][]string{"shop": both}, faults: []string{refuses}, want: fields{shopper: "shop " + whole}},
 		{name: "the shop's backup takes bounces", senders: map[string][]string{"shop": both, "club": both},

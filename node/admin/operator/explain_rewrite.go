@@ -308,7 +308,7 @@ func (e *entrance) describe(res rewrite.Result, m rewrite.Message, when string) 
 		res.Open = slices.DeleteFunc(res.Open, (*rewrite.Rule).OnlyForReports)
 	}
 	if !res.ReportsTo.IsZero() && !m.Envelope.System && m.Envelope.ReportsTo.IsZero() { // that of arrival counts first
-		lines = append(lines, "bounces and delay notices go to "+res.ReportsTo.String())
+		lines = append(lines, "bounces and delay notices go to "+res.ReportsTo.String()+" with only the header, and to a sender in your domains")
 	}
 	for _, rule := range res.Open[:min(len(res.Open), maxEffects)] {
 		say("%s", openRule(rule, m.Unknown))

@@ -111,7 +111,8 @@ func (run *checkRun) applyActions(sub *mail.Submission, d *draft.Draft) {
 	e.Quarantine += run.holdReason
 	if !run.redirect.IsZero() {
 		first := e.Recipients[0]
-		e.Recipients = []mail.Recipient{{Address: run.redirect, Original: cmp.Or(first.Original, first.Address.Original()), Notify: first.Notify}}
+		e.Recipients = []mail.Recipient{{Address: run.redirect, Original: cmp.Or(first.Original, first.Address.Original()), Notify: first.Notify,
+			OriginalTo: cmp.Or(first.OriginalTo, first.Address)}} // so that no report names the new address
 	}
 	for _, a := range run.bcc {
 		e.Recipients = append(e.Recipients, mail.Recipient{Address: a, Notify: mail.NotifyNever})

@@ -15,6 +15,8 @@ type Outgoing struct {
 	Content mail.Content
 	// Mailbox is the author as whom the connector's sender policy permits sending. It is zero if there is none.
 	Mailbox mail.Address
+	// Report is the envelope of our own report, if that has replaced the message in Content.
+	Report *mail.Envelope
 }
 
 // depart rewrites the addresses of the copy for an outside host: first by SRS or the masquerade, then by
@@ -38,6 +40,7 @@ func (p *plan) depart(t *mail.Transaction, set *Settings) (err error) {
 	p.mailbox = out.Mailbox
 	p.targets = out.Targets
 	p.content = out.Content
+	p.report = out.Report
 	return err
 }
 

@@ -22,6 +22,8 @@ type plan struct {
 	from mail.Address
 	// mailbox is [Outgoing.Mailbox].
 	mailbox mail.Address
+	// report is [Outgoing.Report].
+	report *mail.Envelope
 	// envelopeID is the value of ENVID; "" sends none.
 	envelopeID string
 	// targets are those of the transaction, with the addresses to give.
@@ -108,6 +110,9 @@ func (a *Agent) makePlan(t *mail.Transaction, p *receiver, now time.Time, reserv
 	if p.leaves() {
 		if err := pl.depart(t, &p.set); err != nil {
 			return pl, err
+		}
+		if pl.report != nil { // It is converted and signed as what it is.
+			env, pl.body = pl.report, pl.report.Body
 		}
 		if pl.unpacks = p.set.unpacks(t.Targets); pl.unpacks != nil {
 			return a.unpack(pl, env, p, reserve)

@@ -186,7 +186,12 @@ func (s *session) end(o mail.Outcome) (first bool) {
 func (s *session) settle(f *flight, o mail.Outcome) {
 	now := s.agent.opts.Clock()
 	for _, t := range f.open() {
-		f.d.decide(t, s.attributed(o), s.peer.remote, now)
+		own := s.attributed(o)
+		// The host sends no receipt that it was not asked for.
+		if o.Result == mail.Delivered && f.d.t.Targets[t].Notify.WantsSuccess() && !f.plan.targets[t].Notify.WantsSuccess() {
+			own.Relayed = true
+		}
+		f.d.decide(t, own, s.peer.remote, now)
 	}
 }
 

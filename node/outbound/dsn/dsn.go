@@ -42,8 +42,11 @@ type Input struct {
 	// Envelope.From is that addressee, and Named says that an administrator has chosen the address.
 	Sender mail.Address
 	Named  bool
-	// Copy says that this text is for the administrator who gets a copy of each bounce.
+	// Copy says that this text is for the administrator who gets a copy of each bounce. With Named, the
+	// administrator gets copies only for the senders that a rule replaces.
 	Copy bool
+	// Untrusted says that the reader may learn no address besides those that it wrote to.
+	Untrusted bool
 	// Recipients may hold some that want no report of the kind; they are left out.
 	Recipients []Recipient
 
@@ -85,6 +88,9 @@ func Report(in Input) (content []byte, env mail.Envelope, ok bool) {
 	in.Recipients = wanted(in)
 	if len(in.Recipients) == 0 {
 		return nil, mail.Envelope{}, false
+	}
+	if in.Untrusted {
+		in = conceal(in)
 	}
 	to := in.Envelope.From
 	if to.IsZero() {

@@ -87,7 +87,7 @@ func (w *writer) recipient(field func(name, value string, more ...string), r *Re
 	final, actual := w.recipients(&r.Target)
 	// RFC 3461 section 6.3 (d): the sender's ORCPT or none, not one that goes to the
 	// next host for a recipient that was redirected here.
-	if original := w.given(&r.Target).Original; original != "" {
+	if original := given(w.in.Envelope, &r.Target).Original; original != "" {
 		field("Original-Recipient", originalRecipient(original, w.global))
 	}
 	field("Final-Recipient", final)
@@ -119,9 +119,9 @@ func (w *writer) recipient(field func(name, value string, more ...string), r *Re
 
 // given is the RCPT that a target comes from, or, where that is not known, what the
 // target itself says.
-func (w *writer) given(t *mail.Target) mail.Recipient {
-	if i := t.Recipient; i >= 0 && i < len(w.in.Envelope.Recipients) {
-		return w.in.Envelope.Recipients[i]
+func given(env *mail.Envelope, t *mail.Target) mail.Recipient {
+	if i := t.Recipient; i >= 0 && i < len(env.Recipients) {
+		return env.Recipients[i]
 	}
 	return mail.Recipient{Address: t.Address, Original: t.Original}
 }
@@ -130,7 +130,7 @@ func (w *writer) given(t *mail.Target) mail.Recipient {
 // and what it was resolved to: another for who is redirected and for members of groups.
 func (w *writer) recipients(t *mail.Target) (final, actual string) {
 	actual = w.resolvedTo(t)
-	if given := w.given(t).Address; !given.IsZero() {
+	if given := given(w.in.Envelope, t).Address; !given.IsZero() {
 		return w.typed(given), actual
 	}
 	return actual, actual

@@ -23,6 +23,9 @@ func readerOf(in *Input) reader {
 	switch {
 	case in.Copy && env.From.IsZero():
 		return reader{why: "You get a copy of each bounce. The notice itself goes to the postmaster."}
+	case in.Copy && in.Named:
+		return reader{"You get a copy of the reports about this sender's mail. The report itself goes to the sender, " +
+			"and is dropped if that address has no mailbox.", env.From}
 	case in.Copy:
 		return reader{"You get a copy of each bounce. The bounce itself goes to " + env.From.String() + ".", cmp.Or(env.Author, sender, env.From)}
 	case env.From.IsZero():

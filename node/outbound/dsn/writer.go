@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"mime"
+	"slices"
 	"strings"
 	"time"
 
@@ -64,7 +66,7 @@ func (w *writer) needsUTF8() bool {
 		return false
 	}
 	for _, r := range w.in.Recipients {
-		if given := w.given(&r.Target); !r.Target.Address.IsASCII() || !given.Address.IsASCII() || needsUnitext(given.Original) {
+		if given := given(w.in.Envelope, &r.Target); !r.Target.Address.IsASCII() || !given.Address.IsASCII() || needsUnitext(given.Original) {
 			return true
 		}
 	}
@@ -171,6 +173,23 @@ func (w *writer) original() {
 		typ = "message/global-headers"
 	}
 	w.part(typ, encodingOf(w.returned), string(w.returned))
+}
+
+// WithoutText cuts the message that one of our bounces returns down to its header, and keeps the reasons. ok is false for any
+// other message, and if not enough of the bounce was read.
+func WithoutText(bounce []byte) (_ []byte, ok bool) {
+	typ, parameters, _ := mime.ParseMediaType(strings.Join(fieldsOf(header(bounce), "Content-Type"), ""))
+	if typ != "multipart/report" {
+		return nil, false
+	}
+	delimiter := "\r\n--" + parameters["boundary"]
+	// The pieces are the bounce's own header, the words, the status, and the rest.
+	pieces := bytes.SplitAfterN(bounce, []byte(delimiter+"\r\n"), 4)
+	if len(pieces) < 4 {
+		return bounce, bytes.HasSuffix(bounce, []byte(delimiter+"--\r\n"))
+	}
+	partHeader, returned, _ := bytes.Cut(pieces[3], []byte("\r\n\r\n"))
+	return slices.Concat(pieces[0], pieces[1], pieces[2], partHeader, []byte("\r\n\r\n"), header(returned), []byte(delimiter+"--\r\n")), true
 }
 
 func (w *writer) part(typ, encoding, body string) {

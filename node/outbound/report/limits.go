@@ -34,7 +34,7 @@ const (
 	copyPool    = "copy-"
 )
 
-// bounceCopy is the kind, in metrics and in the log, of a suppressed copy for ndrCopyTo.
+// bounceCopy is the kind, in metrics and in the log, of a suppressed copy for ndrCopyTo or reportsTo.
 const bounceCopy = "copy"
 
 // reportLimits returns the limits for a report. A limit that an administrator has set counts all senders together.

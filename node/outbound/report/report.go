@@ -4,7 +4,6 @@ package report
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/rand"
 	"errors"
 	"io"
@@ -49,6 +48,8 @@ type Config struct {
 
 	// Routes foresees where mail goes. nil: nobody knows.
 	Routes Routes
+	// Lookup finds a recipient by the key of an address. nil: nobody knows.
+	Lookup func(key string) (*directory.Object, bool, error)
 	// Addressee is who gets a report, and whether an administrator has named the address; nil: the sender.
 	Addressee func(*mail.Envelope, []mail.Target, []mail.Outcome, mail.Content) (_ mail.Address, named bool)
 	// KeepFailed keeps failed mail so that it can be sent again, and reports whether it is on disk with all these
@@ -91,8 +92,14 @@ func (r *Writer) Report(kind dsn.Kind, env *mail.Envelope, targets []mail.Target
 	if kind == dsn.Failure {
 		earlier = r.keptOriginal(env, content)
 	}
-	if earlier.spam || kind == dsn.Failure && isMarkedDelayNotice(env, content) {
+	if earlier.spam || kind == dsn.Failure && hasMark(env, content, delayField) {
 		return nil, nil // Its recipient is probably forged, so nobody needs to hear of it. Tracking has the failure.
+	}
+	if kind == dsn.Failure && hasMark(env, content, copiedField) {
+		if earlier.isKept() {
+			return nil, nil
+		}
+		return nil, r.keepAsBadmail(env, targets, outcomes, content) // It may have the only copy of the text.
 	}
 	spam, err := r.keepSpam(kind, env, targets, outcomes, content)
 	if err != nil || spam && env.From.IsZero() { // The postmaster needs neither a notice nor a second copy in badmail.
@@ -101,10 +108,9 @@ func (r *Writer) Report(kind dsn.Kind, env *mail.Envelope, targets []mail.Target
 	var drafts []draft
 	var unreported []int
 	for _, p := range r.split(env, targets, outcomes, content) {
-		about := *env
-		about.From, about.Local = p.to, env.Local || p.named
+		a := r.preferAuthor(env, p.addressee, content)
 		for kind, list := range byKind(kind, pick(targets, p.indexes), pick(outcomes, p.indexes)) {
-			more, suppressed, err := r.one(kind, &about, env, p.named, list, content, earlier, spam)
+			more, suppressed, err := r.one(kind, env, a, list, content, earlier, spam)
 			if err != nil {
 				return nil, err
 			}
@@ -192,9 +198,11 @@ func byKind(kind dsn.Kind, targets []mail.Target, outcomes []mail.Outcome) map[d
 	return all
 }
 
-// one makes one report. It is suppressed if it was due, and a bound was reached. env is queued with the addressee in From.
-func (r *Writer) one(kind dsn.Kind, env, queued *mail.Envelope, named bool, list []dsn.Recipient, content mail.Content,
+// one makes one report. It is suppressed if it was due, and a bound was reached.
+func (r *Writer) one(kind dsn.Kind, queued *mail.Envelope, a addressee, list []dsn.Recipient, content mail.Content,
 	kept original, spam bool) (_ []draft, suppressed bool, err error) {
+	env := new(*queued)
+	env.From, env.Local = a.to, env.Local || a.named
 	returned, complete, err := head(content)
 	if err != nil {
 		return nil, false, err
@@ -210,15 +218,15 @@ func (r *Writer) one(kind dsn.Kind, env, queued *mail.Envelope, named bool, list
 		list = notices(env, list, postmaster)
 	}
 	in := dsn.Input{
-		Kind: kind, Envelope: env, Sender: queued.From, Named: named, Recipients: list,
+		Kind: kind, Envelope: env, Sender: queued.From, Named: a.named, Recipients: list,
 		ReportingMTA: r.Hostname, Organization: conf.Organization().Name,
 		ID: newID(now), Now: now, Original: returned, Complete: complete, Postmaster: postmaster, From: From(conf),
 		KeptID: kept.id, KeptOn: kept.server,
 	}
-	headerOnly := func(to mail.Address) bool {
-		return conf.Organization().Spec.GetReturnHeadersOnly() || kind == dsn.Failure && r.mayLeaveTenant(conf, queued, list, to)
+	in.Untrusted = !a.named && isUntrustedReader(conf, env, content)
+	if kind == dsn.Failure {
+		r.limitReturn(conf, &in, queued, a)
 	}
-	in.HeaderOnly = headerOnly(cmp.Or(env.From, postmaster))
 	text, report, ok := dsn.Report(in)
 	if !ok {
 		return nil, false, nil
@@ -228,7 +236,7 @@ func (r *Writer) one(kind dsn.Kind, env, queued *mail.Envelope, named bool, list
 	}
 	report.VirtualServer = env.VirtualServer // whose settings hold for it, too
 	to := report.Recipients[0].Address
-	trusted := !named && r.isTrustedSender(conf, queued, to, content)
+	trusted := !a.named && r.isTrustedSender(conf, queued, to, content)
 	if r.over(kind.String(), env.ID, reportLimits(conf, kind, trusted), to, sourceOf(env)) {
 		return nil, true, nil
 	}
@@ -236,36 +244,7 @@ func (r *Writer) one(kind dsn.Kind, env, queued *mail.Envelope, named bool, list
 	if kind == dsn.Delay {
 		report.Delayed = delayedMail(env, list)
 	}
-	if kind == dsn.Delay && !env.Ours() {
-		text = markDelayNotice(text)
-	}
-	drafts := []draft{{report, text}}
-	if kind != dsn.Failure {
-		return drafts, false, nil
-	}
-	copied, ok := r.copy(conf, env, report)
-	if !ok || trusted && r.exceeds(bounceCopy, env.ID, copyLimits(conf), to, sourceOf(env)) {
-		return drafts, false, nil
-	}
-	in.Copy = true
-	in.HeaderOnly = conf.Undeliverable(r.Server, env.VirtualServer).NDRCopyHeadersOnly || headerOnly(copied.Recipients[0].Address)
-	text, written, _ := dsn.Report(in)
-	copied.Body = written.Body
-	return append(drafts, draft{copied, text}), false, nil
-}
-
-// copy makes the envelope for the copy of a bounce that goes to the address in ndrCopyTo, if one is due.
-func (r *Writer) copy(conf *directory.Configuration, failed *mail.Envelope, report mail.Envelope) (_ mail.Envelope, due bool) {
-	to, err := mail.ParseAddress(conf.Undeliverable(r.Server, report.VirtualServer).NDRCopyTo)
-	same := func(t mail.Recipient) bool { return t.Address.Key() == to.Key() }
-	wouldLoop := failed.System && slices.ContainsFunc(failed.Recipients, same) // each refused copy would cause the next
-	if err != nil || wouldLoop || slices.ContainsFunc(report.Recipients, same) {
-		return mail.Envelope{}, false
-	}
-	report.ID, report.Origin = mail.ID{}, mail.ID{}
-	report.Visited, report.Local = nil, true
-	report.Recipients = []mail.Recipient{{Address: to, Notify: mail.NotifyNever}}
-	return report, true
+	return r.withCopies(conf, in, draft{report, text}, a.copyTo, trusted), false, nil
 }
 
 // head reads as much of the original as a report may return.

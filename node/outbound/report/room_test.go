@@ -75,9 +75,11 @@ func TestBadmailStaysWithinItsRoom(t *testing.T) {
 	for name, c := range map[string]struct {
 		spec     string
 		messages int
+		whole    int
 	}{
-		"the bounces and the notices are refused": {"{failedMail: {keep: true}}", 2 * invoices},
-		"a rate limit suppresses the bounces":     {"{reports: {total: 1}}", invoices},
+		// The notices have no text, and take the room that a fourth bounce would need.
+		"the bounces and the notices are refused": {"{failedMail: {keep: true}}", 2 * invoices, floor/len(invoice) - 1},
+		"a rate limit suppresses the bounces":     {"{reports: {total: 1}}", invoices, floor / len(invoice)},
 	} {
 		r := shortOfSpace(t, c.spec, badmail.Room{Spare: -1 << 30, Floor: floor})
 		for range invoices {
@@ -96,7 +98,7 @@ func TestBadmailStaysWithinItsRoom(t *testing.T) {
 				t.Errorf("%s: the header or the reason is missing:\n%.9000s", name, m)
 			}
 		}
-		if whole != floor/len(invoice) {
+		if whole != c.whole {
 			t.Errorf("%s: %d messages are whole, want as many as fit", name, whole)
 		}
 	}

@@ -16,6 +16,8 @@ const maxNamed = 2000
 type addressee struct {
 	to    mail.Address
 	named bool
+	// copyTo is the address in reportsTo, if the original sender has taken its place.
+	copyTo mail.Address
 }
 
 // part has the indexes of the targets that share a report.

@@ -140,7 +140,7 @@ func TestReports(t *testing.T) {
 		slices.SortFunc(list, func(a, b *report) int { return strings.Compare(a.rcpts[0].Get("Action"), b.rcpts[0].Get("Action")) })
 		is(t, list[0].rcpts[0], map[string]string{"Action": "expanded", "Final-Recipient": "rfc822; mixed@example.test"})
 		is(t, list[1].rcpts[0], map[string]string{"Action": "failed", "Status": "5.1.1", "Final-Recipient": "rfc822; mixed@example.test",
-			"X-Actual-Recipient": "rfc822; nobody@postfix.test", "Remote-Mta": "dns; [127.0.0.1]"})
+			"X-Actual-Recipient": "", "Remote-Mta": ""}) // Postfix is a gateway for a sender of another domain, who learns no member.
 		if len(list) != 2 || list[1].third != "message/rfc822" || !strings.HasPrefix(list[1].rcpts[0].Get("Diagnostic-Code"), "smtp; 550") {
 			t.Errorf("%d reports, %s, %v", len(list), list[1].third, list[1].rcpts)
 		}
