@@ -397,10 +397,9 @@ func (c *Configuration) VirtualServersOf(server string) []VirtualServer {
 
 // Undeliverable is what a server does with mail that it cannot deliver.
 type Undeliverable struct {
-	NDRCopyTo          string // gets a copy of each non-delivery report; "" nobody
-	BadmailDirectory   string // "" the default folder
-	UnresolvedHost     string // takes mail for unknown recipients of our domains; "" none
-	NDRCopyHeadersOnly bool
+	NDRCopyTo        string // gets a copy of each non-delivery report; "" nobody
+	BadmailDirectory string // "" the default folder
+	UnresolvedHost   string // takes mail for unknown recipients of our domains; "" none
 }
 
 // SendsAs is the virtual server whose outbound, retry and smart host a server uses where
@@ -455,14 +454,11 @@ func trueFirst(a, b bool) int {
 // that has it says.
 func (c *Configuration) Undeliverable(server string, taker GUID) Undeliverable {
 	if v, ok := c.guidOn(server, taker); ok {
-		return Undeliverable{v.Spec.GetNdrCopyTo(), v.Spec.GetBadmailDirectory(), v.Spec.GetUnresolvedHost(), v.Spec.GetNdrCopyHeadersOnly()}
+		return Undeliverable{v.Spec.GetNdrCopyTo(), v.Spec.GetBadmailDirectory(), v.Spec.GetUnresolvedHost()}
 	}
 	var u Undeliverable
 	for _, v := range c.VirtualServersOf(server) {
-		if u.NDRCopyTo == "" {
-			u.NDRCopyTo = v.Spec.GetNdrCopyTo()
-			u.NDRCopyHeadersOnly = v.Spec.GetNdrCopyHeadersOnly()
-		}
+		u.NDRCopyTo = cmp.Or(u.NDRCopyTo, v.Spec.GetNdrCopyTo())
 		u.BadmailDirectory = cmp.Or(u.BadmailDirectory, v.Spec.GetBadmailDirectory())
 		u.UnresolvedHost = cmp.Or(u.UnresolvedHost, v.Spec.GetUnresolvedHost())
 	}
