@@ -2,6 +2,7 @@ package vserver
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/emersion/go-smtp"
@@ -10,6 +11,7 @@ import (
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/rewrite"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // This file answers the MAIL command. Each method with a *rules parameter is an entry of mailOrder in order.go. It
@@ -196,17 +198,25 @@ func (s *session) filterSender(r *rules) error {
 // refuseOwnDomains refuses a stranger whose sender address claims one of the organisation's domains
 // (senderPolicy.refuseOwnDomains).
 func (s *session) refuseOwnDomains(r *rules) error {
-	if !s.client.isStranger() || s.conn.Turned() && !r.sender.refusesFetched {
+	if !s.client.isStranger() || s.conn.Turned() && !r.sender.explicit {
 		return nil
 	}
-	forges, err := r.forgesOwnDomain(s.v.deps.Directory.Config(), s.client, s.mail.sender)
-	if err != nil {
+	conf := s.v.deps.Directory.Config()
+	switch forges, err := r.forgesOwnDomain(conf, s.client, s.mail.sender); {
+	case err != nil:
 		return denyNameLookupFailed(451, err)
+	case !forges:
+		return nil
+	case !r.sender.explicit && slices.ContainsFunc(conf.SMTPConnectors(), joinsSitesByGateway):
+		return deny(reasonOwnDomain, 450, mail.Status{Class: 4, Subject: 7, Detail: 1},
+			"%s is a sender of this organization: authenticate, or ask for an entry in senderPolicy.ownDomainsFrom", s.mail.sender)
 	}
-	if forges {
-		return denyOwnDomainFor(s.client, s.mail.sender)
-	}
-	return nil
+	return denyOwnDomainFor(s.client, s.mail.sender)
+}
+
+// joinsSitesByGateway reports whether our own users' mail may come back from a connector's smart host.
+func joinsSitesByGateway(c directory.SMTPConnector) bool {
+	return len(c.Spec.GetConnectedGroups()) > 0 && len(c.Spec.GetSmartHosts()) > 0
 }
 
 // refuseNullMX refuses a stranger whose sender's domain has declared that it takes no mail (senderPolicy.refuseNullMx).

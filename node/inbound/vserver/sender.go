@@ -20,9 +20,9 @@ import (
 type senderRules struct {
 	// refuseOwnDomains refuses untrusted strangers whose sender is in the organisation's domains.
 	refuseOwnDomains bool
-	// refusesFetched applies refuseOwnDomains to mail that this node fetches too. The default does not, because that mail
-	// was already accepted for us, as by a head office whose users write to a branch.
-	refusesFetched bool
+	// explicit says that refuseOwnDomains is written. The default bounces no mail that another of our sites may have accepted:
+	// it passes mail that this node fetches, and only defers if a gateway joins two sites.
+	explicit bool
 	// ownDomainsFrom has the clients that are exempt from refuseOwnDomains.
 	ownDomainsFrom clientList
 	// ownAddressesOnly limits users without a sendAs list to their own addresses. It is true by default.
@@ -39,7 +39,7 @@ type senderRules struct {
 func newSenderRules(p *directoryv1.SenderPolicy) senderRules {
 	return senderRules{
 		refuseOwnDomains:  directory.RefusesOwnDomains(p),
-		refusesFetched:    p.GetRefuseOwnDomains(),
+		explicit:          p.GetRefuseOwnDomains(),
 		ownDomainsFrom:    newClientList(p.GetOwnDomainsFrom(), nil),
 		ownAddressesOnly:  directory.LimitsSenders(p),
 		refuseNullMX:      p.GetRefuseNullMx(),

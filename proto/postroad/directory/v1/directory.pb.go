@@ -472,7 +472,7 @@ func (LinePolicy) EnumDescriptor() ([]byte, []int) {
 type SenderFailure int32
 
 const (
-	// The default is to record the result.
+	// The default is to follow p=reject, and otherwise to record the result.
 	SenderFailure_SENDER_FAILURE_UNSPECIFIED SenderFailure = 0
 	// The message is delivered with the result in its header.
 	SenderFailure_SENDER_FAILURE_RECORD SenderFailure = 1
@@ -896,7 +896,7 @@ const (
 	TLSPolicy_TLS_POLICY_REQUIRED TLSPolicy = 2
 	// TLS is always used, and the certificate must be valid for the host's name.
 	TLSPolicy_TLS_POLICY_VERIFIED TLSPolicy = 3
-	// TLS is used if the host offers it.
+	// TLS is used if the host offers it, and any certificate is accepted. A password still needs TLS.
 	TLSPolicy_TLS_POLICY_OPPORTUNISTIC TLSPolicy = 4
 )
 
@@ -2498,8 +2498,9 @@ type Organization struct {
 	// Default: no test messages are sent. Range: 10s or more. Example: 1m.
 	ProbeInterval *durationpb.Duration `protobuf:"bytes,141,opt,name=probe_interval,json=probeInterval,proto3" json:"probe_interval,omitempty"`
 	Tracking      *Tracking            `protobuf:"bytes,110,opt,name=tracking,proto3" json:"tracking,omitempty"`
-	// Switches on all protections against a compromised node or account at once. `postroad init` sets
-	// it. Only an administrator's certificate can switch it off again.
+	// Switches on all protections against a compromised node at once. `postroad init` sets it.
+	// Apply and restore keep the value if a file omits it. Only an administrator's certificate can
+	// change strict to off.
 	// Default: each protection is off unless its own setting switches it on. Example: strict.
 	Security Security `protobuf:"varint,150,opt,name=security,proto3,enum=postroad.directory.v1.Security" json:"security,omitempty"`
 	// How long the certificates are valid that nodes and etcd members get from the issuer. They are
@@ -2515,8 +2516,9 @@ type Organization struct {
 	// Protects a node in a container from becoming an open relay. Rootless Podman forwards all clients
 	// of a published port from the container's own address. With true, that address may relay, or use
 	// PROXY and XCLIENT, only if it is listed by itself, and not as a part of a network or a range.
-	// `postroad init` sets it to true. Apply keeps the value if a file omits it.
-	// Default: the address counts like any other, and doctor warns. Example: true.
+	// With false, the address counts like any other, and doctor warns. Apply keeps the value if a
+	// file omits it.
+	// Default: true. Example: false.
 	DistrustOwnAddress *bool `protobuf:"varint,471,opt,name=distrust_own_address,json=distrustOwnAddress,proto3,oneof" json:"distrust_own_address,omitempty"`
 	// Lets a node reach other nodes, etcd and the issuer through its neighbours if a firewall blocks
 	// the direct path. A server in the perimeter can then reach etcd and the issuer, and forwards for
@@ -2680,9 +2682,8 @@ func (x *Organization) GetForwarding() bool {
 // can send it again. This protects the mail of printers and programs, which read no bounces.
 type FailedMail struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Whether failed mail is kept. `postroad init` sets it to true. With false, `postroadctl doctor`
-	// stops suggesting it.
-	// Default: failed mail is not kept. Example: true.
+	// Whether failed mail is kept.
+	// Default: true. Example: false.
 	Keep *bool `protobuf:"varint,1,opt,name=keep,proto3,oneof" json:"keep,omitempty"`
 	// How long a message is kept after it has failed.
 	// Default: 7d. Example: 14d.
@@ -2819,9 +2820,8 @@ func (x *Tracking) GetSubjects() bool {
 type SecondCopy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether second copies are made, and what happens when no other server can store one.
-	// `postroad init` sets prefer in the Organization, where it applies only to servers that have a
-	// possible keeper.
-	// Default: off. Example: prefer.
+	// In the Organization, prefer applies only to servers that have a possible keeper.
+	// Default: prefer in the Organization. Example: require.
 	Mode SecondCopyMode `protobuf:"varint,1,opt,name=mode,proto3,enum=postroad.directory.v1.SecondCopyMode" json:"mode,omitempty"`
 	// How long a server may be unreachable before the servers that keep its copies send its mail.
 	// Choose a time that is longer than a reboot. A restart of the keeper starts this time again.
@@ -2833,7 +2833,7 @@ type SecondCopy struct {
 	KeptIn []string `protobuf:"bytes,3,rep,name=kept_in,json=keptIn,proto3" json:"kept_in,omitempty"`
 	// Keeps the copies of inside servers off perimeter servers, even if no other server can keep them.
 	// `postroad init` sets it in the Organization. This field cannot be set on a virtual server.
-	// Default: false.
+	// Default: the same, unless the mode is require, or both mode and keptIn are set. Example: true.
 	InsideOnly    bool `protobuf:"varint,4,opt,name=inside_only,json=insideOnly,proto3" json:"inside_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3919,13 +3919,14 @@ type VirtualServer struct {
 	// Looks up each client's host name in DNS (PTR record), for Received header fields and the log.
 	ReverseLookup bool `protobuf:"varint,29,opt,name=reverse_lookup,json=reverseLookup,proto3" json:"reverse_lookup,omitempty"`
 	// An address that receives a copy of each bounce of mail that arrived through this virtual
-	// server. Mail from the pickup folder or `postroad sendmail` arrives through no virtual server.
+	// server, with only the header of the message.
+	// Mail from the pickup folder or `postroad sendmail` arrives through no virtual server.
 	// Such mail uses the value of the first virtual server, by name, that sets this field. The same
 	// rule applies to badmailDirectory and unresolvedHost.
 	// Default: nobody. Example: reports@example.test.
 	NdrCopyTo string `protobuf:"bytes,30,opt,name=ndr_copy_to,json=ndrCopyTo,proto3" json:"ndr_copy_to,omitempty"`
-	// The copies for ndrCopyTo have only the header of the returned message, so their reader does not
-	// see its content. The sender's bounce is not affected.
+	// Has no effect after version 0.9.0, because the copies for ndrCopyTo always have only the header
+	// of the returned message.
 	NdrCopyHeadersOnly bool `protobuf:"varint,440,opt,name=ndr_copy_headers_only,json=ndrCopyHeadersOnly,proto3" json:"ndr_copy_headers_only,omitempty"`
 	// The folder for messages that can be neither delivered nor returned to their sender.
 	// If you set it, the folder also gets refused bounces whose original is kept as failed mail.
@@ -4776,14 +4777,16 @@ type SenderPolicy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Stops forged mail that claims to come from a colleague. A client may use a sender address in
 	// your own domains only if it has authenticated or is allowed to relay. Domains that are marked
-	// as shared are not protected.
+	// as shared are not protected. Mail that a connector fetches with ATRN or TURN is refused only if
+	// true is written here. Without it, the refusal is temporary if a smart host joins two routing groups.
+	// Default: true. Example: false.
 	RefuseOwnDomains *bool `protobuf:"varint,1,opt,name=refuse_own_domains,json=refuseOwnDomains,proto3,oneof" json:"refuse_own_domains,omitempty"`
 	// The IP addresses and networks that are exempt from refuseOwnDomains, in addition to
 	// relay.networks.
 	// Default: none. Example: [198.51.100.7].
 	OwnDomainsFrom []string `protobuf:"bytes,2,rep,name=own_domains_from,json=ownDomainsFrom,proto3" json:"own_domains_from,omitempty"`
-	// An account without sendAs may send only from the addresses of its own recipient. By default,
-	// such an account may use any sender address, unless the organisation is strict.
+	// An account without sendAs may send only from the addresses of its own recipient, even if
+	// anyAddress is set. Without anyAddress, that rule applies anyway.
 	OwnAddressesOnly bool `protobuf:"varint,3,opt,name=own_addresses_only,json=ownAddressesOnly,proto3" json:"own_addresses_only,omitempty"`
 	// Refuses senders whose domain declares that it accepts no mail (null MX, RFC 7505), because no
 	// bounce could reach them.
@@ -4792,7 +4795,7 @@ type SenderPolicy struct {
 	// From header field. This applies only to clients that have authenticated or are allowed to
 	// relay.
 	UsePrimaryAddress bool `protobuf:"varint,5,opt,name=use_primary_address,json=usePrimaryAddress,proto3" json:"use_primary_address,omitempty"`
-	// Lets a user without sendAs use any sender address, also in a strict organisation. Postfix does
+	// Lets a user without sendAs use any sender address, and not only the user's own. Postfix does
 	// that unless it has smtpd_sender_login_maps. A stolen password can then forge any colleague's mail.
 	// ownAddressesOnly, which the submission presets set, wins over this setting.
 	AnyAddress    bool `protobuf:"varint,380,opt,name=any_address,json=anyAddress,proto3" json:"any_address,omitempty"`
@@ -4874,15 +4877,17 @@ func (x *SenderPolicy) GetAnyAddress() bool {
 
 // Checks SPF, DKIM and DMARC, and adds an Authentication-Results header field. The checks apply to
 // mail from untrusted clients, which have not authenticated and may not relay. If this block is
-// omitted, nothing is checked. To check with the defaults, write `senderAuthentication: {}`.
+// omitted, only clients with a public address are checked. To record results for the others too,
+// write `senderAuthentication: {}`.
 type SenderAuthentication struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The strictest action for mail that fails DMARC. If the sender's domain publishes a milder
-	// policy, that policy applies.
-	// Default: record. Example: quarantine.
+	// policy, that policy applies. A value applies to all checked clients. By default, clients with a
+	// private or loopback address are never refused, because they may be a gateway.
+	// Default: refuse for p=reject, and otherwise record. Example: quarantine.
 	OnFailure SenderFailure `protobuf:"varint,1,opt,name=on_failure,json=onFailure,proto3,enum=postroad.directory.v1.SenderFailure" json:"on_failure,omitempty"`
 	// The IP addresses and networks of clients whose mail is not checked, such as a backup MX or a
-	// known forwarder.
+	// known forwarder. The two entries 0.0.0.0/0 and ::/0 turn the checks off.
 	// Default: none. Example: [192.0.2.0/24].
 	ExemptNetworks []string `protobuf:"bytes,2,rep,name=exempt_networks,json=exemptNetworks,proto3" json:"exempt_networks,omitempty"`
 	// The time limit for all DNS lookups for one message together.
@@ -5168,9 +5173,9 @@ type BlockList struct {
 	// 127.0.0.0/8. Example: [127.0.0.2, 127.0.0.8/29].
 	Codes []string `protobuf:"bytes,2,rep,name=codes,proto3" json:"codes,omitempty"`
 	// The text of the refusal. {address} is replaced with the client's IP address, and {zone} with
-	// the zone.
-	// Default: "{address} is listed by {zone}". Range: at most 200 ASCII characters. Example:
-	// "{address} is listed, see https://{zone}/".
+	// the whole zone, including any access key in it.
+	// Default: "{address} is listed by a DNS block list". Range: at most 200 ASCII characters. Example:
+	// "{address} is listed, see https://bl.example.org/".
 	Reply string `protobuf:"bytes,3,opt,name=reply,proto3" json:"reply,omitempty"`
 	// Tries the list out. Listed clients are logged and counted, but not refused.
 	DryRun        bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
@@ -5281,10 +5286,10 @@ type Check struct {
 	// The sum of weights from which a client counts as listed.
 	// Default: 1. Range: 1 or more. Example: 3.
 	Threshold int32 `protobuf:"varint,431,opt,name=threshold,proto3" json:"threshold,omitempty"`
-	// The text of the refusal for the defects beginning with "listed". Set it if a zone contains your
-	// access key. {address} is replaced with the listed address or name, and {zone} with the zone.
+	// The text of the refusal for the defects beginning with "listed". {address} is replaced with the
+	// listed address or name, and {zone} with the whole zone, including any access key in it.
 	// For the defects beginning with "unverified", the text replaces the reply of the other host.
-	// Default: Postfix's text, which names the zone. Range: at most 200 ASCII characters. Example:
+	// Default: Postfix's text, without the zone. Range: at most 200 ASCII characters. Example:
 	// "{address} is on a block list".
 	Reply string `protobuf:"bytes,432,opt,name=reply,proto3" json:"reply,omitempty"`
 	// The domains in which the defect unlisted-sender is looked for, besides those of your recipient
@@ -6724,8 +6729,8 @@ type InboundLimits struct {
 	// Default: only the limit of the process. Range: 1 or more. Example: 1000.
 	MaxConnections int32 `protobuf:"varint,5,opt,name=max_connections,json=maxConnections,proto3" json:"max_connections,omitempty"`
 	// The maximum number of simultaneous connections from one IP address (421). An IPv6 /64 network
-	// counts as one address. In a strict organisation, the connections of other nodes do not count.
-	// Default: in a strict organisation 50, or 500 for clients that may relay; otherwise no limit. Range: 1 or more. Example: 20.
+	// counts as one address. The connections of other nodes do not count.
+	// Default: 50, or 500 for clients that may relay. Range: 1 or more. Example: 20.
 	MaxConnectionsPerAddress int32 `protobuf:"varint,6,opt,name=max_connections_per_address,json=maxConnectionsPerAddress,proto3" json:"max_connections_per_address,omitempty"`
 	// How long a client may be silent before it is disconnected (421).
 	// Default: 10m. Range: 5m or more, according to RFC 5321. Example: 5m.
@@ -7173,7 +7178,8 @@ type Outbound struct {
 	// How long an idle connection stays open, so that the next message can reuse it.
 	// Default: 30s. Example: 10s.
 	IdleTimeout *durationpb.Duration `protobuf:"bytes,5,opt,name=idle_timeout,json=idleTimeout,proto3" json:"idle_timeout,omitempty"`
-	// The TLS policy for outgoing connections. A connector's own tls setting overrides it.
+	// The TLS policy for outgoing connections. A connector's own tls setting overrides it. Without
+	// this setting, the smart host gets the password in credentials only if its certificate is valid.
 	// Default: opportunistic. Example: required.
 	Tls TLSPolicy `protobuf:"varint,6,opt,name=tls,proto3,enum=postroad.directory.v1.TLSPolicy" json:"tls,omitempty"`
 	// Connections to the smart host use TLS from the first byte instead of STARTTLS. Connections to
@@ -7183,8 +7189,9 @@ type Outbound struct {
 	// certificate matches the records. DANE requires a name server that validates DNSSEC. That name
 	// server must be on a loopback address, unless trustDnsServers is set.
 	Dane bool `protobuf:"varint,85,opt,name=dane,proto3" json:"dane,omitempty"`
-	// Turns on MTA-STS. A mail host must satisfy the MTA-STS policy of the recipient's domain. Where
-	// DANE applies, it takes precedence.
+	// Follows MTA-STS. An MX host must satisfy the MTA-STS policy of the recipient's domain. Where
+	// DANE applies, it takes precedence. It has no effect on mail that is sent with tls: none.
+	// Default: true.
 	MtaSts *bool `protobuf:"varint,86,opt,name=mta_sts,json=mtaSts,proto3,oneof" json:"mta_sts,omitempty"`
 	// Trusts the DNSSEC validation of name servers that are not on a loopback address. Set this only
 	// if nobody on the network can forge their answers.
@@ -8345,14 +8352,15 @@ type SMTPConnector struct {
 	// Takes the connector out of service.
 	Disabled bool `protobuf:"varint,11,opt,name=disabled,proto3" json:"disabled,omitempty"`
 	// Lets any client send mail to the domains in addressSpaces without authenticating, like
-	// Postfix's relay_domains. With the pattern "*" this makes an open relay, which is refused unless
-	// forceOpenRelay is set too.
+	// Postfix's relay_domains. With "*" or a public suffix such as "*.com" this makes an open relay,
+	// which is refused unless forceOpenRelay is set too.
 	AllowRelay bool `protobuf:"varint,12,opt,name=allow_relay,json=allowRelay,proto3" json:"allow_relay,omitempty"`
 	// Confirms that you intend to run an open relay.
 	ForceOpenRelay bool `protobuf:"varint,13,opt,name=force_open_relay,json=forceOpenRelay,proto3" json:"force_open_relay,omitempty"`
 	// The TLS policy for the connector's connections. A preset makes the default verified. With
 	// credentials.oauth, opportunistic TLS becomes verified. With a clientCertificate and smartHosts,
-	// the default is at least required.
+	// the default is at least required. Without this setting, a host gets the password in credentials
+	// only if its certificate is valid, whatever the virtual server says.
 	// Default: outbound.tls of the virtual server. Example: verified.
 	Tls TLSPolicy `protobuf:"varint,14,opt,name=tls,proto3,enum=postroad.directory.v1.TLSPolicy" json:"tls,omitempty"`
 	// Connections to the smart hosts use TLS from the first byte instead of STARTTLS. Connections to
@@ -8794,7 +8802,7 @@ type ConnectorSenderPolicy struct {
 	// Default: the address of the rule one-sender, or credentials.user for a further mailbox. Example: devices@example.test.
 	ReplaceWith string `protobuf:"bytes,2,opt,name=replace_with,json=replaceWith,proto3" json:"replace_with,omitempty"`
 	// The address that gets Postroad's bounces and delay notices for mail whose envelope sender is
-	// replaced.
+	// replaced, with only the header of the message. An original sender in your domains gets them too.
 	// Default: reportsTo of the rule one-sender, or replaceWith for a connector with senders that the rule does not name. Example: helpdesk@example.test.
 	ReportsTo     string `protobuf:"bytes,3,opt,name=reports_to,json=reportsTo,proto3" json:"reports_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -9502,7 +9510,8 @@ type ForeignConnector struct {
 	// Default: 2MB. Example: 10MB.
 	OversizeThreshold int64 `protobuf:"varint,32,opt,name=oversize_threshold,json=oversizeThreshold,proto3" json:"oversize_threshold,omitempty"`
 	// Any client may send mail to the SMTP address spaces of this connector, even if it may not relay. Use
-	// it for names that a recipient policy cannot list, such as all subdomains. It cannot be set for "*".
+	// it for names that a recipient policy cannot list, such as all subdomains. It cannot be set for "*"
+	// or a public suffix such as "*.com".
 	AllowRelay    bool `protobuf:"varint,440,opt,name=allow_relay,json=allowRelay,proto3" json:"allow_relay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10748,9 +10757,8 @@ type Account struct {
 	Password string     `protobuf:"bytes,1,opt,name=password,proto3" json:"password,omitempty"`
 	Keys     *ScramKeys `protobuf:"bytes,2,opt,name=keys,proto3" json:"keys,omitempty"`
 	// The sender addresses that the account may use, or whole domains written as "@domain". The single
-	// entry "*" allows every address. A strict organisation also checks the From and Sender header fields.
-	// Default: those of its recipient in a strict organisation or with senderPolicy.ownAddressesOnly,
-	// otherwise any address.
+	// entry "*" allows every address. The list also applies to the From and Sender header fields.
+	// Default: those of its recipient, or any address with senderPolicy.anyAddress.
 	// Example: [info@example.test].
 	SendAs []string `protobuf:"bytes,3,rep,name=send_as,json=sendAs,proto3" json:"send_as,omitempty"`
 	// The name of the Recipient to which the account belongs.
@@ -11432,7 +11440,8 @@ type MailRule struct {
 	// Puts the old From address into Reply-To, unless the message already has that header field.
 	KeepInReplyTo bool `protobuf:"varint,13,opt,name=keep_in_reply_to,json=keepInReplyTo,proto3" json:"keep_in_reply_to,omitempty"`
 	// The address that gets Postroad's bounces and delay notices for mail whose envelope sender the
-	// rule rewrites. Without it, a recipient of the organisation whose address is rewritten only at
+	// rule rewrites, with only the header of the message. An original sender in your domains gets them
+	// too, and a bounce returns the whole message to that sender. Without the field, a recipient of the organisation whose address is rewritten only at
 	// departure still gets them.
 	// Default: the new sender address. Example: helpdesk@example.test.
 	ReportsTo string        `protobuf:"bytes,14,opt,name=reports_to,json=reportsTo,proto3" json:"reports_to,omitempty"`
@@ -12108,7 +12117,9 @@ func (x *DirectorySource) GetAddressDomain() string {
 
 // The rules that choose the home server of an imported mailbox. The first rule whose filter matches
 // applies. If none matches, these are tried in order: the server that the LDAP entry names, the
-// mailbox's current home server, a rule without a filter, and the organisation's only server.
+// mailbox's current home server, a rule without a filter, and the organisation's only server. In a
+// domain that is shared or that a connector names, an entry becomes a relay recipient instead of
+// getting the only server.
 type HomeServerRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A condition that selects the mailboxes. In this condition, the field `server` is the server

@@ -351,7 +351,8 @@ type ReviewResponse struct {
 	Warnings []string `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// The number of warnings that are losses: mail or clients that get through now, and then will not.
 	Losses int32 `protobuf:"varint,2,opt,name=losses,proto3" json:"losses,omitempty"`
-	// True if queued mail would bounce, or if it could and a queue cannot be read.
+	// True if queued mail would bounce, at once or when it expires without a route, or if it could
+	// and a queue cannot be read.
 	MayBounce bool `protobuf:"varint,3,opt,name=may_bounce,json=mayBounce,proto3" json:"may_bounce,omitempty"`
 	// True if a check lacked its source, or took a sample.
 	Incomplete    bool `protobuf:"varint,4,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
@@ -538,7 +539,8 @@ type ImportRequest struct {
 	// The fields of a Recipient that the source has, such as "displayName", "person.surname" or
 	// "group.members". The default is all fields. Other fields keep their values unless an entry sets
 	// them. Without "addresses", the addresses of an entry are added to the existing ones. Without
-	// "type", a contact or distribution group does not become a mailbox.
+	// "type", a contact or distribution group does not become a mailbox, except for a relay recipient of
+	// this source that is given a home server.
 	Fields []string `protobuf:"bytes,3,rep,name=fields,proto3" json:"fields,omitempty"`
 	// The rules that choose the home server of each mailbox.
 	HomeServers []*HomeServerRule `protobuf:"bytes,4,rep,name=home_servers,json=homeServers,proto3" json:"home_servers,omitempty"`
