@@ -126,7 +126,7 @@ func TestProofs(t *testing.T) {
 	configure := func(t *testing.T, outbound string) {
 		c.Change("apply", "-f", w.write("border.yaml", fmt.Sprintf(`{kind: VirtualServer, name: border, spec: {server: oslo-1, bindings: ["127.0.0.25:25"], defaultSender: true,
   tls: {certificateFile: %s, keyFile: %s, certificates: [{certificateFile: %s, keyFile: %s}]},
-  outbound: {port: %d, idleTimeout: 100ms, dane: true, mtaSts: true, %s}}}`, otherCert, otherKey, cert, key, postfix.Port, outbound))).OK(t)
+  outbound: {port: %d, idleTimeout: 100ms, dane: true, %s}}}`, otherCert, otherKey, cert, key, postfix.Port, outbound))).OK(t)
 	}
 	send := func(t *testing.T, domain, id, fields string) {
 		harness.Eventually(t, patience, func() error {
