@@ -244,6 +244,11 @@ func TestSecondCopyMetrics(t *testing.T) {
 	send := func(id string) error {
 		return c.send("paris-1", newLetter("alice@example.test", "olav@example.test", id))
 	}
+	shows("paris-1", "unavailable 1") // copies are on by default
+	org := c.object("Organization", "example")
+	org.GetOrganization().SecondCopy = &directoryv1.SecondCopy{Mode: directoryv1.SecondCopyMode_SECOND_COPY_MODE_OFF}
+	c.apply(org)
+	shows("paris-1")
 	if err := send("before"); err != nil { // its count shows when a mode is in force
 		t.Fatal(err)
 	}

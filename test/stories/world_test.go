@@ -120,7 +120,7 @@ func (w *world) wait(d time.Duration) {
 func (w *world) objects() []*directoryv1.Object {
 	text := `
 - {kind: Organization, name: example, spec: {}}
-- {kind: RoutingGroup, name: office, spec: {}}
+- {kind: RoutingGroup, name: office, spec: {secondCopy: {mode: off}}} # the stories predict the mail of each node alone
 `
 	for i, name := range w.nodes {
 		text += fmt.Sprintf(`

@@ -248,9 +248,9 @@ func TestRecounted(t *testing.T) {
 	}
 }
 
-func TestAnOrganizationThatUpAddsKeepsFailedMail(t *testing.T) {
+func TestUpAddsAMissingOrganization(t *testing.T) {
 	objs, _ := readOrganizationFiles([]string{"-"}, strings.NewReader("{kind: RoutingGroup, name: paris}"), t.Logf)
-	if len(objs) != 2 || !objs[1].GetOrganization().GetFailedMail().GetKeep() {
+	if len(objs) != 2 || objs[1].GetOrganization() == nil {
 		t.Errorf("%v", objs)
 	}
 }

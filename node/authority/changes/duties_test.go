@@ -288,7 +288,7 @@ func TestASessionNeverFallsBackToADirectWrite(t *testing.T) {
 
 func TestADryRunShowsWhatASessionMayNotDo(t *testing.T) {
 	r := newDutyRig(t, dutyObjects, func(*member.Config) {})
-	objs, err := document.DecodeYAML(strings.NewReader("{kind: Organization, name: o, spec: {}}"), "test")
+	objs, err := document.DecodeYAML(strings.NewReader("{kind: Organization, name: o, spec: {security: off}}"), "test")
 	r.must(err)
 	call := &trust.Call{Method: directoryv1.DirectoryService_Apply_FullMethodName}
 	r.must(call.Add(&directoryv1.ApplyRequest{Objects: objs, DryRun: true}))
