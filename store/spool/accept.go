@@ -177,7 +177,7 @@ func (w *writer) accepted(msgs []Incoming) {
 	for i := range msgs {
 		if b := msgs[i].Body; b.err == nil {
 			if b.file != nil {
-				w.bodies.files.countUsed(b.stored(false).length())
+				w.bodies.files.countUsed(b.stored(false).length(), b.file.length)
 			}
 			b.end(errAccepted)
 		}

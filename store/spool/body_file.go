@@ -43,7 +43,7 @@ type bodyFiles struct {
 	dir    string
 	newest atomic.Uint64 // the highest file number seen
 	octets atomic.Int64  // approximate size of the files that envelopes refer to
-	// recycled counts the files that became spare or were accepted. Both may have the text of an earlier body.
+	// recycled counts the files that became spare, or were accepted with the tail of an earlier body.
 	recycled atomic.Uint64
 
 	mu        sync.Mutex
@@ -117,10 +117,12 @@ func (f *bodyFiles) take() (*bodyFile, error) {
 	return b, nil
 }
 
-// countUsed counts the size of a file that an envelope now refers to.
-func (f *bodyFiles) countUsed(length int64) {
+// countUsed counts the size of a file that an envelope now refers to. earlier is its length before this body.
+func (f *bodyFiles) countUsed(length, earlier int64) {
 	f.octets.Add(length)
-	f.recycled.Add(1)
+	if earlier > length {
+		f.recycled.Add(1)
+	}
 }
 
 // suspendReuse hands the spare files to the caller, and lets giveBack remove all files until resumeReuse.
@@ -131,10 +133,14 @@ func (f *bodyFiles) suspendReuse() (spare []spareFile) {
 	return spare
 }
 
-func (f *bodyFiles) resumeReuse() {
+// resumeReuse takes back the spare files that the caller has not removed.
+func (f *bodyFiles) resumeReuse(spare []spareFile) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.suspended = false
+	f.spare, f.suspended = spare, false
+	for _, file := range spare {
+		f.kept += file.length
+	}
 }
 
 // giveBack keeps a file for reuse, or removes it. No envelope may refer to the file, not even after a crash.

@@ -442,7 +442,7 @@ func (t *tidier) used() uint64 {
 		t.measuring.Store(false)
 		close(done)
 		t.tidy(int64(m.Total().TablesSize))
-		t.eraseIfDue(int64(m.Total().TablesSize))
+		t.eraseIfDue(int64(m.Total().TablesSize), m.Snapshots.Count)
 	}()
 	limit := time.NewTimer(usageWait)
 	defer limit.Stop()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"time"
@@ -39,8 +40,9 @@ func (t *tidier) leftBehind() uint64 {
 
 func (t *tidier) traffic() uint64 { return t.bodies.begun.Load() + t.counts.finished.Load() }
 
-// eraseIfDue runs a pass if there are remains and a pause. The caller must read-lock store.pins.
-func (t *tidier) eraseIfDue(tables int64) {
+// eraseIfDue runs a pass if there are remains and a pause. It waits for open snapshots, because a compaction keeps the
+// deleted values that they see. The caller must read-lock store.pins.
+func (t *tidier) eraseIfDue(tables int64, snapshots int) {
 	if !t.mu.TryLock() {
 		return // another call is running
 	}
@@ -59,7 +61,7 @@ func (t *tidier) eraseIfDue(tables int64) {
 	if tables > tidyPiece {
 		pause = eraseAfter
 	}
-	if now.Sub(e.dirty) < eraseAfter || now.Sub(e.quiet) < pause {
+	if now.Sub(e.dirty) < eraseAfter || now.Sub(e.quiet) < pause || snapshots > 0 {
 		return
 	}
 	switch err := t.erase(); {
@@ -101,6 +103,9 @@ func (t *tidier) erase() error {
 func (t *tidier) eraseStore(interrupted func() error) error {
 	if err := interrupted(); err != nil {
 		return err
+	}
+	if t.inTables() > tidyPiece {
+		return nil // A backlog is too costly to rewrite. Its delivery causes the next pass.
 	}
 	// A copy of all queued mail must fit above the reserve, or erasing would make the spool refuse mail.
 	if free, need := t.space.Free(), uint64(t.inTables())+t.space.least; free < need {
@@ -147,14 +152,20 @@ func (t *tidier) spanAllTables() error {
 func (bs *bodies) eraseFiles(interrupted func() error) (failed error) {
 	// No file may pass to another body between the scan and the write, or that body would be overwritten.
 	spare := bs.files.suspendReuse()
-	defer bs.files.resumeReuse()
+	var left []spareFile // They stay spare, so that the next pass finds them.
+	defer func() { bs.files.resumeReuse(left) }()
 	for _, f := range spare {
-		if err := bs.files.fs.Remove(bs.files.path(f.number)); !errors.Is(err, os.ErrNotExist) {
-			bs.warnLeft(f.number, err)
+		if err := bs.files.fs.Remove(bs.files.path(f.number)); err != nil && !errors.Is(err, os.ErrNotExist) {
+			left, failed = append(left, f), err
 		}
 	}
+	return errors.Join(failed, bs.clearTails(interrupted))
+}
+
+// clearTails calls clearTail for each queued body whose file may have been reused. Reuse must be suspended.
+func (bs *bodies) clearTails(interrupted func() error) error {
 	inFiles := map[stored]struct{}{}
-	failed = bs.store.scanRange(bs.store.db, []byte{tagMessage}, []byte{tagMessage + 1}, func(k, v []byte) error {
+	failed := bs.store.scanRange(bs.store.db, []byte{tagMessage}, []byte{tagMessage + 1}, func(k, v []byte) error {
 		if key, err := parseMessageKey(k); err != nil || key.kind != kindEnvelope {
 			return err
 		}
@@ -167,7 +178,13 @@ func (bs *bodies) eraseFiles(interrupted func() error) (failed error) {
 		if err := interrupted(); err != nil {
 			return err
 		}
-		if err := bs.files.clearTail(body); failed == nil && !errors.Is(err, os.ErrNotExist) {
+		// With copy-on-write, even overwriting needs room, and a write that waits for room holds up deliveries.
+		if bs.space.Full() {
+			return errors.New("the disk is too full to overwrite files")
+		}
+		err := bs.files.clearTail(body)
+		damaged := errors.Is(err, os.ErrNotExist) || errors.Is(err, ErrCorrupt) || errors.Is(err, io.EOF) // Another pass would fail too.
+		if failed == nil && !damaged {
 			failed = err
 		}
 	}

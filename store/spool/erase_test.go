@@ -2,6 +2,7 @@ package spool
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"slices"
 	"strings"
@@ -86,6 +87,16 @@ func TestNoFileHasFinishedMailAfterIdleMinutes(t *testing.T) {
 			if err := s.merge([]byte{0}, []byte{0xff}); err != nil || snap.Close() != nil {
 				t.Fatal(err)
 			}
+		},
+		"under a snapshot that outlasts the pause": func(t *testing.T, s *Spool) {
+			for n := range byte(50) {
+				accept(t, s, ID{2, n}, small)
+			}
+			accept(t, s, ID{1}, payslip(5000))
+			_, release, _ := s.snapshot()
+			defer release()
+			remove(t, s, ID{1})
+			polled(s, 20*time.Minute)
 		},
 		"in a spare file": func(t *testing.T, s *Spool) {
 			accept(t, s, ID{1}, payslip(3*chunkSize))
@@ -237,10 +248,9 @@ func TestMailThatPassesDuringErasingStaysWhole(t *testing.T) {
 	var passes sync.WaitGroup
 	passes.Go(func() {
 		defer done.Store(true)
-		never := func() error { return nil }
 		for range 5 {
-			_ = s.eraseFiles(never) // a file may go while it is cleared
-			if err := s.eraseStore(never); err != nil {
+			_ = s.eraseFiles(uninterrupted) // a file may go while it is cleared
+			if err := s.eraseStore(uninterrupted); err != nil {
 				t.Error(err)
 			}
 		}
@@ -257,5 +267,81 @@ func TestMailThatPassesDuringErasingStaysWhole(t *testing.T) {
 			}
 			remove(t, s, id(old))
 		}
+	}
+}
+
+// reusedFile queues a message in the file of a longer payslip.
+func reusedFile(t *testing.T, s *Spool) stored {
+	t.Helper()
+	accept(t, s, ID{1}, payslip(3*chunkSize))
+	remove(t, s, ID{1})
+	accept(t, s, ID{2}, content(chunkSize+100, 2))
+	queued, err := s.bodyOf(ID{2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return queued
+}
+
+func uninterrupted() error { return nil }
+
+func TestADamagedBodyDoesNotFailErasing(t *testing.T) {
+	fs := vfs.NewMem()
+	s := opened(t, fs)
+	f, err := fs.OpenReadWrite(s.files.path(reusedFile(t, s).file), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = f.WriteAt([]byte("damage"), frameHead)
+	if err := errors.Join(err, f.Close(), s.eraseFiles(uninterrupted)); err != nil {
+		t.Error(err)
+	}
+	remove(t, s, ID{2}) // or the audit at the end of the test finds the damage
+}
+
+func TestErasingWritesNoTailOnAFullDisk(t *testing.T) {
+	var free atomic.Uint64
+	free.Store(1 << 40)
+	fs := vfs.NewMem()
+	s := opened(t, fs, func(o *Options) { o.Free = func() (uint64, error) { return free.Load(), nil } })
+	s.space.every = 0
+	reusedFile(t, s)
+	free.Store(0)
+	if err := s.eraseFiles(uninterrupted); err == nil || len(remains(t, fs, s.files.dir)) == 0 {
+		t.Errorf("the tail was written, or will not be tried again: %v", err)
+	}
+}
+
+func TestErasingLeavesABacklogAlone(t *testing.T) {
+	s := opened(t, vfs.NewMem())
+	accept(t, s, ID{1}, content(chunkSize+100, 1))
+	if n := s.leftBehind(); n != 0 {
+		t.Errorf("a new file counts as %d remains", n)
+	}
+	s.counts.bytes.Add(2 * tidyPiece)
+	defer s.counts.bytes.Add(-2 * tidyPiece)
+	if err := s.erase(); err != nil || s.db.Metrics().Flush.Count > 0 {
+		t.Errorf("the backlog was rewritten: %v", err)
+	}
+}
+
+// unremovable is a file system that removes no file.
+type unremovable struct{ vfs.FS }
+
+func (unremovable) Remove(string) error { return errors.New("input/output error") }
+
+func TestErasingTriesASpareFileAgain(t *testing.T) {
+	fs := vfs.NewMem()
+	s := opened(t, fs)
+	accept(t, s, ID{1}, payslip(3*chunkSize))
+	remove(t, s, ID{1})
+	healthy := s.files.fs
+	s.files.fs = unremovable{healthy}
+	if s.eraseFiles(uninterrupted) == nil {
+		t.Error("the pass counts as complete")
+	}
+	s.files.fs = healthy
+	if err := s.eraseFiles(uninterrupted); err != nil || len(remains(t, fs, s.files.dir)) > 0 {
+		t.Errorf("the file has stayed: %v", err)
 	}
 }
