@@ -3,6 +3,7 @@ package pipeline
 import (
 	"io"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -139,6 +140,9 @@ func TestARefusedReportEndsIfTheAdministratorHasItsCopy(t *testing.T) {
 		if len(first) != 2 {
 			t.Fatalf("%s: %d reports, want 2", kind, len(first))
 		}
+		if notify := first[device].env.Recipients[0].Notify; notify != mail.NotifyNever {
+			t.Errorf("%s: NOTIFY is %v, so the provider may return the report to the shared mailbox", kind, notify)
+		}
 		for to := range reportsOf(t, p, dsn.Failure, first[device].env, first[device].text, refused, target(t, device)) {
 			t.Errorf("%s: %s hears that the report was refused", kind, to)
 		}
@@ -243,15 +247,25 @@ func TestABounceToAnSRSAddressNamesNoPrivateAddress(t *testing.T) {
 			"Final-Recipient: rfc822; hidden@home.test\n" + fields + "\n--b\nContent-Type: message/rfc822\n\n" + returned + "--b--\n"
 	}
 	const bob, id = "Final-Recipient: rfc822; bob@own.test", "Message-ID: <1@far.test>"
-	env := &mail.Envelope{Recipients: []mail.Recipient{{Address: target(t, "SRS0=abcd=AB=far.test=ann@own.test").Address}}}
+	const unclear = "may be a bounce"
+	env := &mail.Envelope{From: target(t, "postmaster@home.test").Address, Recipients: []mail.Recipient{{Address: target(t, "SRS0=abcd=AB=far.test=ann@own.test").Address}}}
 	for text, wants := range map[string][]string{
 		standard("Original-Recipient: rfc822;team@own.test\nAction: failed\nStatus: 5.2.2\n"): {
 			"Final-Recipient: rfc822; team@own.test", id, "Action: failed", "Status: 5.2.2", "Original-Envelope-Id: 4711"},
 		standard("Original-Recipient: rfc822;hidden@home.test\nAction: delayed\nStatus: 4.4.1 (mx.home.test)\n"): {bob, id, "Action: delayed", "Status: 4.4.1"},
-		"From: MAILER-DAEMON@home.test\n\n<hidden@home.test>: no mailbox\n\n--- Below is a copy.\n\n" + returned: {bob, id, "Action: failed"},
-		"From: a@home.test\nX-Failed-Recipients: hidden@home.test\n\nNo.\n":                                      {"Action: failed", "undisclosed"},
+		"From: MAILER-DAEMON@home.test\n\n<hidden@home.test>: no mailbox\n\n--- Below is a copy.\n\n" + returned: {"bob@own.test", "<1@far.test>", unclear},
+		"From: postmaster@home.test\n\nMail for hidden@home.test is delayed.\n":                                  {unclear},
+		standard("Status: 4.4.1\n"): {unclear},
+		standard("Action: delayed\nStatus: 4.4.1\n\nStatus: 5.2.2\nAction: Failed (full)\n\nAction: delivered\nStatus: 2.0.0\n"): {"Action: failed", "Status: 5.2.2"},
+		"From: a@home.test\nX-Failed-Recipients: hidden@home.test\n\nNo.\n":                                                      {"Action: failed", "undisclosed"},
 	} {
-		_, got := departed(t, p, env, target(t, "ann@far.test"), strings.ReplaceAll(text, "\n", "\r\n"))
+		out, got := departed(t, p, env, target(t, "ann@far.test"), strings.ReplaceAll(text, "\n", "\r\n"))
+		if !out.From.IsZero() || strings.Contains(got, "Offer") {
+			t.Errorf("the report has the sender %q, or the subject of what may be spam:\n%s", out.From, got)
+		}
+		if slices.Contains(wants, unclear) && strings.Contains(got, "Action:") {
+			t.Errorf("the report claims a result:\n%s", got)
+		}
 		if strings.Contains(got, "hidden") || strings.Contains(got, "home.test") {
 			t.Errorf("the address is shown in\n%s", got)
 		}
@@ -264,5 +278,34 @@ func TestABounceToAnSRSAddressNamesNoPrivateAddress(t *testing.T) {
 	const reply = "From: hidden@home.test\r\nAuto-Submitted: auto-replied\r\n\r\nI am away.\r\n"
 	if _, got := departed(t, p, env, target(t, "ann@far.test"), reply); got != reply {
 		t.Errorf("a person's own reply has become\n%s", got)
+	}
+}
+
+func TestTheNextHostConfirmsNoRewrittenRecipientToAnUntrustedSender(t *testing.T) {
+	p := pipelineOf(t, reportingOrganization+`---
+{kind: MailRule, name: moved, spec: {stage: departure, action: rewrite, fields: [recipient], addresses: [{address: bob@example.test, to: hidden@home.test}]}}
+`)
+	to := target(t, "bob@example.test")
+	to.Notify = mail.NotifySuccess | mail.NotifyFailure
+	env := &mail.Envelope{From: target(t, "ann@far.test").Address, Recipients: []mail.Recipient{{Address: to.Address}}}
+	if out, _ := departed(t, p, env, to, "Subject: a\r\n\r\n"); out.Targets[0].Address.Local != "hidden" || out.Targets[0].Notify != mail.NotifyFailure {
+		t.Errorf("the host gets %+v", out.Targets[0])
+	}
+}
+
+func TestARefusalNamesOnlyTheAddressThatTheClientWrote(t *testing.T) {
+	p := pipelineOf(t, reportingOrganization+`---
+{kind: Recipient, name: old, spec: {addresses: [old@own.test], contact: {targetAddress: hidden@own.test}}}
+---
+{kind: Recipient, name: team, spec: {addresses: [team@own.test], group: {members: [old]}}}
+`)
+	for _, address := range []string{"old@own.test", "team@own.test", "nobody@own.test"} {
+		to := target(t, address).Address
+		atRcpt := p.precheck.Begin(&mail.Envelope{From: target(t, "ann@far.test").Address}, 0).Recipient(to)
+		for _, o := range []*mail.Outcome{atRcpt, new(p.callOut(t.Context(), to))} {
+			if o == nil || o.Status != mail.StatusUnknownUser || strings.Contains(o.Text, "hidden") || !strings.Contains(o.Text, address) {
+				t.Errorf("%s: %+v", address, o)
+			}
+		}
 	}
 }

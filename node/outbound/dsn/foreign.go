@@ -18,6 +18,7 @@ import (
 type foreignReport struct {
 	status   []byte // the fields of RFC 3464; nil if the report has another format
 	returned []byte // begins with the header of the message
+	failed   bool   // X-Failed-Recipients says that this is a bounce
 }
 
 // Retell writes our own report in place of the one that another host has sent about forwarded mail, which names the private address.
@@ -28,27 +29,58 @@ func Retell(in Input, report []byte, ours func(domain string) bool) (content []b
 	if !ok {
 		return nil, mail.Envelope{}, false
 	}
-	first := func(text []byte, name string) string { return append(fieldsOf(text, name), "")[0] }
-	in.Kind = Failure
-	for kind := Delay; kind <= Expanded; kind++ {
-		if strings.EqualFold(first(foreign.status, "Action"), kind.action()) {
-			in.Kind = kind
-		}
-	}
-	code, _, _ := strings.Cut(first(foreign.status, "Status"), " ")
-	status, _ := mail.ParseStatus(code)
+	kind, status, known := foreign.result()
 	written := cmp.Or(foreign.writtenTo(ours), undisclosed(in.ReportingMTA))
 
 	about := *in.Envelope
-	about.EnvelopeID = first(foreign.status, "Original-Envelope-Id")
-	about.MessageID = shorten(clean(strings.Trim(first(header(foreign.returned), "Message-ID"), "<>"), true), maxField)
+	about.EnvelopeID = firstField(foreign.status, "Original-Envelope-Id")
+	about.MessageID = shorten(clean(strings.Trim(firstField(header(foreign.returned), "Message-ID"), "<>"), true), maxField)
 	about.Recipients = []mail.Recipient{{Address: written}}
-	in.Envelope, in.Original, in.HeaderOnly = &about, withSendersFields(foreign.returned), true
+	in.Kind, in.Envelope, in.Original, in.HeaderOnly = kind, &about, nil, true
+	// The message may be spam with a forged sender, and the report carries our signature. So not even the subject returns.
+	if about.MessageID != "" {
+		in.Original = []byte("Message-ID: <" + about.MessageID + ">\r\n\r\n")
+	}
 	in.Recipients = []Recipient{{
 		Target:  mail.Target{Address: written, Notify: mail.NotifySuccess | mail.NotifyFailure | mail.NotifyDelay},
 		Outcome: mail.Outcome{Status: status, Text: concealedText},
 	}}
-	return Report(in)
+	content, env, ok = Report(in)
+	if ok && !known {
+		content = withoutResult(content, written)
+		env.Size = int64(len(content))
+	}
+	return content, env, ok
+}
+
+func firstField(text []byte, name string) string { return append(fieldsOf(text, name), "")[0] }
+
+// result returns the worst action among the recipients, with that recipient's status. known is false if the report names none.
+func (f foreignReport) result() (_ Kind, _ mail.Status, known bool) {
+	for kind := Failure; kind <= Expanded; kind++ {
+		for recipient := range bytes.SplitSeq(f.status, []byte("\r\n\r\n")) {
+			if action, _, _ := strings.Cut(firstField(recipient, "Action"), " "); strings.EqualFold(action, kind.action()) {
+				code, _, _ := strings.Cut(firstField(recipient, "Status"), " ")
+				status, _ := mail.ParseStatus(code)
+				return kind, status, true
+			}
+		}
+	}
+	return Failure, mail.Status{}, f.failed
+}
+
+// withoutResult turns a report into a plain notice that claims no result. A false bounce would make a mailing list
+// drop the address, and a false delay notice would hide a loss.
+func withoutResult(report []byte, written mail.Address) []byte {
+	all, _, _ := fields.Read(bytes.NewReader(report))
+	kept := slices.DeleteFunc(all, func(f fields.RawField) bool {
+		return !slices.ContainsFunc([]string{"From", "To", "Date", "Message-ID", "In-Reply-To", "References", "Auto-Submitted", "MIME-Version"}, f.Is)
+	})
+	return slices.Concat(kept.Bytes(), []byte("Subject: Your message may not have been delivered\r\n"+
+		"Content-Type: text/plain; charset=us-ascii\r\n\r\n"+
+		"Your message to <"+clean(withALabels(written).String(), true)+"> was forwarded to another mail server.\r\n"+
+		"That server has sent an automatic reply, which may be a bounce or only a delay notice.\r\n"+
+		"The reply is not included, because it may name a private address.\r\n"))
 }
 
 // readForeign recognises a report of RFC 3464 by its type, and an older one by its author.
@@ -60,7 +92,8 @@ func readForeign(report []byte) (f foreignReport, ok bool) {
 		return readParts(multipart.NewReader(bytes.NewReader(body), parameters["boundary"])), true
 	}
 	from := strings.ToLower(strings.Join(fieldsOf(head, "From"), ""))
-	if !strings.Contains(from, "mailer-daemon") && !strings.Contains(from, "postmaster@") && len(fieldsOf(head, "X-Failed-Recipients")) == 0 {
+	f.failed = len(fieldsOf(head, "X-Failed-Recipients")) > 0
+	if !strings.Contains(from, "mailer-daemon") && !strings.Contains(from, "postmaster@") && !f.failed {
 		return f, false
 	}
 	if at := bytes.Index(body, []byte("\r\nReceived:")); at >= 0 {

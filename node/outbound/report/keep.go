@@ -49,9 +49,13 @@ func (r *Writer) skipBadmail(env *mail.Envelope, targets []mail.Target, outcomes
 		return err
 	}
 	r.metrics.kept.Inc()
+	r.logUndeliverable(env, why, kept)
+	return nil
+}
+
+func (r *Writer) logUndeliverable(env *mail.Envelope, why []string, kept original) {
 	r.Logger.Warn("bounce_undeliverable", zap.Stringer("id", env.ID), zap.Stringer("original", kept.id),
 		zap.String("server", kept.server), zap.Strings("why", why))
-	return nil
 }
 
 func reasons(targets []mail.Target, outcomes []mail.Outcome) (why []string) {

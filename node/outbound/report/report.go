@@ -96,7 +96,8 @@ func (r *Writer) Report(kind dsn.Kind, env *mail.Envelope, targets []mail.Target
 		return nil, nil // Its recipient is probably forged, so nobody needs to hear of it. Tracking has the failure.
 	}
 	if kind == dsn.Failure && hasMark(env, content, copiedField) {
-		if earlier.isKept() {
+		if earlier.isKept() { // It is not counted as badmail, or each bounce to a device would raise an alert.
+			r.logUndeliverable(env, reasons(targets, outcomes), earlier)
 			return nil, nil
 		}
 		return nil, r.keepAsBadmail(env, targets, outcomes, content) // It may have the only copy of the text.
