@@ -149,6 +149,11 @@ func (c *Categorizer) Precheck(env *mail.Envelope) (Result, error) {
 		r.Failed = nil // somebody further on may take it
 	}
 	r.limit()
+	for i, f := range r.Failed { // The client reads the text, and may not learn a forwarding address or a member.
+		if written := env.Recipients[0].Address; f.Address.Key() != written.Key() {
+			r.Failed[i].Outcome.Text = Unreachable(written)
+		}
+	}
 	r.Result.Shared = r.shared()
 	var err error
 	if len(r.Targets) > 0 {
@@ -158,6 +163,11 @@ func (c *Categorizer) Precheck(env *mail.Envelope) (Result, error) {
 		err = r.withoutDetails()
 	}
 	return r.Result, err
+}
+
+// Unreachable is the text of a refusal whose cause lies with another address than the client wrote.
+func Unreachable(written mail.Address) string {
+	return written.String() + " leads to an address that cannot receive the message."
 }
 
 // Waits says whether a recipient cannot be resolved now, as a missing postmaster or an unknown address in an outdated

@@ -45,6 +45,9 @@ func (p *Pipeline) callOut(ctx context.Context, to mail.Address) mail.Outcome {
 	if c.Failed != "" && c.Failed != deliver.PhaseRcpt && c.Failed != deliver.PhaseDNS {
 		c.Outcome.Result = mail.Deferred // a host that refuses this node has said nothing about the address
 	}
+	if c.Outcome.Result == mail.Failed && r.Targets[0].Address.Key() != to.Key() { // The host's reply names the forwarding address.
+		return mail.Fail(c.Outcome.Status, categorize.Unreachable(to))
+	}
 	return c.Outcome
 }
 

@@ -2,6 +2,7 @@ package vserver
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/emersion/go-smtp"
 	"go.uber.org/zap"
@@ -129,6 +130,15 @@ func (s *session) requireKnownRecipient(r *rules) error {
 		// An address that a rule spells out is like an alias, and needs no such right.
 		return nil
 	}
+	return s.rcpt.withGivenAddress(err)
+}
+
+// withGivenAddress makes a refusal name the address that the client wrote, because the result of a rewrite rule may be
+// private.
+func (c *rcptCommand) withGivenAddress(err error) error {
+	if d, ok := errors.AsType[*denial](err); ok && c.expected != c.Address {
+		d.Message = strings.ReplaceAll(d.Message, c.expected.String(), c.Address.String())
+	}
 	return err
 }
 
@@ -189,7 +199,7 @@ func (s *session) precheckRecipient(r *rules) error {
 	if outcome.Status == mail.StatusUnknownUser && r.recipient.acceptUnknown {
 		return nil
 	}
-	return denyByPrecheck(*outcome)
+	return s.rcpt.withGivenAddress(denyByPrecheck(*outcome))
 }
 
 // checkRecipient runs the entries of the setting checks that belong to the RCPT stage. The postmaster without a domain

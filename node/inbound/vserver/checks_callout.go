@@ -23,6 +23,7 @@ func (run *checkRun) testByCallout(chk *check, p dialoguePart, a mail.Address, c
 		return finding{}
 	}
 	conf := s.v.deps.Directory.Config()
+	given := a
 	if set := s.arrivalRules(conf); set != nil {
 		a = set.Apply(rewrite.Arrival, s.beforeContent(conf, s.env, a)).Recipients[0]
 	}
@@ -31,6 +32,9 @@ func (run *checkRun) testByCallout(chk *check, p dialoguePart, a mail.Address, c
 	case mail.Delivered:
 		return finding{}
 	case mail.Failed:
+		if a != given { // The reply may name the new address, which may be private.
+			o.Text = "the next server has refused it"
+		}
 		return p.refusal(450, code, "undeliverable address: "+cmp.Or(chk.reply, o.Text))
 	}
 	// Only the log gets the cause, which would tell a stranger about the hosts inside.

@@ -51,6 +51,20 @@ func TestLateRewritingOpensNoRelay(t *testing.T) {
 	p.say("RCPT TO:<bob%example.test@shared.far.test>", "550 5.7.1")
 }
 
+func TestARefusalDoesNotNameTheRewrittenRecipient(t *testing.T) {
+	full := foretold{"bob@example.test": mail.Fail(mail.StatusNoPermission, "bob@example.test takes no such mail")}
+	unknown := denyUnknownUser(mail.Address{Local: "public", Domain: "example.test"}).(*denial).Message
+	for private, want := range map[string]string{"gone@example.test": "550 5.1.1 " + unknown, "bob@example.test": "550 5.7.1 public@example.test takes"} {
+		s := newSite(t, "", rewriteRule("fields: [recipient], addresses: [{address: public@example.test, to: "+private+"}]"), func(d *Deps) {
+			d.Precheck = func(*mail.Envelope, int64) Precheck { return full }
+		})
+		p := s.connect()
+		p.begin()
+		p.say("MAIL FROM:<a@outside.test>", "250")
+		p.say("RCPT TO:<public@example.test>", want)
+	}
+}
+
 // A connector that takes only the new sender must not make RCPT fail.
 func TestForecastHasTheRewrittenSender(t *testing.T) {
 	for match, want := range map[string]string{"client = 127.0.0.1": "bob@example.test", "client = 10.0.0.1": "scan@mfp3.local", "header = X-Scan": ""} {
