@@ -28,8 +28,8 @@ func (c *converter) copyBounces(setting string) {
 		return
 	}
 	for _, l := range c.listeners {
-		l.spec.NdrCopyTo, l.spec.NdrCopyHeadersOnly = to, true
+		l.spec.NdrCopyTo = to
 	}
-	c.Converted(setting, "ndrCopyTo and ndrCopyHeadersOnly")
+	c.Converted(setting, "ndrCopyTo")
 	c.main.convertedIfSet("ndrCopyTo", name)
 }

@@ -77,7 +77,7 @@ func virtualServerGroups() []settingGroup {
 		},
 		folds: []settingFold{
 			{"Other message limits", "limits.maxSessionSize limits.maxMessagesPerConnection limits.maxHeaderSize limits.maxHeaderLines limits.maxRecipientDomains"},
-			{"Undeliverable mail", "ndrCopyHeadersOnly badmailDirectory unresolvedHost"},
+			{"Undeliverable mail", "badmailDirectory unresolvedHost"},
 			{"Addresses and display names", "completeAddresses displayNames"},
 		},
 	}, {

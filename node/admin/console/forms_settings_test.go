@@ -109,7 +109,7 @@ func TestEveryFieldOfTheSchemaHasOneInput(t *testing.T) {
 		var walk func(document.Explanation)
 		walk = func(e document.Explanation) {
 			path := strings.TrimPrefix(e.Path, kind+".")
-			if e.Type == "list of groups" || path == "drainNote" {
+			if e.Type == "list of groups" || path == "drainNote" || path == "ndrCopyHeadersOnly" {
 				return
 			}
 			// The manual shows such a block as {}, or says what an empty one does.
