@@ -3,9 +3,12 @@ package examine
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/postroad/postroad/internal/testnode"
 	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/store/directory"
 )
 
 func openConnector(spaces string) string {
@@ -54,7 +57,9 @@ func TestConnectorIsAnOpenRelayWhereSessionsTakeTheInternet(t *testing.T) {
 			yaml := withSettings(settings) + openConnector("'*.org'")
 			r := newWorldRig(t, yaml, "", "192.0.2.1")
 			sessions := slices.ContainsFunc(r.node.newWorld().listeners(), func(l doctor.Listener) bool { return l.Strangers })
-			validation := slices.Contains(checkedFindings(t, yaml), "open-relay SMTPConnector/out")
+			validation := slices.ContainsFunc(directory.Warnings(testnode.Objects(t, []byte(yaml))), func(w directory.Problem) bool {
+				return w.Name == "out" && strings.HasSuffix(w.Rule, "[open-relay]")
+			})
 			if sessions != open || validation != open {
 				t.Errorf("sessions take the Internet: %t, validation warns: %t, want %t", sessions, validation, open)
 			}

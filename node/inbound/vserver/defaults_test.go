@@ -163,7 +163,7 @@ func TestOnlyTheLogNamesTheZoneOfABlockList(t *testing.T) {
 
 func TestOwnMailBehindAGatewayBetweenSitesWaits(t *testing.T) {
 	const sites = "\n---\n{kind: RoutingGroup, name: oslo}\n---\n" +
-		"{kind: SMTPConnector, name: to-oslo, spec: {routingGroup: paris, connectedGroups: [oslo], smartHosts: [gateway.example.test]}}"
+		"{kind: SMTPConnector, name: to-oslo, spec: {routingGroup: paris, connectedGroups: [{group: oslo}], smartHosts: [gateway.example.test]}}"
 	for settings, want := range map[string]string{
 		"": "450 4.7.1",
 		", senderPolicy: {refuseOwnDomains: true}":      "550 5.7.1",
