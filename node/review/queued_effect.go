@@ -55,8 +55,10 @@ func (c *comparison) fateEffect(was, is simulate.Prospect, on follower) queueEff
 		}
 	case is.Rule != "" && is.Rule != was.Rule && is.Final != was.Final:
 		return queueEffect{verb: "redirects", rest: " to " + oneLine(is.Final) + rule + released, lost: true}
+	case is.Hop.RefusesNew && !was.Hop.RefusesNew: // also if it has waited for an outage so far
+		return queueEffect{verb: "holds", rest: " without a working route" + released, lost: true, unroutable: true}
 	case is.Fate == simulate.Held && was.Fate.Arrives():
-		if was.OnHold && !is.Hop.RefusesNew {
+		if was.OnHold {
 			break
 		}
 		under := ""
@@ -69,7 +71,7 @@ func (c *comparison) fateEffect(was, is simulate.Prospect, on follower) queueEff
 		if on.after(c.after.undrained).Fate.Arrives() {
 			return queueEffect{verb: "holds", rest: under + " until a drain ends"}
 		}
-		return queueEffect{verb: "holds", rest: under + " without a working route" + released, lost: true, unroutable: is.Hop.RefusesNew}
+		return queueEffect{verb: "holds", rest: under + " without a working route", lost: true}
 	default:
 		e := c.exitEffect(was, is, on)
 		if e.verb != "" && is.Rule != "" {

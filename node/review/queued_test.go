@@ -125,6 +125,8 @@ func TestQueuedMail(t *testing.T) {
 			want: []string{"!this change sends 1 queued message directly to the recipient's domain instead of through SMTPConnector/internet"}},
 		"a disabled connector keeps mail": {change: internet("disabled: true"), queued: one,
 			want: []string{"!this change holds 1 queued message without a working route"}},
+		"and then no longer serves it": {setup: internet("disabled: true"), change: inside + mx("connectorsOnly: true"), queued: one,
+			want: []string{"!this change holds 1 queued message without a working route"}, mayBounce: true},
 		"a connector is enabled": {setup: internet("disabled: true"), change: internet("disabled: false"), queued: one,
 			want: []string{"this change sends 1 queued message through SMTPConnector/internet instead of waiting for a route"}},
 		"a drain ends": {setup: internet("drain: hard"), change: connector("internet", everywhere), queued: one},
