@@ -113,10 +113,10 @@ func (a *Agent) proofsFor(hop mail.Hop) Proofs {
 }
 
 // awaitPolicy waits for the domain's MTA-STS policy before an address is chosen. Afterwards the queue would count the wait against
-// that address.
+// that address. With DANE, only the host shows whether the policy is needed.
 func (a *Agent) awaitPolicy(ctx context.Context, hop mail.Hop, list []endpoint) {
-	if lookUp := a.proofsFor(hop).Policy; lookUp != nil && !list[0].smart {
-		_, _ = lookUp(ctx, hop.Domain) // demandOn gets the same result from the cache
+	if ps := a.proofsFor(hop); ps.Policy != nil && ps.TLSA == nil && !list[0].smart {
+		_, _ = ps.Policy(ctx, hop.Domain) // demandOn gets the same result from the cache
 	}
 }
 
