@@ -31,8 +31,9 @@ dn: uid=kim,dc=test
 uid: kim
 mailLocalAddress: kim@example.test
 mailHost: imap.far.test
+`
 
-dn: uid=lee,dc=test
+const forwarded = `dn: uid=lee,dc=test
 uid: lee
 mailLocalAddress: lee@example.test
 mailRoutingAddress: alice
@@ -44,7 +45,9 @@ func TestMailboxesElsewhere(t *testing.T) {
 	far := harness.StartOutside(t)
 	w := world{t, harness.Up(t, organization+fmt.Sprintf(connectors, internet.Host, hosted.Host, far.Host))}
 	w.imports("sales@shared.test sales@shared.test, archive@partner.test\n", "", 0, "1 created", "gets no mailbox here")
-	w.imports(routed, "", 0, "3 created")
+	w.imports(routed, "", 0, "2 created")
+	w.imports(forwarded, "--dry-run", 0, "gets no mailbox here", "--home-server")
+	w.imports(forwarded, "--home-server paris-1", 0, "1 created")
 	w.arrives("lee", "alice")
 	for _, name := range []string{"sam", "kim", "ray+shop"} {
 		w.arrives(name)

@@ -75,16 +75,23 @@ func outdatedMember(t *testing.T, p pair) {
 	harness.Shows(t, within, func() string { return harness.OneLine(p.ask(p.here, "doctor --all --check etcd-outdated").Stdout) }, want)
 }
 
-// A backup by the postroadctl of the other release brings a withdrawn API key back.
+// A backup by the postroadctl of the other release has the API keys. Only the previous member of etcd brings a revoked one back.
 func backupAndRestore(t *testing.T, p pair) {
 	name := p.name("saved")
 	key := p.change(p.here, "api-keys shop --add %s", name)
+	kept := p.change(p.here, "api-keys shop --add %s-kept", name)
+	defer p.change(p.here, "api-keys shop --withdraw %s-kept", name)
 	file := "/home/ada/" + name + ".yaml"
 	p.ctl(p.there.release, p.here, "", "directory backup "+file).OK(t)
 	p.change(p.here, "api-keys shop --withdraw %s", name)
 	p.ctl(p.there.release, p.there, "", "directory restore --yes "+file).OK(t)
 	p.settle()
-	p.checkKey(p.here, key, http.StatusNotFound)
+	p.checkKey(p.here, kept, http.StatusNotFound)
+	if p.hosts[0].release == previous {
+		p.checkKey(p.here, key, http.StatusNotFound)
+	} else {
+		p.checkKey(p.here, key, http.StatusUnauthorized)
+	}
 }
 
 // No program drops a field of a later release unnoticed.

@@ -67,7 +67,7 @@ func TestAChangeNamesTheRecentClientsOfAnotherNode(t *testing.T) {
 	}
 	harness.Must(t, errors.Join(scan("127.0.8.6", false), scan("127.0.8.7", true)))
 	preview := func(settings string) string {
-		r := c.AtNode("one", office(settings), "apply", "-f", "-", "--dry-run").OK(t)
+		r := c.AtNode("one", harness.AllowOwnSenders(t, office(settings)), "apply", "-f", "-", "--dry-run").OK(t)
 		return r.Stdout + r.Stderr
 	}
 

@@ -38,12 +38,12 @@ type knownChange struct {
 }
 
 func knownChanges() []knownChange {
-	const refusesAll = "this change refuses 3 recent clients: 127.1.0.5, 127.1.0.6, 127.1.0.7"
+	const refusesOthers, refusesOurs = "this change refuses 2 recent clients: 127.1.0.6, 127.1.0.7", "this change refuses 1 recent client: 127.1.0.5"
 	return []knownChange{
 		{name: "networks replaced", command: "patch VirtualServer mx relay.networks=127.2.0.0/24",
-			warnings: []string{refusesAll, "550", "lets 127.2.0.0/24 relay"}},
+			warnings: []string{refusesOthers, refusesOurs, "550", "lets 127.2.0.0/24 relay"}},
 		{name: "second virtual server", command: "apply -f -", stdin: "{kind: VirtualServer, name: second, spec: {server: paris-1}}",
-			warnings: []string{refusesAll, "550"}},
+			warnings: []string{refusesOthers, refusesOurs, "550"}},
 		{name: "relay to a top-level domain", command: "patch SMTPConnector partner addressSpaces+=*.com forceOpenRelay=true",
 			warnings: []string{"relay", "*.com"}},
 		{name: "any sender at Graph", command: "patch SMTPConnector graph senderPolicy.allow+=@example.test",

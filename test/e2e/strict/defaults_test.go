@@ -126,7 +126,7 @@ func TestSafeValuesAreTheDefaults(t *testing.T) {
 	t.Run("a password", func(t *testing.T) {
 		harness.Must(t, c.Send("a", "ada@example.test", "secret@example.test", "Hello.", "pat@partner.test"))
 		harness.Shows(t, time.Minute, c.For(t).Prints("queue", "messages", "-o", "json"), "a password needs a verified host")
-		harness.Must(t, c.For(t).Ctl("doctor", "--check", "smart-host-tls").Says(1, "postroadctl patch SMTPConnector partner tls=opportunistic"))
+		harness.Must(t, c.For(t).Ctl("doctor", "--all", "--check", "smart-host-tls").Says(0, "postroadctl patch SMTPConnector partner tls=opportunistic"))
 	})
 	t.Run("a second copy, and a forgotten unit", func(t *testing.T) {
 		c := c.For(t)

@@ -452,6 +452,7 @@ func TestANodeLendsTheHelpDeskNoRights(t *testing.T) {
 	w.refused("a resend to another place", err, "needs the role operator")
 	_, err = queuev1.NewQueueServiceClient(conn).Header(t.Context(), &queuev1.HeaderRequest{})
 	w.refused("a header", err, "needs the role admin")
-	w.refused("a password", harness.Ctl(t, goodPassword+"\n", append([]string{"patch", "Account", "ann", "password=-"}, flags...)...).Err(), "is not strict")
+	w.Change("patch", "VirtualServer", "inside", "senderPolicy.anyAddress=true").OK(t)
+	w.refused("a password", harness.Ctl(t, goodPassword+"\n", append([]string{"patch", "Account", "ann", "password=-"}, flags...)...).Err(), "send as others")
 	w.holder(*id.Certificate()).opensNothing("the help desk")
 }
