@@ -98,7 +98,9 @@ func (r *record) Text(f filter.Field) ([]string, bool) {
 // Any recipient counts, because aliases and forwarding come later.
 func (m Message) Hides(res Result, condition *filter.Filter) bool {
 	was, is := &record{Message: &m}, &record{Message: &Message{Header: res.Header}}
-	isChanged := func(c filter.Compare) bool { return c.Field == filter.Header && was.JudgeHeader(c) != is.JudgeHeader(c) }
+	isChanged := func(c filter.Compare) bool {
+		return c.Field == filter.Header && was.JudgeHeader(c) != is.JudgeHeader(c)
+	}
 	if !slices.ContainsFunc(condition.Comparisons(), isChanged) {
 		return false
 	}
