@@ -21,7 +21,7 @@ func TestChangesOfTheGuides(t *testing.T) {
 	o.start("sudo postroad init --foreground --domain example.com --admin ada --hostname " + officeHostname).says(setUp)
 	for _, part := range []string{"internet-mail", "configuration#Change a field", "configuration#Add or delete an object", "recipients", "smtp-auth", "tls",
 		"virtual-servers", "refusing", "scanners", "programs", "providers#Sending limits", "dkim", "rules", "queues", "tracking",
-		"monitoring#Test mail flow with probes", "second-copy#Turn it on"} {
+		"monitoring#Test mail flow with probes", "second-copy#Choose a mode"} {
 		page, heading, oneSection := strings.Cut(part, "#")
 		recipes := slices.DeleteFunc(recipesOf(t, page), func(r recipe) bool { return !r.isFollowedOn(internetHost) || oneSection && r.heading != heading })
 		if len(recipes) == 0 {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -131,7 +132,9 @@ func TestRefusedBouncesDoNotFillASmallDisk(t *testing.T) {
 	h.run("postroadctl patch VirtualServer mx badmailDirectory=/archive").OK(t)
 	harness.Eventually(t, within, func() error {
 		sendToDead(1)
-		if files, _ := filepath.Glob(filepath.Join(archive, "*.eml")); len(files) < 13 {
+		files, _ := filepath.Glob(filepath.Join(archive, "*.eml"))
+		isNotice := func(file string) bool { return len(harness.ReadFile(t, file)) < len(body) } // which has only the header
+		if files = slices.DeleteFunc(files, isNotice); len(files) < 13 {
 			return fmt.Errorf("%d messages do not fill three quarters of the named folder's disk", len(files))
 		}
 		return nil
