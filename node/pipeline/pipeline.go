@@ -294,7 +294,7 @@ func (p *Pipeline) wireIn() (err error) {
 		API:           p.API,
 		NewBatch:      func() vserver.Batch { return p.submit.NewBatch() },
 		Transfers:     p.transfers,
-		SenderDNS:     func(v mail.GUID) (authenticate.Resolver, error) { return p.DNS.ForSenders(v) },
+		SenderDNS:     p.senderDNS,
 		Milters:       p.milters.Set,
 		Discarded:     p.events.discarded,
 		NoteDiscarded: p.noteDiscarded,
@@ -328,6 +328,14 @@ func (p *Pipeline) wireIn() (err error) {
 	}
 	p.replay, err = p.newPickup(pickup.Replay)
 	return err
+}
+
+// senderDNS returns the resolver for SPF, DKIM and DMARC. A simulation has none, because it would ask the real DNS.
+func (p *Pipeline) senderDNS(virtualServer mail.GUID) (authenticate.Resolver, error) {
+	if p.OutsideResolver != nil {
+		return nil, errors.ErrUnsupported
+	}
+	return p.DNS.ForSenders(virtualServer)
 }
 
 // wireOut makes what finds the way of mail, and sends it.

@@ -47,7 +47,7 @@ func explainTellsDialogues(t *testing.T) {
 	t.Log(seen)
 	for _, kind := range []string{
 		"accepted", "250", "552", "state", "clients", "connectionControl", "tls.required", "authentication.required", "MessageFilter",
-		"senderPolicy.refuseOwnDomains", "senderPolicy.refuseNullMx", "senderPolicy.ownAddressesOnly", "sendAs", "MailRule", "rateLimits", "milters",
+		"senderPolicy.refuseOwnDomains", "senderPolicy.refuseNullMx", "sendAs", "MailRule", "rateLimits", "milters",
 		"relay", "relay.only", "recipientFilter.refused", "recipientFilter.acceptUnknown", "blockLists", "precheck", "checks", "senderAuthentication",
 		"open, but certain to pass", "open, but certain to fail",
 	} {

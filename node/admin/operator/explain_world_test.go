@@ -33,7 +33,7 @@ func (w *world) object(kind, name, spec string, args ...any) {
 func (w *world) host() string { return fmt.Sprintf("%q", w.pick(w.hosts...)) }
 
 func (w *world) organization() []byte {
-	w.object("Organization", "example", "postmaster: boss@corp.test")
+	w.object("Organization", "example", "postmaster: boss@corp.test, secondCopy: {mode: off}") // The rig runs no keeper.
 	w.object("RecipientPolicy", "default", "domains: [{domain: corp.test}, {domain: shared.test, shared: true}]")
 	w.object("Schedule", "never", "")
 	for _, group := range []string{"paris", "oslo", "rome"} {
