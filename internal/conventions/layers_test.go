@@ -35,8 +35,10 @@ var layers = [][]string{
 	{"node/admin/examine"},
 	{"node/admin", "node/admin/console", "node/admin/operator", "node/admin/overview", "node/notice"},
 	{"node/admin/client", "node/review", "node/admin/view", "node/notice/troubles"},
+	{"node/admin/draw"},
+	{"node/admin/connector"},
 	{"node/admin/doctor"},
-	{"node/admin/draw", "node/admin/manual", "node/admin/verify"},
+	{"node/admin/manual", "node/admin/verify"},
 	{"node/pipeline", "node/simulate"},
 	{"node/pipeline/precheck"},
 	{"node/inbound/", "node/categorize", "node/route/", "node/queue/", "node/secondcopy/", "node/outbound/", "node/observe/", "node/notice/channel"},
@@ -170,9 +172,10 @@ var rules = []rule{
 	{pkg: "node/mail/srs", imports: []string{"node/mail"}, not: impure},
 
 	// admin serves the API. client, view, draw and verify are for every front end.
-	{pkg: "node/admin", imports: []string{"linkstate", "node/cluster/paths", "node/review", "internal/container", "internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/authority/grants", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/observe/livelog", "node/mail", "node/mail/journey", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "store/directory/essential", "store/directory/vocabulary", "store/etcd/protocol", "internal/syntax"}},
+	{pkg: "node/admin", imports: []string{"node/admin/connector", "linkstate", "node/cluster/paths", "node/review", "internal/container", "internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/authority/grants", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/observe/livelog", "node/mail", "node/mail/journey", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "store/directory/essential", "store/directory/vocabulary", "store/etcd/protocol", "internal/syntax"}},
 	{pkg: "node/admin/client", imports: []string{"node/authority/trust", "node/admin/verify", "proto/", "store/directory", "store/directory/vocabulary", "store/directory/document", "store/directory/layout", "internal/syntax"}},
 	{pkg: "node/admin/console", imports: []string{"node/admin/manual", "node/mail/rewrite", "internal/container", "internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/authority/grants", "node/authority/judge", "node/authority/trust", "node/mail", "node/mail/journey", "node/mail/codes", "node/observe/track", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
+	{pkg: "node/admin/connector", imports: []string{"node/admin/doctor", "node/admin/verify", "proto/"}, not: impure},
 	{pkg: "node/admin/doctor", imports: []string{"internal/container", "linkstate", "node/mail/codes", "node/mail/cure", "node/admin/verify", "node/mail", "proto/", "store/directory", "store/directory/vocabulary", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/examine", imports: []string{"internal/container", "filter", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 	{pkg: "node/review", imports: []string{"linkstate", "node/inbound/smtpd", "node/observe/devices", "filter", "node/admin/verify", "node/categorize", "node/cluster/topo", "node/inbound/vserver", "node/mail/", "node/route", "node/simulate", "proto/", "routing", "store/directory", "store/directory/vocabulary", "internal/syntax"}},

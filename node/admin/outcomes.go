@@ -3,13 +3,14 @@ package admin
 import (
 	"slices"
 
+	"github.com/postroad/postroad/node/admin/connector"
 	"github.com/postroad/postroad/node/admin/doctor"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 )
 
 // Flows says what this node has recently done with the mail of each connector, and where routing sends mail now.
 type Flows interface {
-	doctor.Routes
+	connector.Routes
 	Flows() []*doctorv1.ConnectorFlow
 }
 
@@ -24,9 +25,9 @@ func (d *doctorService) addOutcomes(req *doctorv1.ExamineRequest, resp *doctorv1
 		resp.Flows = own
 		return
 	}
-	flows := doctor.Flows{ByNode: map[string][]*doctorv1.ConnectorFlow{resp.GetNode(): own}, Map: d.s.cfg.Node.Topology(), Routes: d.s.cfg.Flows}
+	flows := connector.Flows{ByNode: map[string][]*doctorv1.ConnectorFlow{resp.GetNode(): own}, Map: d.s.cfg.Node.Topology(), Routes: d.s.cfg.Flows}
 	for name, a := range answers {
-		flows.ByNode[name] = doctor.OwnFlows(name, a.GetFlows(), flows.Map)
+		flows.ByNode[name] = connector.OwnFlows(name, a.GetFlows(), flows.Map)
 	}
 	flows.Explain(resp.GetFindings())
 	if selected(doctor.LinkDegraded) {

@@ -48,7 +48,7 @@ type Finding struct {
 	Pending bool
 	// AuthenticationFailed marks a hold whose fix is that of the check [SmartHostLogin].
 	AuthenticationFailed bool
-	// Outcome is set for a connector that fails. [Flows.Explain] completes it, because another node may send the mail.
+	// Outcome is set for a connector that fails. The node that is asked completes it, because another node may send the mail.
 	Outcome *doctorv1.Outcome
 	// LastError is a reply or an error, which [Complete] quotes at the end of the text.
 	LastError string

@@ -28,7 +28,7 @@ func dependenciesOf(m *topologyv1.ShowResponse) dependencies {
 		for _, remote := range c.GetRemoteBridgeheads() {
 			d.add(c.GetName(), server(remote))
 		}
-		if slices.ContainsFunc(c.GetAddressSpaces(), isAll) {
+		if slices.ContainsFunc(c.GetAddressSpaces(), IsAll) {
 			d.add("*", connector(c))
 			for _, b := range c.GetBridgeheads() {
 				d.add("*", server(b.GetServer()))
@@ -53,8 +53,8 @@ func (d dependencies) in(text string) (objects []string) {
 
 func connector(c *topologyv1.Connector) string { return c.GetKind() + "/" + c.GetName() }
 
-// isAll reports whether an address space in its written form is that of all SMTP addresses.
-func isAll(space string) bool {
+// IsAll reports whether an address space in its written form is that of all SMTP addresses.
+func IsAll(space string) bool {
 	pattern, _, _ := strings.Cut(space, ";")
 	return strings.HasSuffix(pattern, "SMTP:*")
 }

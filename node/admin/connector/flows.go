@@ -1,4 +1,4 @@
-package doctor
+package connector
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/node/admin/doctor"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -38,7 +39,7 @@ func (s Flows) Explain(findings []*doctorv1.Finding) {
 	decided := make(map[string]*doctorv1.Outcome)
 	for _, f := range faults {
 		k := s.connectorOf(f.GetObject())
-		if k == nil || f.GetOutcome() == nil || f.GetOutcome().GetKind() == Failing {
+		if k == nil || f.GetOutcome() == nil || f.GetOutcome().GetKind() == doctor.Failing {
 			continue
 		}
 		if decided[k.GetName()] == nil {
@@ -46,23 +47,23 @@ func (s Flows) Explain(findings []*doctorv1.Finding) {
 		}
 		outcome := decided[k.GetName()]
 		known := f.GetOutcome().GetKind() != doctorv1.OutcomeKind_OUTCOME_KIND_UNSPECIFIED
-		if known && outcome.GetKind() != Sent { // The text says what its node has seen, and only a delivery overrules that.
+		if known && outcome.GetKind() != doctor.Sent { // The text says what its node has seen, and only a delivery overrules that.
 			continue
 		}
 		f.Outcome = proto.CloneOf(outcome)
-		if text := OutcomeText(f); text != "" {
+		if text := doctor.OutcomeText(f); text != "" {
 			f.Text = text + ". " + f.GetText()
 		}
 	}
 }
 
 func faultsIn(findings []*doctorv1.Finding) []*doctorv1.Finding {
-	return slices.DeleteFunc(slices.Clone(findings), func(f *doctorv1.Finding) bool { return f.GetResult() < Warn })
+	return slices.DeleteFunc(slices.Clone(findings), func(f *doctorv1.Finding) bool { return f.GetResult() < doctor.Warn })
 }
 
 func (s Flows) connectorOf(object string) *topologyv1.Connector {
 	all := s.Map.GetConnectors()
-	if i := slices.IndexFunc(all, func(k *topologyv1.Connector) bool { return connector(k) == object }); i >= 0 {
+	if i := slices.IndexFunc(all, func(k *topologyv1.Connector) bool { return objectOf(k) == object }); i >= 0 {
 		return all[i]
 	}
 	return nil
@@ -86,19 +87,19 @@ func (s Flows) outcomeOf(k *topologyv1.Connector, faults []*doctorv1.Finding) *d
 	deferred := s.deferred(name) > 0
 	backupDefers := slices.ContainsFunc(outcome.GetConnectors(), func(backup string) bool { return outcome.GetBackup() && s.deferred(backup) > 0 })
 	switch kind := outcome.GetKind(); {
-	case kind == Held, kind == Slow, kind == Queued:
-	case kind == Sent, outcome.GetTargetGroup() != "":
+	case kind == doctor.Held, kind == doctor.Slow, kind == doctor.Queued:
+	case kind == doctor.Sent, outcome.GetTargetGroup() != "":
 		outcome.SomeDeferred = deferred || backupDefers
 	case deferred, backupDefers: // Whatever routing offers, no mail has left that way.
-		return &doctorv1.Outcome{Kind: Queued}
+		return &doctorv1.Outcome{Kind: doctor.Queued}
 	}
 	isDoubtful := func(other string) bool {
-		unproven := outcome.GetKind() == Routed && s.deferred(other) > 0 && !s.acceptsMail(other, faults)
+		unproven := outcome.GetKind() == doctor.Routed && s.deferred(other) > 0 && !s.acceptsMail(other, faults)
 		return other != name && (unproven || s.hasFault(other, faults))
 	}
-	carried := outcome.GetKind() == Sent || outcome.GetKind() == Routed
+	carried := outcome.GetKind() == doctor.Sent || outcome.GetKind() == doctor.Routed
 	if carried && outcome.GetTargetGroup() == "" && !slices.ContainsFunc(outcome.GetConnectors(), func(c string) bool { return !isDoubtful(c) }) {
-		outcome.Kind, outcome.SentAgoMs = BackupFails, 0
+		outcome.Kind, outcome.SentAgoMs = doctor.BackupFails, 0
 	}
 	return outcome
 }
@@ -125,9 +126,9 @@ func (s Flows) failedOver(name string, faults []*doctorv1.Finding) (outcome *doc
 	case latest == nil:
 		return nil
 	case latest.GetSmartHost() != "":
-		return &doctorv1.Outcome{Kind: Sent, Connectors: []string{name}, SmartHost: latest.GetSmartHost(), SentAgoMs: latest.GetAgoMs()}
+		return &doctorv1.Outcome{Kind: doctor.Sent, Connectors: []string{name}, SmartHost: latest.GetSmartHost(), SentAgoMs: latest.GetAgoMs()}
 	}
-	return &doctorv1.Outcome{Kind: Sent, Connectors: union(backups, nil), Backup: true, SentAgoMs: latest.GetAgoMs()}
+	return &doctorv1.Outcome{Kind: doctor.Sent, Connectors: union(backups, nil), Backup: true, SentAgoMs: latest.GetAgoMs()}
 }
 
 // stillCarries reports whether nothing has stopped a backup on a node since it last delivered the mail of the connector own.
@@ -143,7 +144,7 @@ func (s Flows) stillCarries(node, own string, f *doctorv1.Failover, faults []*do
 	}
 	return !slices.ContainsFunc(faults, func(fault *doctorv1.Finding) bool {
 		here := len(fault.GetNodes()) == 0 || slices.Contains(fault.GetNodes(), node)
-		return here && fault.GetObject() == connector(k) && fault.GetOutcome() != nil && !s.laterHostCarries(node, k.GetName())
+		return here && fault.GetObject() == objectOf(k) && fault.GetOutcome() != nil && !s.laterHostCarries(node, k.GetName())
 	})
 }
 
@@ -154,7 +155,7 @@ func (s Flows) laterHostCarries(node, name string) bool {
 
 // confirmed turns a route into a fact if it is the mail's usual one, or another bridgehead of it, and mail has recently left that way.
 func (s Flows) confirmed(route *doctorv1.Outcome, faults []*doctorv1.Finding) *doctorv1.Outcome {
-	if route.GetKind() != Routed || route.GetBackup() {
+	if route.GetKind() != doctor.Routed || route.GetBackup() {
 		return route
 	}
 	var connectors, bridgeheads []string
@@ -174,7 +175,7 @@ func (s Flows) confirmed(route *doctorv1.Outcome, faults []*doctorv1.Finding) *d
 	if len(connectors) == 0 {
 		return route
 	}
-	sent := &doctorv1.Outcome{Kind: Sent, Connectors: union(connectors, nil), SentAgoMs: ago}
+	sent := &doctorv1.Outcome{Kind: doctor.Sent, Connectors: union(connectors, nil), SentAgoMs: ago}
 	if len(route.GetBridgeheads()) > 0 {
 		sent.Bridgeheads = union(bridgeheads, nil)
 	}
@@ -184,8 +185,8 @@ func (s Flows) confirmed(route *doctorv1.Outcome, faults []*doctorv1.Finding) *d
 // hasFault reports whether a check has seen a connector fail. Link state has a backup as up until mail has tried it, and knows nothing of a quota.
 func (s Flows) hasFault(name string, faults []*doctorv1.Finding) bool {
 	return slices.ContainsFunc(faults, func(f *doctorv1.Finding) bool {
-		disproved := f.GetCode() == SpareRefuses && s.carriesAsBackup(name) // It refuses only some mail.
-		return StopsMailOf(f, name) && !disproved
+		disproved := f.GetCode() == doctor.SpareRefuses && s.carriesAsBackup(name) // It refuses only some mail.
+		return doctor.StopsMailOf(f, name) && !disproved
 	})
 }
 
@@ -204,14 +205,14 @@ func (s Flows) carriesAsBackup(name string) bool {
 
 // Outbound names the connectors for all domains that have recently delivered mail. Without any, it gives the answer of routing, which may be nil.
 func (s Flows) Outbound(findings []*doctorv1.Finding) *doctorv1.Outcome {
-	sent := &doctorv1.Outcome{Kind: Sent, SentAgoMs: math.MaxInt64}
+	sent := &doctorv1.Outcome{Kind: doctor.Sent, SentAgoMs: math.MaxInt64}
 	faults := faultsIn(findings)
 	for _, k := range s.Map.GetConnectors() {
-		if k.GetTargetGroup() != "" || !slices.ContainsFunc(k.GetAddressSpaces(), isAll) {
+		if k.GetTargetGroup() != "" || !slices.ContainsFunc(k.GetAddressSpaces(), doctor.IsAll) {
 			continue
 		}
 		names, ago := []string{k.GetName()}, s.sentAgo(k.GetName())
-		fails := slices.ContainsFunc(faults, func(f *doctorv1.Finding) bool { return f.GetObject() == connector(k) && f.GetOutcome() != nil })
+		fails := slices.ContainsFunc(faults, func(f *doctorv1.Finding) bool { return f.GetObject() == objectOf(k) && f.GetOutcome() != nil })
 		switch backups := s.failedOver(k.GetName(), faults); {
 		case backups == nil && !s.acceptsMail(k.GetName(), faults):
 			continue
@@ -234,7 +235,7 @@ func (s Flows) Outbound(findings []*doctorv1.Finding) *doctorv1.Outcome {
 // acceptsMail reports whether a connector has recently delivered its mail on some node, and has not begun to refuse mail there since.
 // A few wrong addresses in a row are everyday, so refusals count only if a check has found a fault too.
 func (s Flows) acceptsMail(name string, faults []*doctorv1.Finding) bool {
-	object := connector(s.connectorNamed(name))
+	object := objectOf(s.connectorNamed(name))
 	faulty := slices.ContainsFunc(faults, func(f *doctorv1.Finding) bool { return f.GetObject() == object || f.GetFault() == name })
 	for node := range s.ByNode {
 		flow := s.at(node, name)
@@ -277,4 +278,10 @@ func (s Flows) deferred(name string) (messages int64) {
 		messages += s.at(node, name).GetDeferred()
 	}
 	return messages
+}
+
+func objectOf(k *topologyv1.Connector) string { return k.GetKind() + "/" + k.GetName() }
+
+func union(a, b []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }

@@ -1,9 +1,10 @@
-package doctor
+package connector
 
 import (
 	"regexp"
 	"slices"
 
+	"github.com/postroad/postroad/node/admin/doctor"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
@@ -18,7 +19,7 @@ func OwnFlows(node string, flows []*doctorv1.ConnectorFlow, m *topologyv1.ShowRe
 	}
 	unseen, sends := make(map[string]bool), make(map[string]bool)
 	for _, k := range m.GetConnectors() {
-		unseen[k.GetName()], sends[k.GetName()] = true, IsBridgehead(k, node)
+		unseen[k.GetName()], sends[k.GetName()] = true, doctor.IsBridgehead(k, node)
 	}
 	for _, flow := range flows {
 		if !unseen[flow.GetConnector()] {

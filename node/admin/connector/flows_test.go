@@ -1,4 +1,4 @@
-package doctor
+package connector
 
 import (
 	"slices"
@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/node/admin/doctor"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -19,7 +20,7 @@ func (r fixedRoutes) RouteAround(string) *doctorv1.Outcome { return r.answer }
 func (r fixedRoutes) DefaultRoute() *doctorv1.Outcome      { return r.answer }
 
 func toBackup() *doctorv1.Outcome {
-	return &doctorv1.Outcome{Kind: Routed, Connectors: []string{"ses.eu"}, Backup: true}
+	return &doctorv1.Outcome{Kind: doctor.Routed, Connectors: []string{"ses.eu"}, Backup: true}
 }
 
 // outage is a connector "out" that is degraded on the node a, with a backup that has just delivered its mail on the node b.
@@ -28,7 +29,7 @@ type outage struct {
 	outAtA, outAtB *doctorv1.ConnectorFlow
 	backup         *doctorv1.ConnectorFlow
 	m              *topologyv1.ShowResponse
-	others         []Finding
+	others         []doctor.Finding
 }
 
 func newOutage() *outage {
@@ -42,14 +43,14 @@ func (o *outage) flows() Flows {
 }
 
 func (o *outage) finding() *doctorv1.Finding {
-	all := Complete([]string{LinkDegraded}, DegradedLinks("a", o.m), "a")
+	all := doctor.Complete([]string{doctor.LinkDegraded}, doctor.DegradedLinks("a", o.m), "a")
 	for _, f := range o.others {
-		all = append(all, Complete([]string{f.Code}, []Finding{f}, "b")...)
+		all = append(all, doctor.Complete([]string{f.Code}, []doctor.Finding{f}, "b")...)
 	}
 	o.flows().Explain(all)
-	all = Fold(Fold(all))
+	all = doctor.Fold(doctor.Fold(all))
 	return all[slices.IndexFunc(all, func(f *doctorv1.Finding) bool {
-		return f.GetCode() == LinkDegraded && f.GetObject() == "SMTPConnector/out"
+		return f.GetCode() == doctor.LinkDegraded && f.GetObject() == "SMTPConnector/out"
 	})]
 }
 
@@ -61,9 +62,9 @@ func TestAFindingSaysWhatHasHappenedToTheMail(t *testing.T) {
 		doubted = routed + ", which has a problem too"
 	)
 	noMail := func(o *outage) { o.outAtB.Failovers = nil }
-	beside := func(code string, result Result, name string) func(*outage) {
+	beside := func(code string, result doctor.Result, name string) func(*outage) {
 		return func(o *outage) {
-			o.others = append(o.others, Finding{Code: code, Result: result, Object: "SMTPConnector/" + name})
+			o.others = append(o.others, doctor.Finding{Code: code, Result: result, Object: "SMTPConnector/" + name})
 		}
 	}
 	routing := func(route *doctorv1.Outcome) func(*outage) { return func(o *outage) { o.route = route } }
@@ -75,41 +76,41 @@ func TestAFindingSaysWhatHasHappenedToTheMail(t *testing.T) {
 		"a backup at another node has delivered": {nil, using},
 		"no mail has failed over yet":            {changes{noMail}, routed},
 		"the backup takes none of the mail":      {changes{noMail, func(o *outage) { o.outAtA.Deferred = 3 }}, queued},
-		"the backup is restricted":               {changes{noMail, routing(&doctorv1.Outcome{Kind: Depends}), func(o *outage) { o.outAtA.Deferred = 3 }}, queued},
+		"the backup is restricted":               {changes{noMail, routing(&doctorv1.Outcome{Kind: doctor.Depends}), func(o *outage) { o.outAtA.Deferred = 3 }}, queued},
 		"the backup takes some of the mail":      {changes{func(o *outage) { o.outAtA.Deferred = 3 }}, using + ", but some mail is deferred"},
 		"the backup has deferred one message":    {changes{func(o *outage) { o.backup.Deferred = 1 }}, using + ", but some mail is deferred"},
 		"the backup has deferred the last one":   {changes{func(o *outage) { o.backup.Refused, o.backup.Deferred = 1, 1 }}, queued},
 		"the backup has bounced the last one":    {changes{func(o *outage) { o.backup.Refused = 1 }}, using},
-		"all smart hosts have failed since": {changes{routing(&doctorv1.Outcome{Kind: Queued}), func(o *outage) {
+		"all smart hosts have failed since": {changes{routing(&doctorv1.Outcome{Kind: doctor.Queued}), func(o *outage) {
 			o.outAtB.Failovers[0], o.m.Connectors[0].Degraded = &doctorv1.Failover{Connector: "out", SmartHost: "gw2.test"}, true
 		}}, queued},
 		"the backup has begun to refuse":        {changes{func(o *outage) { o.backup.Refused, o.outAtA.Deferred = 2, 2 }}, queued},
 		"the failover was in an earlier outage": {changes{func(o *outage) { o.outAtA.SentAgoMs = new(int64(4000)) }}, routed},
-		"the backup is down":                    {changes{routing(&doctorv1.Outcome{Kind: Queued}), func(o *outage) { o.m.Connectors[1].Up = false }}, queued},
-		"the backup is degraded": {changes{routing(&doctorv1.Outcome{Kind: Queued}), func(o *outage) {
-			o.others = []Finding{{Code: LinkDegraded, Result: Warn, Object: "SMTPConnector/ses.eu", Outcome: new(doctorv1.Outcome)}}
+		"the backup is down":                    {changes{routing(&doctorv1.Outcome{Kind: doctor.Queued}), func(o *outage) { o.m.Connectors[1].Up = false }}, queued},
+		"the backup is degraded": {changes{routing(&doctorv1.Outcome{Kind: doctor.Queued}), func(o *outage) {
+			o.others = []doctor.Finding{{Code: doctor.LinkDegraded, Result: doctor.Warn, Object: "SMTPConnector/ses.eu", Outcome: new(doctorv1.Outcome)}}
 		}}, queued},
-		"a check of the backup fails":      {changes{beside(SmartHost, Fail, "ses.eu")}, doubted},
-		"the backup has a quota":           {changes{noMail, beside(ProviderHold, Fail, "ses.eu")}, doubted},
-		"the backup has only refused mail": {changes{noMail, beside(SpareRefuses, Warn, "ses.eu")}, doubted},
-		"the backup has refused some mail": {changes{beside(SpareRefuses, Warn, "ses.eu")}, using},
-		"one host of the backup fails":     {changes{beside(SmartHost, Warn, "ses.eu")}, using},
-		"other connectors fail":            {changes{beside(SmartHost, Fail, "out"), beside(SmartHost, Fail, "ses")}, using},
+		"a check of the backup fails":      {changes{beside(doctor.SmartHost, doctor.Fail, "ses.eu")}, doubted},
+		"the backup has a quota":           {changes{noMail, beside(doctor.ProviderHold, doctor.Fail, "ses.eu")}, doubted},
+		"the backup has only refused mail": {changes{noMail, beside(doctor.SpareRefuses, doctor.Warn, "ses.eu")}, doubted},
+		"the backup has refused some mail": {changes{beside(doctor.SpareRefuses, doctor.Warn, "ses.eu")}, using},
+		"one host of the backup fails":     {changes{beside(doctor.SmartHost, doctor.Warn, "ses.eu")}, using},
+		"other connectors fail":            {changes{beside(doctor.SmartHost, doctor.Fail, "out"), beside(doctor.SmartHost, doctor.Fail, "ses")}, using},
 		"a later smart host": {changes{func(o *outage) { o.outAtB.Failovers[0] = &doctorv1.Failover{Connector: "out", SmartHost: "gw2.test"} }},
 			"Mail is using the smart host gw2.test"},
-		"an idle second bridgehead": {changes{noMail, routing(&doctorv1.Outcome{Kind: Routed, Connectors: []string{"out"}, Bridgeheads: []string{"b", "c"}})},
+		"an idle second bridgehead": {changes{noMail, routing(&doctorv1.Outcome{Kind: doctor.Routed, Connectors: []string{"out"}, Bridgeheads: []string{"b", "c"}})},
 			"Mail is routed to the connector out through b, c"},
-		"a busy second bridgehead": {changes{noMail, routing(&doctorv1.Outcome{Kind: Routed, Connectors: []string{"out"}, Bridgeheads: []string{"b", "c"}}),
+		"a busy second bridgehead": {changes{noMail, routing(&doctorv1.Outcome{Kind: doctor.Routed, Connectors: []string{"out"}, Bridgeheads: []string{"b", "c"}}),
 			func(o *outage) { o.outAtB.SentAgoMs = new(int64(1)) }}, "Mail is using the connector out through b"},
-		"the failing connector is the backup": {changes{noMail, routing(&doctorv1.Outcome{Kind: Routed, Connectors: []string{"ses.eu"}}),
+		"the failing connector is the backup": {changes{noMail, routing(&doctorv1.Outcome{Kind: doctor.Routed, Connectors: []string{"ses.eu"}}),
 			func(o *outage) { o.backup.SentAgoMs = new(int64(1)) }}, "Mail is using the connector ses.eu"},
-		"the usual connector fails too": {changes{noMail, routing(&doctorv1.Outcome{Kind: Routed, Connectors: []string{"ses.eu"}}),
+		"the usual connector fails too": {changes{noMail, routing(&doctorv1.Outcome{Kind: doctor.Routed, Connectors: []string{"ses.eu"}}),
 			func(o *outage) { o.backup.Deferred = 4 }}, "Mail is routed to the connector ses.eu, which has a problem too"},
-		"a second WAN link": {changes{noMail, routing(&doctorv1.Outcome{Kind: Routed, Connectors: []string{"ses.eu"}, TargetGroup: "h"})},
+		"a second WAN link": {changes{noMail, routing(&doctorv1.Outcome{Kind: doctor.Routed, Connectors: []string{"ses.eu"}, TargetGroup: "h"})},
 			"Mail is routed to the connector ses.eu to reach h"},
-		"a lossy link without a backup": {changes{noMail, routing(&doctorv1.Outcome{Kind: Slow})},
+		"a lossy link without a backup": {changes{noMail, routing(&doctorv1.Outcome{Kind: doctor.Slow})},
 			"Mail for the connector out has no healthy backup route, and still uses the slow link"},
-		"onLinkDown: hold": {changes{noMail, routing(&doctorv1.Outcome{Kind: Held}), func(o *outage) { o.outAtA.Deferred = 3 }},
+		"onLinkDown: hold": {changes{noMail, routing(&doctorv1.Outcome{Kind: doctor.Held}), func(o *outage) { o.outAtA.Deferred = 3 }},
 			"Mail is queued and does not fail over, because the connector has onLinkDown: hold or suppressStateChanges"},
 		"routing has no answer": {changes{noMail, routing(nil)}, ""},
 	} {
@@ -118,7 +119,7 @@ func TestAFindingSaysWhatHasHappenedToTheMail(t *testing.T) {
 			change(o)
 		}
 		f := o.finding()
-		if want := strings.TrimPrefix(c.want+". The connector out is degraded", ". "); !strings.HasPrefix(f.GetText(), want) || OutcomeText(f) != c.want {
+		if want := strings.TrimPrefix(c.want+". The connector out is degraded", ". "); !strings.HasPrefix(f.GetText(), want) || doctor.OutcomeText(f) != c.want {
 			t.Errorf("%s:\n got %s\nwant %s", name, f.GetText(), want)
 		}
 	}
@@ -126,16 +127,16 @@ func TestAFindingSaysWhatHasHappenedToTheMail(t *testing.T) {
 
 func TestTheTextOfAnOlderNodeIsNotInterpreted(t *testing.T) {
 	const text = "Mail is using the backup connector ses.eu. The connector out is degraded."
-	f := &doctorv1.Finding{Code: LinkDegraded, Result: Warn, Object: "SMTPConnector/out", Text: text}
+	f := &doctorv1.Finding{Code: doctor.LinkDegraded, Result: doctor.Warn, Object: "SMTPConnector/out", Text: text}
 	newOutage().flows().Explain([]*doctorv1.Finding{f})
-	if f.GetText() != text || Rerouted(f) != "" {
+	if f.GetText() != text || doctor.Rerouted(f) != "" {
 		t.Error(f)
 	}
 }
 
 func TestOutboundMailIsWhereItWasDelivered(t *testing.T) {
 	sent := func(ago int64, names ...string) *doctorv1.Outcome {
-		return &doctorv1.Outcome{Kind: Sent, Connectors: names, SentAgoMs: ago}
+		return &doctorv1.Outcome{Kind: doctor.Sent, Connectors: names, SentAgoMs: ago}
 	}
 	for name, c := range map[string]struct {
 		change func(*outage)
@@ -154,15 +155,15 @@ func TestOutboundMailIsWhereItWasDelivered(t *testing.T) {
 	} {
 		o := newOutage()
 		c.change(o)
-		if got := o.flows().Outbound(Complete([]string{LinkDegraded}, DegradedLinks("a", o.m), "a")); !proto.Equal(got, c.want) {
+		if got := o.flows().Outbound(doctor.Complete([]string{doctor.LinkDegraded}, doctor.DegradedLinks("a", o.m), "a")); !proto.Equal(got, c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
 }
 
 func TestAPerimeterNodeCannotNameARoute(t *testing.T) {
-	forged := &doctorv1.Finding{Code: LinkDegraded, Result: Warn, Object: "Server/dmz", Outcome: toBackup()}
-	if kept := (ClusterFacts{}).Confine("dmz", []*doctorv1.Finding{forged}, nil, nil); Rerouted(kept[0]) != "" {
+	forged := &doctorv1.Finding{Code: doctor.LinkDegraded, Result: doctor.Warn, Object: "Server/dmz", Outcome: toBackup()}
+	if kept := (doctor.ClusterFacts{}).Confine("dmz", []*doctorv1.Finding{forged}, nil, nil); doctor.Rerouted(kept[0]) != "" {
 		t.Error(kept)
 	}
 }
@@ -183,4 +184,14 @@ func TestANodeSpeaksOnlyOfItsOwnDeliveries(t *testing.T) {
 	if got := OwnFlows("dmz", claims, m); !slices.EqualFunc(got, want, func(a, b *doctorv1.ConnectorFlow) bool { return proto.Equal(a, b) }) {
 		t.Error(got)
 	}
+}
+
+// exitAt returns a connector to the Internet whose only bridgehead is a.
+func exitAt(name string, cause linkstatev1.Degradation, reason string) *topologyv1.Connector {
+	return &topologyv1.Connector{Name: name, Kind: "SMTPConnector", SourceGroup: "g", Up: true, AddressSpaces: []string{"SMTP:*;1"},
+		Bridgeheads: []*topologyv1.Bridgehead{{Server: "a", Up: true, Degraded: cause, Avoided: cause != 0, Reason: reason}}}
+}
+
+func mapWith(connectors ...*topologyv1.Connector) *topologyv1.ShowResponse {
+	return &topologyv1.ShowResponse{Connectors: connectors}
 }
