@@ -186,7 +186,8 @@ func (s Flows) confirmed(route *doctorv1.Outcome, faults []*doctorv1.Finding) *d
 func (s Flows) hasFault(name string, faults []*doctorv1.Finding) bool {
 	return slices.ContainsFunc(faults, func(f *doctorv1.Finding) bool {
 		disproved := f.GetCode() == doctor.SpareRefuses && s.carriesAsBackup(name) // It refuses only some mail.
-		return doctor.StopsMailOf(f, name) && !disproved
+		of, cause := CauseOf(f)
+		return of == name && cause != PoorLink && !disproved
 	})
 }
 

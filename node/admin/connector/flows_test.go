@@ -195,3 +195,29 @@ func exitAt(name string, cause linkstatev1.Degradation, reason string) *topology
 func mapWith(connectors ...*topologyv1.Connector) *topologyv1.ShowResponse {
 	return &topologyv1.ShowResponse{Connectors: connectors}
 }
+
+func TestAFailoverIsOneFailureThatNamesTheBackup(t *testing.T) {
+	const object = "SMTPConnector/out"
+	for _, other := range []doctor.Finding{{Code: doctor.LinkDown, Result: doctor.Fail}, {Code: doctor.LinkDegraded, Result: doctor.Warn}, {Code: doctor.SmartHostLogin, Result: doctor.Fail}} {
+		other.Object = object
+		found := append(doctor.Holds("a", []doctor.Hold{{Connector: "out", All: true, Reply: "535 no", HandedTo: "b", FailedOver: true}}), other)
+		all := doctor.Complete([]string{doctor.ProviderHold, other.Code}, found, "a")
+		newOutage().flows().Explain(all)
+		groups := doctor.Groups(doctor.Fold(all))
+		title := groups[0].Title()
+		if len(groups) != 1 || found[0].Result != doctor.Fail || strings.Contains(title+found[0].Text, "is deferred") ||
+			!strings.HasSuffix(title, "mail is using the backup connector ses.eu") {
+			t.Errorf("%s: %v", title, groups)
+		}
+	}
+}
+
+func TestALinkThatIsDownSaysWhereItsMailGoes(t *testing.T) {
+	o := newOutage()
+	o.m.Connectors[0].Up = false
+	found := []*doctorv1.Finding{{Code: doctor.LinkDown, Result: doctor.Fail, Object: "SMTPConnector/out", Text: "The link is down.", Outcome: new(doctorv1.Outcome)}}
+	o.flows().Explain(found)
+	if found[0].GetOutcome().GetKind() != doctor.Sent || found[0].GetText() != "Mail is using the backup connector ses.eu. The link is down." {
+		t.Error(found)
+	}
+}

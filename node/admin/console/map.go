@@ -8,7 +8,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/syntax"
-	"github.com/postroad/postroad/node/admin/verify"
+	"github.com/postroad/postroad/node/admin/connector"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
@@ -62,7 +63,7 @@ func loadMap(r *request) (*content, error) {
 			return nil, err
 		}
 		waiting := readQueues().Value
-		d.Picture.markFailing(waiting.Failing)
+		d.Picture.judge(latestConnectorChecks(r, d.Picture.shown)().Value.findingsAt(d.Picture.shown), waiting)
 		d.Picture.Summary = withDeferred(d.Picture.Summary, waiting)
 	}
 	p := d.Picture
@@ -94,17 +95,9 @@ func loadMap(r *request) (*content, error) {
 	return &content{title: "Map", template: "map", data: d, missing: silence(missing, m.GetMissing())}, nil
 }
 
-// markFailing shows the connectors that link state has as up, but whose next hop takes no mail.
-func (p *picture) markFailing(lastErrors map[string]string) {
-	p.failing = map[string]string{}
-	for _, k := range p.shown.GetConnectors() {
-		if why, fails := lastErrors[k.GetName()]; fails && connectorState(k).Level == good {
-			p.failing[k.GetName()] = why
-		}
-	}
-	if len(p.failing) == 0 {
-		return
-	}
+// judge replaces the link state of the connectors with their whole state.
+func (p *picture) judge(findings []*doctorv1.Finding, w waitingMail) {
+	p.connectors = connector.States(connector.Facts{Map: p.shown, Findings: findings, Queues: w.Connectors})
 	active := map[string]bool{}
 	for l := range p.lanes {
 		active[l.Connector] = l.Active
@@ -115,19 +108,6 @@ func (p *picture) markFailing(lastErrors map[string]string) {
 	for l := range p.lanes {
 		l.Active = active[l.Connector]
 	}
-}
-
-func (p *picture) connectorState(k *topologyv1.Connector) state {
-	if _, fails := p.failing[k.GetName()]; fails {
-		return state{warning, "failing"}
-	}
-	if !k.GetDisabled() && verify.EmptyEnd(p.shown, k) != "" {
-		return state{idle, "no server"}
-	}
-	if !k.GetDisabled() && verify.AwaitsHost(p.shown, k) {
-		return state{idle, "pending"}
-	}
-	return connectorState(k)
 }
 
 // withDeferred qualifies a summary that finds everything up, because single messages and domains may still be deferred.

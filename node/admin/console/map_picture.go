@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/connector"
 	"github.com/postroad/postroad/node/admin/draw"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
@@ -30,9 +31,9 @@ type picture struct {
 	Dimmed  bool
 	Summary state
 	// OnlyFrom names this node while the load of the others is not known.
-	OnlyFrom string
-	shown    *topologyv1.ShowResponse
-	failing  map[string]string // the last error of each connector that is up but takes no mail
+	OnlyFrom   string
+	shown      *topologyv1.ShowResponse
+	connectors []connector.State // those of shown
 }
 
 // An emphasis is the class with which a part of the picture answers a question.
@@ -131,7 +132,7 @@ func newPicture(r *request, m *topologyv1.ShowResponse) (*picture, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &picture{Plan: plan, shown: m}
+	p := &picture{Plan: plan, shown: m, connectors: connector.States(connector.Facts{Map: m})}
 	p.Summary = p.summary()
 	groups := map[string]*topologyv1.Group{}
 	for _, g := range m.GetGroups() {
@@ -151,9 +152,9 @@ func newPicture(r *request, m *topologyv1.ShowResponse) (*picture, error) {
 // addLines gives each lane its state and its width. The width grows with the root of the load, so
 // that one busy connector does not make all others look idle.
 func (p *picture) addLines() {
-	connectors := map[[2]string]*topologyv1.Connector{}
+	connectors := map[[2]string]connector.State{}
 	busiest := 20.0
-	for _, k := range p.shown.GetConnectors() {
+	for _, k := range p.connectors {
 		connectors[[2]string{k.GetName(), k.GetTargetGroup()}] = k
 		connectors[[2]string{k.GetName(), ""}] = k
 		busiest = max(busiest, float64(k.GetMessages()))
@@ -170,10 +171,10 @@ func (p *picture) addLines() {
 			if !k.GetUp() || k.GetBeyondPartition() || k.GetDegraded() {
 				width = 2 // thick dashes would look like load
 			}
-			drawn.Lanes = append(drawn.Lanes, &lane{Lane: way, State: p.connectorState(k), Width: math.Round(width*4) / 4, facts: k})
-			word := p.connectorState(k).Word
-			if word == degradedWord {
-				word += " (" + verify.DegradedReason(k) + ")"
+			drawn.Lanes = append(drawn.Lanes, &lane{Lane: way, State: connectorState(k), Width: math.Round(width*4) / 4, facts: k.Connector})
+			word := string(k.Status)
+			if k.Status == connector.Degraded && k.LastError != "" {
+				word += " (" + k.LastError + ")"
 			}
 			drawn.Hint += fmt.Sprintf("%s: %s, %s in 24 hours\n", k.GetName(), word, view.Load(k.GetMessages(), k.GetBytes()))
 		}
@@ -277,26 +278,21 @@ func stronger(a, b string) string {
 // gravity orders states from good to bad.
 func gravity(s state) int { return slices.Index([]string{good, idle, warning, bad}, s.Level) }
 
-func connectorState(k *topologyv1.Connector) state {
+func connectorState(k connector.State) state { return state{view.ConnectorLevel(k), string(k.Status)} }
+
+// whyNotUp words the cause of a connector's status. It may be empty.
+func whyNotUp(k connector.State) string {
 	switch {
-	case k.GetDisabled():
-		return state{idle, "disabled"}
-	case k.GetBeyondPartition():
-		return state{warning, "unknown"}
-	case !k.GetUp():
-		return state{bad, "down"}
-	case k.GetDrain() != "":
-		return state{idle, "drained"}
-	case k.GetDegraded():
-		return state{warning, degradedWord}
+	case k.Status == connector.Unknown:
+		return "The servers of the connector are beyond a network partition."
+	case k.Finding != nil && k.Status != k.Link:
+		return firstSentence(k.Finding.GetText())
 	}
-	return state{good, "up"}
+	return cmp.Or(k.GetReason(), k.LastError)
 }
 
-const degradedWord = "degraded"
-
 // Degraded reports whether the lane has the pattern of a link that half works, which other warnings do not share.
-func (l *lane) Degraded() bool { return l.State.Word == degradedWord }
+func (l *lane) Degraded() bool { return l.State.Word == string(connector.Degraded) }
 
 func mapServerState(s *topologyv1.Server) state {
 	switch {
@@ -375,9 +371,9 @@ func (p *picture) summary() state {
 		}
 	}
 	seen := map[string]bool{} // a connector is listed once for each group to which it leads
-	for _, k := range m.GetConnectors() {
+	for _, k := range p.connectors {
 		if !seen[k.GetName()] {
-			count(kind{"connector", p.connectorState(k)})
+			count(kind{"connector", connectorState(k)})
 		}
 		seen[k.GetName()] = true
 	}

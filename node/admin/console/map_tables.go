@@ -41,8 +41,8 @@ func pageOfRows[T any](r *request, setting string, all []T) rowsPage[T] {
 
 type connectorFacts struct {
 	*topologyv1.Connector
-	State     state
-	lastError string // of a connector that is failing
+	State state
+	cause string
 }
 
 // To names the routing group or the address spaces to which the connector leads.
@@ -65,7 +65,7 @@ func (k connectorFacts) Queues() string {
 // Why says why the connector is down, or which of its bridgeheads are down or degraded.
 func (k connectorFacts) Why() string {
 	if k.GetBeyondPartition() {
-		return "The state is unknown because of a network partition."
+		return k.cause
 	}
 	var reasons []string
 	for _, b := range k.GetBridgeheads() {
@@ -76,15 +76,15 @@ func (k connectorFacts) Why() string {
 			reasons = append(reasons, b.GetServer()+": "+b.GetReason())
 		}
 	}
-	return cmp.Or(strings.Join(reasons, "; "), k.lastError, k.GetReason())
+	return cmp.Or(strings.Join(reasons, "; "), k.cause)
 }
 
 // connectorRows lists the connectors of a site, or of all sites. Those in trouble come first.
 func connectorRows(r *request, p *picture, site string) rowsPage[connectorFacts] {
 	var rows []connectorFacts
-	for _, k := range p.shown.GetConnectors() {
+	for _, k := range p.connectors {
 		if site == "" || site == k.GetSourceGroup() || site == k.GetTargetGroup() {
-			rows = append(rows, connectorFacts{k, p.connectorState(k), p.failing[k.GetName()]})
+			rows = append(rows, connectorFacts{k.Connector, connectorState(k), whyNotUp(k)})
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b connectorFacts) int {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/connector"
 	"github.com/postroad/postroad/node/admin/view"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
@@ -174,7 +175,7 @@ func (p *picture) takeOut(req *topologyv1.WhatIfRequest) {
 			l.Width = 2
 			p.stress(l, kept)
 		} else if slices.Contains(req.GetDegraded(), l.Connector) && l.State.Level == good {
-			l.State = state{warning, degradedWord}
+			l.State = state{warning, string(connector.Degraded)}
 			p.stress(l, kept)
 		}
 	}

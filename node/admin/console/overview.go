@@ -60,7 +60,6 @@ func loadOverview(r *request) (*content, error) {
 	day := readDay()
 	devices := readDevices()
 	verify.CopyPartition(links, p.Map.shown)
-	p.Map.markFailing(queues.Value.Failing)
 	p.Doctor = readDoctor()
 	p.Waiting = queues.Value
 	p.WaitingUnknown = queues.absence()
@@ -71,6 +70,7 @@ func loadOverview(r *request) (*content, error) {
 	all.Refused = devices.Value.refusedIn(hour.Value)
 	all.Complete = p.Doctor.Absence == "" && !p.Doctor.outdated && !queues.At.IsZero()
 	p.Verdict, p.Figures = all.Verdict(), all.Figures()
+	p.Map.judge(p.Doctor.faults, queues.Value)
 	p.Verdict.Details = slices.DeleteFunc(p.Verdict.Details, p.Doctor.repeats)
 	if isRelay(links) {
 		p.Relay = newRelayPanel(links, relayFacts{p.Doctor, queues, hour, day}, devices)

@@ -5,20 +5,17 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/postroad/postroad/node/admin/connector"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/view"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
-// Doctor asks DNS and signs in at smart hosts, so an open console repeats it rarely.
-const (
-	doctorWhenWell    = 5 * time.Minute
-	doctorWhenFailing = time.Minute
-	doctorAfterChange = 10 * time.Second
-	// findingsShown bounds the causes on the page, and the effects of each.
-	findingsShown = 20
-)
+// findingsShown bounds the causes on the page, and the effects of each.
+const findingsShown = 20
 
 // diagnosis is doctor's last answer.
 type diagnosis struct {
@@ -58,70 +55,58 @@ type doctorFinding struct {
 	BeginsSteps  bool // the finding is the first that is a next step
 }
 
-// examination is an answer of doctor, with the situation in which it was asked.
-type examination struct {
-	*doctorv1.ExamineResponse
-	links    string
-	revision int64
-	// endRule has the link to the end of a rule for each finding about mail that a rule holds.
-	endRule map[*doctorv1.Finding]string
-}
-
+// latestDiagnosis starts both questions to doctor, and returns the function that reads them.
 func latestDiagnosis(r *request, m *topologyv1.ShowResponse, readQueues func() reading[waitingMail]) func() diagnosis {
-	links := view.LinkHealthOf(m).ChangeKey()
-	ask := func(r *request) (examination, error) {
-		answer, err := doctorv1.NewDoctorServiceClient(r.conn).Examine(r.Context(), &doctorv1.ExamineRequest{AllNodes: true})
-		if err == nil {
-			answer.Findings = doctor.Condense(answer.GetFindings())
-		}
-		for _, f := range answer.GetFindings() {
-			dropCommands(f)
-			fitCureToRole(f, r.who.Role)
-		}
-		return examination{answer, links, m.GetDirectoryRevision(), rewordFrozen(r, answer.GetFindings())}, err
-	}
-	read := latest(r, "doctor", doctorWhenWell, ask)
-	readSignIns, readFailovers := latestSignIns(r, m), latestFailovers(r, m)
+	readAll, readConnectors := latestExamination(r, m, doctorWhenWell), latestConnectorChecks(r, m)
 	return func() diagnosis {
-		last := read()
-		recheck, flowsAt := false, last.At
-		if failovers := readFailovers(); failovers.At.After(last.At) {
-			recheck = failovers.Err != nil || !sameDegraded(last.Value.ExamineResponse, failovers.Value)
-			last.Value.ExamineResponse = withLaterFaults(withLaterOutcomes(last.Value.ExamineResponse, failovers.Value), degradedIn(failovers.Value))
-			if failovers.Err == nil {
-				flowsAt = failovers.At
-			}
-		}
+		all, recent := readAll(), readConnectors()
+		moved := all.Value.links != linksKey(m)
+		outdated := moved || all.Value.revision != m.GetDirectoryRevision()
+		findings := withRecent(all.Value.findingsAt(m), recent, m)
 		// The page does not wait for these two. A later picture has their answer.
-		if last.Err != nil || last.Value.links != links || last.Value.revision != m.GetDirectoryRevision() {
-			latest(r, "doctor", doctorAfterChange, ask)
-		} else if recheck || doctor.Failed(last.Value.GetFindings()) != nil || readQueues().Value.deferredByConnector() {
-			latest(r, "doctor", doctorWhenFailing, ask)
+		if all.Err != nil || outdated {
+			latestExamination(r, m, doctorAfterChange)
+		} else if doctor.Failed(findings) != nil || hasConnectorFault(findings) || readQueues().Value.deferredByConnector() {
+			latestExamination(r, m, doctorWhenFailing)
 		}
-		moved := last.Value.links != links
-		own := readSignIns()
-		last.Value.ExamineResponse = withLaterFaults(last.Value.ExamineResponse, own)
-		d := newDiagnosis(last, moved, r.now)
-		d.untested = slices.DeleteFunc(slices.Clone(own), func(f *doctorv1.Finding) bool { return !doctor.IsUntested(f) })
-		d.failed = last.Err != nil
-		d.outdated = moved || last.Value.revision != m.GetDirectoryRevision()
-		if !d.outdated {
-			d.outbound = outboundOf(last.Value.ExamineResponse, max(r.now.Sub(flowsAt).Milliseconds(), 0))
+		d := newDiagnosis(all, findings, moved, r.now)
+		d.failed, d.outdated = all.Err != nil, outdated
+		d.untested = slices.DeleteFunc(slices.Clone(recent.Value.GetFindings()), func(f *doctorv1.Finding) bool { return !doctor.IsUntested(f) })
+		if recent.Value.links == linksKey(m) && recent.Value.revision == m.GetDirectoryRevision() {
+			d.outbound = proto.CloneOf(recent.Value.GetOutbound())
+		}
+		if d.outbound.GetKind() == doctor.Sent {
+			d.outbound.SentAgoMs += max(r.now.Sub(recent.At).Milliseconds(), 0)
 		}
 		return d
 	}
 }
 
-// newDiagnosis puts each effect below its cause. If link state has moved since doctor was asked, it
-// leaves out the findings about link state, which would contradict the rest of the page.
-func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosis {
+func hasConnectorFault(findings []*doctorv1.Finding) bool {
+	return slices.ContainsFunc(findings, func(f *doctorv1.Finding) bool {
+		_, cause := connector.CauseOf(f)
+		return cause != ""
+	})
+}
+
+// newDiagnosis puts each effect below its cause. moved says that link state has changed since all checks ran.
+func newDiagnosis(last reading[examination], findings []*doctorv1.Finding, moved bool, now time.Time) diagnosis {
 	d := diagnosis{Absence: last.absence(), Asking: last.Asking || moved && last.Err == nil}
+	endRule := rewordFrozen(findings, last.Value.frozen.GetQueues())
+	others, steps := doctor.SplitSteps(doctor.Groups(findings))
+	for _, g := range append(others, steps...) {
+		if g.Cause.GetResult() >= doctor.Warn {
+			d.add(g, endRule)
+		}
+	}
+	if troubles, _ := doctor.Faults(d.faults); len(troubles) > 0 {
+		d.Urgent, d.Findings = &d.Findings[0], d.Findings[1:]
+	}
 	if d.Absence != "" {
 		return d
 	}
-	m := last.Value
-	if !moved {
-		d.Summary = view.Checked(m.ExamineResponse)
+	if m := last.Value; !moved {
+		d.Summary = view.Checked(&doctorv1.ExamineResponse{Examined: m.GetExamined(), Missing: m.GetMissing(), Findings: findings})
 		d.Unknown = view.FirstUnknown(m.GetFindings())
 		d.unknown = int64(doctor.CountUnknown(m.GetFindings()))
 	}
@@ -129,21 +114,9 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 	if now.Sub(last.At) >= 2*time.Minute {
 		d.Age = view.RoughSpan(now.Sub(last.At)) + " ago"
 	}
-	ofLinks := []string{doctor.HostHidden, doctor.NetworkPartition, doctor.NodeSilent, doctor.NodeNotReached,
-		doctor.NodeRefusesMail, doctor.Drained, doctor.LinkDown, doctor.LinkDegraded, doctor.ServerDown, doctor.GroupCutOff, doctor.NoWayOut}
-	d.NoChannel = slices.ContainsFunc(m.GetFindings(), func(f *doctorv1.Finding) bool {
+	d.NoChannel = slices.ContainsFunc(findings, func(f *doctorv1.Finding) bool {
 		return f.GetCode() == doctor.NoChannel && f.GetText() == doctor.NoChannelInDemo
 	})
-	others, steps := doctor.SplitSteps(doctor.Groups(m.GetFindings()))
-	for _, g := range append(others, steps...) {
-		outdated := moved && slices.Contains(ofLinks, g.Cause.GetCode())
-		if g.Cause.GetResult() >= doctor.Warn && !outdated {
-			d.add(g, m.endRule)
-		}
-	}
-	if troubles, _ := doctor.Faults(d.faults); len(troubles) > 0 {
-		d.Urgent, d.Findings = &d.Findings[0], d.Findings[1:]
-	}
 	return d
 }
 

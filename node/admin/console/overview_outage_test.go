@@ -106,3 +106,12 @@ func TestDeferredMailAtAProviderRenewsTheHealthChecks(t *testing.T) {
 		})
 	}
 }
+
+func TestAChangeAtOneBridgeheadOutdatesTheFindings(t *testing.T) {
+	m := ringOfSites(2)
+	before := linksKey(m)
+	m.Connectors[0].Bridgeheads[0].Degraded = linkstatev1.Degradation_DEGRADATION_REFUSING
+	if linksKey(m) == before {
+		t.Error("the key has not changed")
+	}
+}

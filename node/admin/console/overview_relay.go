@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/connector"
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
@@ -59,11 +59,11 @@ func leadsToProvider(k *topologyv1.Connector) bool {
 func newRelayPanel(m *topologyv1.ShowResponse, facts relayFacts, devices reading[relayDevices]) *relayPanel {
 	p := &relayPanel{Limits: limitBars(facts.queues.Value.accounts), LimitsUnknown: facts.queuesUnknown(),
 		Devices: devices.Value.news, DevicesUnknown: devices.absence()}
-	for _, k := range m.GetConnectors() {
-		if leadsToProvider(k) {
+	for _, k := range facts.states(m) {
+		if leadsToProvider(k.Connector) {
 			key := directory.Key{Kind: directory.KindSMTPConnector, Name: k.GetName()}
 			row := providerRow{Name: k.GetName(), Hosts: view.Some(k.GetSmartHosts(), ", "), Link: objectLink(key)}
-			row.State, row.Detail = facts.providerState(k, key.String())
+			row.State, row.Detail = facts.providerState(k)
 			p.Providers = append(p.Providers, row)
 		}
 	}
@@ -79,35 +79,35 @@ func (f relayFacts) queuesUnknown() string {
 	return f.queues.absence()
 }
 
-// providerState says that a provider takes mail only if it has taken some, and every source that could contradict has answered.
-func (f relayFacts) providerState(k *topologyv1.Connector, object string) (s state, detail string) {
-	fault := f.doctor.providerFault(object)
-	failover := slices.IndexFunc(f.doctor.faults, func(h *doctorv1.Finding) bool { return h.GetObject() == object && doctor.IsFailover(h) })
-	degraded := slices.IndexFunc(f.doctor.faults, func(h *doctorv1.Finding) bool { return h.GetObject() == object && doctor.IsDegraded(h) })
-	lastError, failing := f.queues.Value.Failing[k.GetName()]
-	hour, day := countsOf(f.hour.Value, k.GetName()), countsOf(f.day.Value, k.GetName())
+func (f relayFacts) states(m *topologyv1.ShowResponse) []connector.State {
+	return connector.States(connector.Facts{Map: m, Findings: f.doctor.faults, Queues: f.queues.Value.Connectors})
+}
+
+// providerState words the state of a connector that has a smart host.
+func (f relayFacts) providerState(k connector.State) (s state, detail string) {
+	switch {
+	case k.Status == connector.Up:
+		return f.providerUse(k.GetName())
+	case k.Status == connector.Drained:
+		detail = "The connector gets no new mail."
+	case k.Status == connector.Disabled:
+		detail = "The connector is disabled, and sends no mail."
+	case doctor.IsFailover(k.Route):
+		detail = firstSentence(k.Route.GetText())
+	}
+	return connectorState(k), cmp.Or(detail, whyNotUp(k))
+}
+
+// providerUse says that a provider takes mail only if it has taken some, and every source that could contradict has answered.
+func (f relayFacts) providerUse(name string) (s state, detail string) {
+	object := directory.Key{Kind: directory.KindSMTPConnector, Name: name}.String()
+	hour, day := countsOf(f.hour.Value, name), countsOf(f.day.Value, name)
 	unknown := cmp.Or(f.queuesUnknown(), f.hour.absence(), f.day.absence(), f.doctor.Absence)
 	switch {
-	case k.GetDrain() != "":
-		return state{idle, "drained"}, "The connector gets no new mail."
-	case failover >= 0:
-		return state{bad, "failing"}, firstSentence(f.doctor.faults[failover].GetText())
-	case !k.GetUp():
-		return state{bad, "down"}, k.GetReason()
-	case fault.GetResult() == doctor.Fail:
-		return state{bad, "failing"}, firstSentence(fault.GetText())
-	case failing:
-		return state{warning, "mail is deferred"}, lastError
-	case k.GetDegraded():
-		return state{warning, degradedWord}, verify.DegradedReason(k)
-	case fault != nil:
-		return state{warning, "needs attention"}, firstSentence(fault.GetText())
-	case degraded >= 0:
-		return state{warning, degradedWord}, firstSentence(f.doctor.faults[degraded].GetText())
 	case slices.ContainsFunc(f.doctor.untested, func(u *doctorv1.Finding) bool { return u.GetObject() == object }):
 		return state{idle, "not tested yet"}, "The node has not authenticated since it started or since the last change."
 	case hour.GetMessages() == 0 && hour.GetFailed()+hour.GetDeferred() > 0:
-		return state{warning, "accepted no mail in the last hour"}, carried(hour, "hour")
+		return state{idle, "accepted no mail in the last hour"}, carried(hour, "hour")
 	case unknown != "":
 		return state{idle, "unknown"}, unknown
 	case f.doctor.outdated:
@@ -115,22 +115,11 @@ func (f relayFacts) providerState(k *topologyv1.Connector, object string) (s sta
 	case len(f.hour.Value.GetMissing())+len(f.day.Value.GetMissing()) > 0:
 		return state{idle, "unknown"}, notAllAnswered
 	case day.GetMessages() == 0 && day.GetFailed()+day.GetDeferred() > 0:
-		return state{warning, "accepted no mail in the last 24 hours"}, carried(day, "24 hours")
+		return state{idle, "accepted no mail in the last 24 hours"}, carried(day, "24 hours")
 	case day.GetMessages() == 0:
 		return state{idle, "unknown"}, "No mail was sent to this provider in the last 24 hours."
 	}
 	return state{good, "accepting mail"}, carried(day, "24 hours")
-}
-
-// providerFault returns the most serious finding about the smart hosts of a connector, or nil.
-func (d diagnosis) providerFault(object string) (worst *doctorv1.Finding) {
-	codes := []string{doctor.SmartHostName, doctor.SmartHost, doctor.SmartHostTLS, doctor.SmartHostLogin, doctor.ProviderHold}
-	for _, f := range d.faults {
-		if f.GetObject() == object && slices.Contains(codes, f.GetCode()) && f.GetResult() > worst.GetResult() {
-			worst = f
-		}
-	}
-	return worst
 }
 
 // firstSentence is enough in the panel, because the health checks below it have the whole finding.

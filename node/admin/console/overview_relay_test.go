@@ -53,7 +53,7 @@ func TestARelaySaysWhetherItsProviderTakesMail(t *testing.T) {
 		">down<": relayFake().set(showMethod, relayMap(false)),
 		">failing<": relayFake().set(doctorMethod, &doctorv1.ExamineResponse{Findings: []*doctorv1.Finding{
 			{Code: doctor.SmartHostLogin, Result: doctor.Fail, Object: "SMTPConnector/out"}}}),
-		">mail is deferred<": relayFake().set(queuesMethod, &queuev1.ListResponse{Queues: []*queuev1.Queue{
+		`warning">failing<`: relayFake().set(queuesMethod, &queuev1.ListResponse{Queues: []*queuev1.Queue{
 			{Connector: "out", Messages: 1, State: queuev1.State_STATE_RETRY, ConnectorFails: true}}}),
 		"Mail to 3 recipients has failed.":  relayFake().set(topMethod, carriedByOut(&trackingv1.TopCounts{Failed: 3})),
 		"No mail was sent to this provider": relayFake().set(topMethod, &trackingv1.TopResponse{}),

@@ -18,7 +18,7 @@ func TestTheOverviewShowsTheNodesOwnTestOfASignIn(t *testing.T) {
 	} {
 		f := relayFake()
 		respond(f, doctorv1.DoctorService_Examine_FullMethodName, func(req *doctorv1.ExamineRequest) (*doctorv1.ExamineResponse, error) {
-			if !slices.Equal(req.GetChecks(), doctor.SignInCodes()) {
+			if !slices.Equal(req.GetChecks(), doctor.ConnectorCodes()) {
 				return &doctorv1.ExamineResponse{}, nil
 			}
 			return &doctorv1.ExamineResponse{Findings: doctor.Complete([]string{found.Code}, []doctor.Finding{found}, "relay")}, nil

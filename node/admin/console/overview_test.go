@@ -112,8 +112,8 @@ func TestOverviewOfAHealthyOrganisation(t *testing.T) {
 	r := newRig(t, f)
 	r.await(trust.RoleViewer, "/", "All is well.", "No mail is queued.", "12,345", "12,210", "60 min ago", "24 h ago", "The health checks found no problems.").lacks("Check again")
 	r.get(trust.RoleViewer, "/").is(http.StatusOK)
-	if n := len(f.asked(doctorv1.DoctorService_Examine_FullMethodName)); n != 1 {
-		t.Errorf("doctor was asked %d times for two pictures, want once", n)
+	if n := len(f.asked(doctorv1.DoctorService_Examine_FullMethodName)); n != 2 {
+		t.Errorf("doctor was asked %d times for two pictures, want once for all checks and once for those of connectors", n)
 	}
 	r.post(trust.RoleViewer, "/doctor", nil).is(http.StatusForbidden)
 	r.await(trust.RoleOperator, "/", "All is well.", "Check again")
@@ -182,9 +182,10 @@ func TestOverviewOfALargeOrganisationInTrouble(t *testing.T) {
 			OldestAgeMs: i * 1000, State: queuev1.State_STATE_RETRY, LastError: "451 4.7.1 " + hostile})
 	}
 	found := &doctorv1.ExamineResponse{}
-	for range 30 {
-		found.Findings = append(found.Findings, &doctorv1.Finding{Code: "smart-host", Result: doctor.Fail, Object: hostile, Text: hostile, Cure: hostile, Paste: hostile},
-			&doctorv1.Finding{Code: "mail-stalled", Result: doctor.Warn, CausedBy: "smart-host", Text: hostile})
+	for i := range 30 {
+		object := fmt.Sprint(hostile, i)
+		found.Findings = append(found.Findings, &doctorv1.Finding{Code: "smart-host", Result: doctor.Fail, Object: object, Text: hostile, Cure: hostile, Paste: hostile},
+			&doctorv1.Finding{Code: "mail-stalled", Result: doctor.Warn, CausedBy: "smart-host", Object: fmt.Sprint(i), DependsOn: []string{object}, Text: hostile})
 	}
 	f.set(topologyv1.TopologyService_Show_FullMethodName, links).set(queuev1.QueueService_List_FullMethodName, queues).set(doctorv1.DoctorService_Examine_FullMethodName, found)
 	newRig(t, f).await(trust.RoleViewer, "/", "1,000,000", "30 checks have failed", "lists 10 more", "d4999.example", "site-07-1 did not answer").lacks("d4994.example").isInert()

@@ -45,7 +45,7 @@ func askWaitingMail(r *request) (waitingMail, error) {
 // deferredByConnector reports whether a connector fails, or its provider's limit is reached. Link state may show neither.
 func (w waitingMail) deferredByConnector() bool {
 	limited := func(q *queuev1.Queue) bool { return slices.ContainsFunc(q.GetCauses(), isProviderLimit) }
-	return len(w.Failing) > 0 || slices.ContainsFunc(w.queues, limited)
+	return len(w.Connectors.Failing) > 0 || slices.ContainsFunc(w.queues, limited)
 }
 
 func newOldQueue(q *queuev1.Queue) oldQueue {

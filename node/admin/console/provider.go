@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/connector"
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/mail/rewrite"
@@ -93,9 +94,9 @@ func loadProvider(r *request) (*content, error) {
 	readLastMail := latestDepartures(r, shown)
 	facts := relayFacts{readDoctor(), readQueues(), readHour(), readDay()}
 	departures := readLastMail()
-	rewrites := settings.rewrites()
+	rewrites, states := settings.rewrites(), facts.states(links)
 	for _, o := range shown {
-		card := newProviderCard(o, links, facts)
+		card := newProviderCard(o, states, facts)
 		card.Senders = senderRules(card.Connector, settings.rules)
 		if card.SenderPolicy = rewrites.PolicyOf(card.Connector); card.SenderPolicy != nil { // The policy takes the place of that rule.
 			card.Senders = slices.DeleteFunc(card.Senders, func(s senderRule) bool { return s.Name == rewrite.SenderRule })
@@ -109,22 +110,13 @@ func loadProvider(r *request) (*content, error) {
 	return c, nil
 }
 
-func newProviderCard(o *directoryv1.Object, links *topologyv1.ShowResponse, facts relayFacts) providerCard {
+func newProviderCard(o *directoryv1.Object, states []connector.State, facts relayFacts) providerCard {
 	key := directory.KeyOf(o)
 	card := providerCard{Connector: key.Name, Link: objectLink(key), Hosts: view.Some(smartHostsOf(o), ", "), Title: providerTitle(o)}
-	i := slices.IndexFunc(links.GetConnectors(), func(k *topologyv1.Connector) bool { return k.GetName() == key.Name && len(k.GetSmartHosts()) > 0 })
-	switch {
-	case o.GetSmtpConnector().GetDisabled():
-		card.State, card.Detail = state{idle, "disabled"}, "The connector is disabled, and sends no mail."
-	case i < 0:
-		card.State, card.Detail = state{idle, "unknown"}, "Routing does not know the connector yet."
-	case links.GetConnectors()[i].GetBeyondPartition():
-		card.State, card.Detail = state{idle, "unknown"}, "The servers of the connector are beyond a network partition."
-	default:
-		card.State, card.Detail = facts.providerState(links.GetConnectors()[i], key.String())
-	}
-	if i >= 0 {
-		card.Serves = servedMail(links.GetConnectors()[i])
+	card.State, card.Detail = state{idle, "unknown"}, "Routing does not know the connector yet."
+	if i := slices.IndexFunc(states, func(k connector.State) bool { return k.GetName() == key.Name && len(k.GetSmartHosts()) > 0 }); i >= 0 {
+		card.State, card.Detail = facts.providerState(states[i])
+		card.Serves = servedMail(states[i].Connector)
 	}
 	card.Held, card.Waiting = facts.waitingFor(key.Name)
 	for _, f := range facts.doctor.faults {

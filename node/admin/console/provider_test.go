@@ -22,6 +22,7 @@ import (
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	probev1 "github.com/postroad/postroad/proto/postroad/probe/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"
@@ -62,6 +63,9 @@ func TestThePageNamesEachProviderAndItsSender(t *testing.T) {
 		`{kind: SMTPConnector, name: spare, spec: {smartHosts: ["[spare.example]"], disabled: true}}`,
 		`{kind: SMTPConnector, name: direct, spec: {addressSpaces: ["SMTP:*"]}}`,
 		`{kind: MailRule, name: one-sender, spec: {match: "connector = out and submitter != user", action: rewrite, addresses: [{to: devices@example.test}]}}`)
+	m := relayMap(true)
+	m.Connectors = append(m.Connectors, &topologyv1.Connector{Name: "spare", SmartHosts: []string{"[spare.example]"}, Disabled: true})
+	f.set(showMethod, m)
 	page := newRig(t, f).await(trust.RoleViewer, "/provider", "<h2>Gmail</h2>", ">accepting mail<", "None found in message tracking.", "No mail is queued for this connector",
 		"Mail to any domain", "As scan@example.test, with a password", "No expiry date is set", "No daily limit is set").lacks("provider-direct", "/provider/test")
 	gmail, spare, _ := strings.Cut(page.body, `id="provider-spare"`)

@@ -120,15 +120,10 @@ func isProviderLimit(c *queuev1.Cause) bool {
 
 // rewordFrozen gives the findings about frozen mail the console's words, and returns their links to the end of a rule.
 // A finding has no causes, so they come from the queue whose reason it quotes. Without that queue, it keeps its text.
-func rewordFrozen(r *request, findings []*doctorv1.Finding) map[*doctorv1.Finding]string {
-	frozen := slices.DeleteFunc(slices.Clone(findings), func(f *doctorv1.Finding) bool { return f.GetCode() != doctor.MailFrozen })
-	if len(frozen) == 0 {
-		return nil
-	}
-	list, _ := someQueues(r, "state = frozen and messages > 0") // the overview reports a failure of the list elsewhere
+func rewordFrozen(findings []*doctorv1.Finding, queues []*queuev1.Queue) map[*doctorv1.Finding]string {
 	links := map[*doctorv1.Finding]string{}
-	for _, f := range frozen {
-		q := quotedQueue(f, list.GetQueues())
+	for _, f := range slices.DeleteFunc(slices.Clone(findings), func(f *doctorv1.Finding) bool { return !isAboutFrozenMail(f) }) {
+		q := quotedQueue(f, queues)
 		links[f] = endRuleLink(q.GetCauses()...)
 		if why := whyQueueWaits(q.GetWaitingFor(), q); why != q.GetWaitingFor() {
 			f.Text = strings.Replace(f.GetText(), " for "+q.GetWaitingFor(), " because "+why, 1)
@@ -136,6 +131,8 @@ func rewordFrozen(r *request, findings []*doctorv1.Finding) map[*doctorv1.Findin
 	}
 	return links
 }
+
+func isAboutFrozenMail(f *doctorv1.Finding) bool { return f.GetCode() == doctor.MailFrozen }
 
 // quotedQueue returns a queue whose whole reason for waiting stands in the finding, or nil. The longest reason wins,
 // because the reason that somebody gave for a freeze may quote another.

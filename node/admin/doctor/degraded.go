@@ -39,11 +39,6 @@ var spareRefusesCheck = Check{Code: SpareRefuses, Area: Cluster, Limit: localLim
 		"bounced. It returns to its usual connector or smart host, and stays queued while that is down. The warning ends " +
 		"a day after the last refusal, or when the node restarts. It also ends if the backup accepts such mail an hour or more after that refusal."}
 
-// IsDegraded reports whether a finding says that its connector is degraded.
-func IsDegraded(f *doctorv1.Finding) bool {
-	return f.GetCode() == LinkDegraded && f.GetResult() >= Warn && !f.GetUndecided()
-}
-
 // DegradedLinks judges the connectors over which a node sends.
 func DegradedLinks(node string, m *topologyv1.ShowResponse) (found []Finding) {
 	for _, k := range m.GetConnectors() {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/admin/verify"
-	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -60,14 +59,12 @@ func TestADegradedLinkNamesItsSmartHosts(t *testing.T) {
 	}
 }
 
-func TestALinkThatIsDownSaysWhereItsMailGoes(t *testing.T) {
-	o := newOutage()
-	o.m.Connectors[0].Up = false
-	c := ClusterFacts{Map: o.m, Validated: []verify.Check{{Name: verify.LinksUp, Failures: []verify.Detail{{Object: "out", Bridgehead: "a", Reason: "timed out"}}}}}
+func TestALinkThatIsDownAsksWhereItsMailGoes(t *testing.T) {
+	m := mapWith(exitAt("out", 0, ""))
+	m.Connectors[0].Up = false
+	c := ClusterFacts{Map: m, Validated: []verify.Check{{Name: verify.LinksUp, Failures: []verify.Detail{{Object: "out", Bridgehead: "a", Reason: "timed out"}}}}}
 	found := Complete([]string{LinkDown}, c.validated())
-	o.flows().Explain(found)
-	if found[0].GetOutcome().GetKind() != doctorv1.OutcomeKind_OUTCOME_KIND_SENT ||
-		!strings.HasPrefix(found[0].GetText(), "Mail is using the backup connector ses.eu. The link is down") {
+	if found[0].GetOutcome() == nil || found[0].GetObject() != "SMTPConnector/out" || !strings.HasPrefix(found[0].GetText(), "The link is down") {
 		t.Error(found)
 	}
 }

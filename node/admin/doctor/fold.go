@@ -83,7 +83,7 @@ func merge(findings []*doctorv1.Finding) (all []*doctorv1.Finding) {
 			same[k] = m
 			all = append(all, m)
 		}
-		m.Remedy = cmp.Or(m.GetRemedy(), f.GetRemedy())
+		m.Remedy, m.Silence = cmp.Or(m.GetRemedy(), f.GetRemedy()), cmp.Or(m.GetSilence(), f.GetSilence())
 		m.Fault = cmp.Or(m.GetFault(), f.GetFault())
 		m.Nodes = append(m.Nodes, f.GetNodes()...)
 		m.DependsOn = append(m.DependsOn, f.GetDependsOn()...)

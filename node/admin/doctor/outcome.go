@@ -79,17 +79,6 @@ func Rerouted(f *doctorv1.Finding) string {
 // IsFailover reports whether a finding is about a refused account whose mail takes another route.
 func IsFailover(f *doctorv1.Finding) bool { return f.GetCode() == ProviderHold && Rerouted(f) != "" }
 
-// StopsMailOf reports whether a finding shows that an SMTP connector fails to send some or all of its mail.
-func StopsMailOf(f *doctorv1.Finding, connector string) bool {
-	if f.GetObject() != "SMTPConnector/"+connector {
-		return false
-	}
-	if OfSmartHost(f) { // With a warning, its other smart hosts work.
-		return f.GetResult() == Fail
-	}
-	return f.GetResult() >= Warn && (f.GetCode() == ProviderHold || f.GetCode() == SpareRefuses || f.GetOutcome().GetKind() == Failing)
-}
-
 // Decisive returns the finding that says best what becomes of the group's mail, or nil.
 func (g Group) Decisive() *doctorv1.Finding {
 	for _, code := range []string{ProviderHold, LinkDown, LinkDegraded, MailStalled} {

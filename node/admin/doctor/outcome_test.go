@@ -10,7 +10,7 @@ func TestNodesWhoseMailFaresDifferentlyAreNotCondensed(t *testing.T) {
 	at := func(node string, outcome *doctorv1.Outcome) *doctorv1.Finding {
 		return &doctorv1.Finding{Code: LinkDegraded, Result: Warn, Object: "SMTPConnector/out", Nodes: []string{node}, Outcome: outcome, Text: "What. Why."}
 	}
-	if got := Condense([]*doctorv1.Finding{at("a", toBackup()), at("b", &doctorv1.Outcome{Kind: Queued})}); len(got) != 2 {
+	if got := Condense([]*doctorv1.Finding{at("a", &doctorv1.Outcome{Kind: Routed, Connectors: []string{"ses"}}), at("b", &doctorv1.Outcome{Kind: Queued})}); len(got) != 2 {
 		t.Error(got)
 	}
 }

@@ -20,19 +20,3 @@ func TestAHoldSaysHowManyMessagesBounced(t *testing.T) {
 		}
 	}
 }
-
-func TestAFailoverIsOneFailureThatNamesTheBackup(t *testing.T) {
-	const object = "SMTPConnector/out"
-	for _, other := range []Finding{{Code: LinkDown, Result: Fail}, {Code: LinkDegraded, Result: Warn}, {Code: SmartHostLogin, Result: Fail}} {
-		other.Object = object
-		found := append(Holds("a", []Hold{{Connector: "out", All: true, Reply: "535 no", HandedTo: "b", FailedOver: true}}), other)
-		all := Complete([]string{ProviderHold, other.Code}, found, "a")
-		newOutage().flows().Explain(all)
-		groups := Groups(Fold(all))
-		title := groups[0].Title()
-		if len(groups) != 1 || found[0].Result != Fail || strings.Contains(title+found[0].Text, "is deferred") ||
-			!strings.HasSuffix(title, "mail is using the backup connector ses.eu") {
-			t.Errorf("%s: %v", title, groups)
-		}
-	}
-}

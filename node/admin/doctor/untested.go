@@ -25,10 +25,12 @@ func OfSmartHost(f *doctorv1.Finding) bool {
 	return false
 }
 
-// SignInCodes is the cheapest question that a node answers with what it knows of its smart hosts.
-func SignInCodes() []string { return []string{SecretExpiring, SecretExpired} }
+// ConnectorCodes are the checks from which the states of connectors follow. They connect to no smart host, so the console can ask often.
+func ConnectorCodes() []string {
+	return []string{LinkDown, LinkDegraded, ProviderHold, SpareRefuses, MailFailing, MailStalled}
+}
 
-// AsksStanding says whether a question is that of `postroadctl status`, or [SignInCodes].
+// AsksStanding says whether a question is that of `postroadctl status`, or [ConnectorCodes]. The node then adds what it knows of its smart hosts.
 func AsksStanding(asked []string) bool {
-	return slices.Equal(asked, SignInCodes()) || slices.Equal(asked, QuickCodes())
+	return slices.Equal(asked, ConnectorCodes()) || slices.Equal(asked, QuickCodes())
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/connector"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
@@ -25,6 +26,7 @@ type node struct {
 type edge struct {
 	from, to  int
 	connector *topologyv1.Connector
+	link      connector.Status
 }
 
 // newChart leaves out edges between groups that the map does not have.
@@ -42,12 +44,12 @@ func newChart(m *topologyv1.ShowResponse) *chart {
 			continue
 		}
 		if to, ok := at[k.GetTargetGroup()]; ok {
-			c.edges = append(c.edges, edge{from, to, k})
+			c.edges = append(c.edges, edge{from, to, k, connector.LinkOf(m, k)})
 		}
 		// One that leads to groups stands in the map once for each of them.
 		if outgoing(k) && !outside[k.GetName()] {
 			outside[k.GetName()] = true
-			c.edges = append(c.edges, edge{from, len(c.nodes), k})
+			c.edges = append(c.edges, edge{from, len(c.nodes), k, connector.LinkOf(m, k)})
 			c.nodes = append(c.nodes, node{connector: k})
 		}
 	}
@@ -71,21 +73,12 @@ func ServerState(s *topologyv1.Server) string {
 	return s.GetState()
 }
 
-// state is "up", "down", "unknown", "disabled", or "drained" or "degraded" for one that is up.
+// state names the style of an edge: "up", "down", "unknown", "disabled", "drained" or "degraded".
 func (e *edge) state() string {
-	switch {
-	case e.connector.GetDisabled():
-		return "disabled"
-	case e.connector.GetBeyondPartition():
-		return "unknown"
-	case !e.connector.GetUp():
-		return "down"
-	case e.connector.GetDrain() != "":
-		return "drained"
-	case e.connector.GetDegraded():
-		return "degraded"
+	if e.link == connector.Pending || e.link == connector.NoServer {
+		return string(connector.Disabled)
 	}
-	return "up"
+	return string(e.link)
 }
 
 // inside says whether the edge leads to another group.
@@ -113,14 +106,13 @@ func (c *chart) label(e *edge) []string {
 
 // stateWords are empty for an edge that is simply up.
 func (e *edge) stateWords() string {
-	switch s := e.state(); {
-	case s == "up":
+	switch e.link {
+	case connector.Up:
 		return ""
-	case e.connector.GetDrain() != "" && s != "disabled":
-		return strings.TrimSpace(strings.ToUpper(strings.TrimSuffix(s, "drained")) + " DRAINED " + e.connector.GetDrain())
-	default:
-		return strings.ToUpper(s)
+	case connector.Drained:
+		return strings.TrimSpace("DRAINED " + e.connector.GetDrain())
 	}
+	return strings.ToUpper(string(e.link))
 }
 
 // spacesListed bounds the address spaces that a place outside shows.

@@ -36,7 +36,7 @@ func SVG(w io.Writer, m *topologyv1.ShowResponse) error {
 	}
 	b.WriteString("</defs>\n")
 	title := fmt.Sprintf("The organisation as %s sees it", m.GetNode())
-	detail := fmt.Sprintf("routing table %d, directory revision %d", m.GetTableVersion(), m.GetDirectoryRevision())
+	detail := fmt.Sprintf("link state, routing table %d, directory revision %d", m.GetTableVersion(), m.GetDirectoryRevision())
 	text(&b, border, 34, `font-size="17" font-weight="bold"`, title)
 	text(&b, border, 54, `fill="#616161"`, detail)
 	for i := range p.edges {

@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 	"unicode/utf8"
 
+	"github.com/postroad/postroad/node/admin/connector"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
@@ -26,7 +27,7 @@ func Text(w io.Writer, m *topologyv1.ShowResponse) error {
 		} else if len(senders) > 1 {
 			to += fmt.Sprintf(" for %s +%d", senders[0], len(senders)-1)
 		}
-		e := edge{connector: k}
+		e := edge{connector: k, link: connector.LinkOf(m, k)}
 		state := cmp.Or(e.stateWords(), "UP")
 		if n := k.GetQueued(); n > 0 {
 			state += fmt.Sprintf(" %d queued", n)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/connector"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
@@ -38,7 +39,7 @@ func troubles(m *topologyv1.ShowResponse) []string {
 			queued = queued + n
 			waited = waited + 1
 		}
-		e := edge{connector: k}
+		e := edge{connector: k, link: connector.LinkOf(m, k)}
 		if words := e.stateWords(); words != "" {
 			connectors = append(connectors, k.GetName()+" "+words)
 		}

@@ -21,11 +21,7 @@ func TestAFailoverThatLinkStateDoesNotShow(t *testing.T) {
 	if got := o.Figures()[1].Detail; got != "1 degraded" {
 		t.Errorf("the connectors are %q", got)
 	}
-	before := o.Links.ChangeKey()
 	k.Bridgeheads[0].Degraded = linkstatev1.Degradation_DEGRADATION_REFUSING
-	if o.Links.ChangeKey() == before {
-		t.Error("a change at one bridgehead does not outdate doctor's findings")
-	}
 	if got := o.Figures()[1].Detail; got != "all up" {
 		t.Errorf("with one healthy bridgehead, the connectors are %q", got)
 	}

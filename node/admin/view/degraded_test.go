@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/postroad/postroad/node/admin/connector"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
@@ -31,8 +32,8 @@ func TestStatusNamesADegradedConnector(t *testing.T) {
 		{list{degraded("out", losses), {Name: "far"}}, nil, Bad, "Connector far is down, and connector out is degraded.", "1 down"},
 		{list{degraded("out", losses)}, map[string]string{"out": "421"}, Warning, "Connector out is failing.", "1 failing"},
 	} {
-		o := Overview{Links: LinkHealthOf(&topologyv1.ShowResponse{Connectors: c.connectors}), Waiting: Waiting{Failing: c.failing}, Complete: true}
-		if v, f := o.Verdict(), o.Links.connectorFigure(o.Waiting); v.Level != c.level || v.Sentence != c.sentence || f.Detail != c.figure {
+		o := Overview{Links: LinkHealthOf(&topologyv1.ShowResponse{Connectors: c.connectors}), Waiting: Waiting{Connectors: connector.Queues{Failing: c.failing}}, Complete: true}
+		if v, f := o.Verdict(), o.Figures()[1]; v.Level != c.level || v.Sentence != c.sentence || f.Detail != c.figure {
 			t.Errorf("got %s %q and %q, want %s %q and %q", v.Level, v.Sentence, f.Detail, c.level, c.sentence, c.figure)
 		}
 	}

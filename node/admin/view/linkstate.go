@@ -194,6 +194,7 @@ func Topology(m *topologyv1.ShowResponse) string {
 	fmt.Fprintf(w, "The organisation as %s sees it: routing table %d, directory revision %d, catalog %s old\n\n",
 		m.GetNode(), m.GetTableVersion(), m.GetDirectoryRevision(), syntax.RoundAge(m.GetCatalogAgeMs()))
 	_ = draw.Text(w, m) // a Builder does not fail
+	w.WriteString("\nThis map shows link state. 'postroadctl status' also shows whether connectors deliver their mail.\n")
 	return w.String()
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/connector"
 	"github.com/postroad/postroad/node/admin/verify"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
@@ -59,28 +60,26 @@ type Waiting struct {
 	Files int64 `json:"-"`
 	// AtMost says that Unreachable, Frozen and Retrying may be too high.
 	AtMost bool `json:"-"`
-	// Failing has the last error of each connector whose next hop has failed and is tried again. Link
-	// state may still have such a connector as up.
-	Failing map[string]string `json:"-"`
-	// queued has the connectors that have mail, and deferred those whose last attempt for it has failed.
-	queued, deferred map[string]bool
+	// Connectors is the evidence for their states. Link state may have a connector as up although its mail fails.
+	Connectors connector.Queues `json:"-"`
 	// paged says that the nodes have more queues than were counted.
 	paged bool
 }
 
 // WaitingOf sums up a list of queues.
 func WaitingOf(m *queuev1.ListResponse) Waiting {
-	w := Waiting{Known: m != nil, Missing: m.GetMissing(), Failing: map[string]string{}, queued: map[string]bool{}, deferred: map[string]bool{}}
+	w := Waiting{Known: m != nil, Missing: m.GetMissing()}
+	w.Connectors = connector.Queues{Failing: map[string]string{}, Queued: map[string]bool{}, Deferred: map[string]bool{}}
 	w.paged = m.GetNextPageToken() != ""
 	w.Partial = len(w.Missing) > 0 || w.paged
 	byState := map[*int64][]*queuev1.Queue{}
 	for _, q := range m.GetQueues() {
 		w.OldestAgeMs = max(w.OldestAgeMs, q.GetOldestAgeMs())
 		if q.GetMessages() > 0 && q.GetState() != queuev1.State_STATE_FROZEN {
-			w.queued[q.GetConnector()] = true
+			w.Connectors.Queued[q.GetConnector()] = true
 		}
 		if queueOutcome(q) == queueDeferred {
-			w.deferred[q.GetConnector()] = true
+			w.Connectors.Deferred[q.GetConnector()] = true
 		}
 		switch {
 		case q.GetState() == queuev1.State_STATE_FROZEN:
@@ -93,7 +92,7 @@ func WaitingOf(m *queuev1.ListResponse) Waiting {
 				w.Late++
 			}
 			if q.GetConnectorFails() && q.GetMessages() > 0 {
-				w.Failing[q.GetConnector()] = q.GetLastError()
+				w.Connectors.Failing[q.GetConnector()] = q.GetLastError()
 			}
 		}
 	}
@@ -105,6 +104,7 @@ func WaitingOf(m *queuev1.ListResponse) Waiting {
 	all := verify.CountMessages(m, m.GetQueues())
 	w.Messages = all.Messages + all.Files
 	w.Files = all.Files
+	w.Connectors.Unrouted = w.Unreachable > 0
 	return w
 }
 
@@ -152,5 +152,5 @@ func (o Overview) Figures() []Figure {
 		in.Detail += partly
 		out.Detail += partly
 	}
-	return []Figure{o.Links.NodeFigure(o.Waiting.Missing), o.Links.withDeferringHosts(o.Findings).connectorFigure(o.Waiting), waiting, in, out}
+	return []Figure{o.Links.NodeFigure(o.Waiting.Missing), connectorStates(o.Connectors()).figure(), waiting, in, out}
 }

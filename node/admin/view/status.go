@@ -62,13 +62,13 @@ func Status(o Overview, findings []*doctorv1.Finding) string {
 
 // statusHead writes the verdict. It does not repeat an error that the finding below quotes.
 func (o Overview) statusHead(below string) string {
-	v := o.Verdict()
+	v, all := o.Verdict(), connectorStates(o.Connectors())
 	text := firstLines(3, "", v.Sentence)
-	for _, detail := range o.routeDetails() {
+	for _, detail := range o.routeDetails(all) {
 		text += firstLines(2, "", detail)
 	}
 	letters := func(s string) string { return strings.Join(strings.Fields(s), "") }
-	for _, e := range o.lastErrors() {
+	for _, e := range all.lastErrors() {
 		if !strings.Contains(letters(below), letters(e.text)) {
 			text += wrapReply(e.String())
 		}

@@ -3,11 +3,11 @@ package view
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/connector"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/verify"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
@@ -40,25 +40,19 @@ type Remark struct {
 	Link string `json:"-"`
 }
 
-// LinkHealth sorts the nodes and connectors by their link state.
+// LinkHealth sorts the nodes by their link state.
 type LinkHealth struct {
-	nodes, connectors                         int
+	nodes                                     int
 	down, suspect, unknown, refusing, drained []string
 	slow                                      []string // nodes whose disk is slow
-	broken, resting                           []string // connectors that are down, and those that are drained
-	beyond                                    []string // connectors whose state a partition hides
-	up                                        []string // the other connectors
-	empty                                     []string // routing groups without servers, whose connectors are not counted
 	// pending has the hosts that may still join. No host that has never joined is counted among the nodes.
 	pending []*issuerv1.NewHost
-	// degraded has the measure of each connector that is up, but half works.
-	degraded map[string]string
-	shown    *topologyv1.ShowResponse
+	shown   *topologyv1.ShowResponse
 }
 
 // LinkHealthOf reads the link state of one node.
 func LinkHealthOf(m *topologyv1.ShowResponse) (h LinkHealth) {
-	h.shown, h.degraded = m, make(map[string]string)
+	h.shown = m
 	apart := verify.Apart(m)
 	for _, g := range m.GetGroups() {
 		for _, s := range g.GetServers() {
@@ -78,44 +72,7 @@ func LinkHealthOf(m *topologyv1.ShowResponse) (h LinkHealth) {
 			}
 		}
 	}
-	for _, c := range m.GetConnectors() {
-		if c.GetDisabled() || verify.AwaitsHost(m, c) {
-			continue
-		}
-		if group := verify.EmptyEnd(m, c); group != "" {
-			if !slices.Contains(h.empty, group) {
-				h.empty = append(h.empty, group)
-			}
-			continue
-		}
-		h.connectors++
-		switch {
-		case c.GetBeyondPartition():
-			h.beyond = append(h.beyond, c.GetName())
-		case c.GetDrain() != "", !c.GetUp() && hasDrainedEnd(c, h.drained):
-			h.resting = append(h.resting, c.GetName())
-		case !c.GetUp():
-			h.broken = append(h.broken, c.GetName())
-		default:
-			h.up = append(h.up, c.GetName())
-			if c.GetDegraded() {
-				h.degraded[c.GetName()] = verify.DegradedReason(c)
-			}
-		}
-	}
 	return h
-}
-
-// hasDrainedEnd reports whether all bridgeheads at one end are drained, so that a connector is down by intent.
-func hasDrainedEnd(c *topologyv1.Connector, drained []string) bool {
-	all := func(servers []string) bool {
-		return len(servers) > 0 && !slices.ContainsFunc(servers, func(name string) bool { return !slices.Contains(drained, name) })
-	}
-	var local []string
-	for _, b := range c.GetBridgeheads() {
-		local = append(local, b.GetServer())
-	}
-	return all(local) || all(c.GetRemoteBridgeheads())
 }
 
 // ServerState says what link state knows of a server.
@@ -194,65 +151,24 @@ func (h LinkHealth) awaited() []Remark {
 	return []Remark{{Idle, text, "/nodes"}}
 }
 
-// failing lists the connectors that are up in link state, but cannot hand over their mail.
-func (h LinkHealth) failing(w Waiting) []string {
-	return slices.DeleteFunc(slices.Clone(h.up), func(name string) bool {
-		_, fails := w.Failing[name]
-		return !fails
-	})
-}
-
-// halfWorking words the connectors that are degraded. It leaves out those that are failing, because the verdict has named them.
-func (h LinkHealth) halfWorking(w Waiting) []Remark {
-	names := slices.DeleteFunc(slices.Collect(maps.Keys(h.degraded)), func(name string) bool {
-		_, fails := w.Failing[name]
-		return fails
-	})
-	switch len(names) {
-	case 0:
-		return nil
-	case 1:
-		return []Remark{{Warning, "connector " + names[0] + " is degraded", "/map"}}
+// emptyGroups names the routing groups without servers that have a connector.
+func (h LinkHealth) emptyGroups(connectors connectorStates) (names []string) {
+	for _, s := range connectors.with(connector.NoServer) {
+		names = append(names, verify.EmptyEnd(h.shown, s.Connector))
 	}
-	return []Remark{{Warning, syntax.Count(len(names), "connector") + " are degraded", "/map"}}
-}
-
-func (h LinkHealth) connectorFigure(w Waiting) Figure {
-	failing := len(h.failing(w))
-	f := Figure{Name: "Connectors", Value: fmt.Sprintf("%d of %d", len(h.up)-failing, h.connectors), Level: Good, Detail: "all up", Link: "/map"}
-	switch {
-	case h.connectors == 0:
-		f.Value = "0"
-		f.Level = ""
-		f.Detail = "none configured"
-	case len(h.broken) > 0:
-		f.Level = Bad
-		f.Detail = fmt.Sprint(len(h.broken), " down")
-	case failing > 0:
-		f.Level = Warning
-		f.Detail = fmt.Sprint(failing, " failing")
-	case len(h.degraded) > 0:
-		f.Level = Warning
-		f.Detail = fmt.Sprint(len(h.degraded), " degraded")
-	case len(h.beyond) > 0:
-		f.Level = Warning
-		f.Detail = fmt.Sprint(len(h.beyond), " unknown")
-	case len(h.resting) > 0:
-		f.Level = Idle
-		f.Detail = fmt.Sprint(len(h.resting), " drained")
-	}
-	return f
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // Verdict says what happens to mail, and then why.
 func (o Overview) Verdict() (v Verdict) {
-	o.Links = o.Links.withDeferringHosts(o.Findings)
-	v.Level, v.Sentence, v.Remarks = o.state()
-	if outcome := o.outcome(); outcome != "" && v.Level != Good {
+	all := connectorStates(o.Connectors())
+	v.Level, v.Sentence, v.Remarks = o.state(all)
+	if outcome := o.outcome(all); outcome != "" && v.Level != Good {
 		v.Sentence = outcome + " " + v.Sentence
 	}
-	v.Details = append(v.Details, o.routeDetails()...)
-	for _, e := range o.lastErrors() {
+	v.Details = append(v.Details, o.routeDetails(all)...)
+	for _, e := range all.lastErrors() {
 		v.Details = append(v.Details, e.String())
 	}
 	return v
@@ -260,7 +176,7 @@ func (o Overview) Verdict() (v Verdict) {
 
 // state words the state of the organisation, and begins with what hurts mail now. Of that, link state
 // comes first, because doctor may not have seen its last change. Standing advice is never quoted.
-func (o Overview) state() (level, text string, all []Remark) {
+func (o Overview) state(connectors connectorStates) (level, text string, all []Remark) {
 	h, w := o.Links, o.Waiting
 	name := func(level, link string, names []string, noun, one, many string) {
 		if len(names) == 1 {
@@ -279,7 +195,7 @@ func (o Overview) state() (level, text string, all []Remark) {
 	name(Bad, "/nodes", h.down, "node", "is down", "are down")
 	name(Bad, "/nodes", h.refusing, "node", "refuses mail", "refuse mail")
 	name(Bad, "/nodes", h.slow, "node", "has a slow disk", "have slow disks")
-	name(Bad, "/map", h.broken, "connector", "is down", "are down")
+	name(Bad, "/map", connectors.with(connector.Down).names(), "connector", "is down", "are down")
 	faults, advice := doctor.Faults(o.Findings)
 	advice, steps := doctor.SplitSteps(advice)
 	hurts := len(faults) > 0 && faults[0].Impact() == doctor.Hurts
@@ -293,8 +209,8 @@ func (o Overview) state() (level, text string, all []Remark) {
 			all[len(all)-1].Text = "up to " + all[len(all)-1].Text
 		}
 	}
-	noRoute := Bad
-	if len(h.drained)+len(h.resting) > 0 { // a drain makes mail wait by intent
+	noRoute, drained := Bad, connectors.with(connector.Drained).names()
+	if len(h.drained)+len(drained) > 0 { // a drain makes mail wait by intent
 		noRoute = Warning
 	}
 	messages(noRoute, w.Unreachable, "has no route", "have no route")
@@ -306,9 +222,10 @@ func (o Overview) state() (level, text string, all []Remark) {
 	if o.DoctorFailed {
 		all = append(all, Remark{Warning, "there is no answer from " + cmp.Or(o.DoctorName, "doctor"), "#doctor"})
 	}
-	explained := func(connector string) bool { return failureHurts && o.smartHostFails(connector) }
-	name(Warning, "/map", slices.DeleteFunc(h.failing(w), explained), "connector", "is failing", "are failing")
-	all = append(all, h.halfWorking(w)...)
+	// A finding says more than the status, but that of a poor link begins with where the mail goes, which the headline has said.
+	unexplained := connectors.where(func(s connector.State) bool { return s.Finding == nil || s.Cause == connector.PoorLink })
+	name(Warning, "/map", unexplained.with(connector.Failing).names(), "connector", "is failing", "are failing")
+	name(Warning, "/map", unexplained.with(connector.Degraded).names(), "connector", "is degraded", "are degraded")
 	level = Warning
 	if len(all) > 0 {
 		level = all[0].Level
@@ -323,8 +240,8 @@ func (o Overview) state() (level, text string, all []Remark) {
 	troubles := len(all)
 	all = append(all, h.awaited()...)
 	name(Idle, "/nodes", h.drained, "node", "is drained", "are drained")
-	name(Idle, "/map", h.resting, "connector", "is drained", "are drained")
-	name(Idle, "/map", h.empty, "routing group", "has no server", "have no server")
+	name(Idle, "/map", drained, "connector", "is drained", "are drained")
+	name(Idle, "/map", h.emptyGroups(connectors), "routing group", "has no server", "have no server")
 	messages(Idle, w.Frozen, "is frozen", "are frozen")
 	messages(Idle, w.Retrying, "is deferred", "are deferred")
 	count(Idle, "/queues", w.Files, "file waits to be picked up", "files wait to be picked up")

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/postroad/postroad/node/admin/connector"
 	"github.com/postroad/postroad/node/admin/doctor"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -39,7 +40,7 @@ func TestStatusBeginsWithWhatHurtsMail(t *testing.T) {
 		o := Overview{Links: LinkHealthOf(&topologyv1.ShowResponse{Connectors: []*topologyv1.Connector{{Name: "out", Up: true}}}), Complete: true,
 			Findings: c.findings, Failures: int64(doctor.Count(c.findings, doctor.Fail)), Warnings: int64(doctor.Count(c.findings, doctor.Warn))}
 		if c.smartHostFails {
-			o.Waiting = Waiting{Known: true, Retrying: 3, Failing: map[string]string{"out": "connection refused"}}
+			o.Waiting = Waiting{Known: true, Retrying: 3, Connectors: connector.Queues{Failing: map[string]string{"out": "connection refused"}}}
 		}
 		if v := o.Verdict(); v.Level != c.level || v.Sentence != c.sentence {
 			t.Errorf("got %s %q, want %s %q", v.Level, v.Sentence, c.level, c.sentence)

@@ -1,0 +1,120 @@
+package connector
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/admin/verify"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
+)
+
+// Cause says why a connector is not simply up. It is empty for one that is.
+type Cause string
+
+// The causes. A connector that is down or degraded by intent has none.
+const (
+	// Unreachable: the smart host does not answer.
+	Unreachable Cause = "unreachable"
+	// Refused: the smart host does not accept our name, TLS, account or sender, and the mail is kept.
+	Refused Cause = "refused"
+	// Bounces: the mail of trusted clients fails as a whole.
+	Bounces Cause = "bounces"
+	// Deferred: the last attempt has failed for a reason that holds for all mail of the connector.
+	Deferred Cause = "deferred"
+	// PoorLink: the link is up, but mail makes poor progress over it.
+	PoorLink Cause = "poor-link"
+	// PartlyRefused: the smart host refuses one bridgehead, or the mail that has failed over to it, or a limit holds some mail.
+	PartlyRefused Cause = "partly-refused"
+)
+
+// rule gives a status to each connector for which it holds.
+type rule struct {
+	status Status
+	cause  Cause
+	holds  func(evidence) bool
+}
+
+// rules is the table that decides. The first rule that holds wins, so what the administrator has chosen comes before any fault.
+func rules() []rule {
+	return []rule{
+		{Disabled, "", func(e evidence) bool { return e.GetDisabled() }},
+		{Pending, "", func(e evidence) bool { return verify.AwaitsHost(e.links, e.Connector) }},
+		{NoServer, "", func(e evidence) bool { return verify.EmptyEnd(e.links, e.Connector) != "" }},
+		{Unknown, "", func(e evidence) bool { return e.GetBeyondPartition() }},
+		{Drained, "", func(e evidence) bool { return e.GetDrain() != "" || !e.GetUp() && e.hasDrainedEnd() }},
+		{Down, Unreachable, func(e evidence) bool { return !e.GetUp() }},
+		{Failing, Unreachable, found(Unreachable)},
+		{Failing, Refused, found(Refused)},
+		{Failing, Bounces, found(Bounces)},
+		{Failing, Deferred, func(e evidence) bool { return e.failing }},
+		{Degraded, PoorLink, func(e evidence) bool { return e.GetDegraded() }},
+		// A host that defers all mail passes the probes of link state. A bridgehead that link state knows as degraded has a healthy partner here.
+		{Degraded, PoorLink, func(e evidence) bool { return found(PoorLink)(e) && !e.isDegradedSomewhere() }},
+		{Degraded, PartlyRefused, found(PartlyRefused)},
+	}
+}
+
+// CauseOf returns the connector whose mail a finding is about, and the cause that it shows. Both are empty for other findings.
+func CauseOf(f *doctorv1.Finding) (name string, cause Cause) {
+	kind, name, _ := strings.Cut(f.GetObject(), "/")
+	failure := f.GetResult() == doctor.Fail
+	switch code := f.GetCode(); {
+	case f.GetResult() < doctor.Warn, !strings.HasSuffix(kind, "Connector"):
+	case code == doctor.SmartHost && failure: // With a warning, its other smart hosts work.
+		return name, Unreachable
+	case (doctor.OfSmartHost(f) || code == doctor.ProviderHold) && failure:
+		return name, Refused
+	case f.GetOutcome().GetKind() == doctor.Failing:
+		return name, Bounces
+	case code == doctor.ProviderHold, code == doctor.SpareRefuses:
+		return name, PartlyRefused
+	case code == doctor.LinkDegraded && !f.GetUndecided():
+		return name, PoorLink
+	}
+	return "", ""
+}
+
+// evidence is all that is known of one connector.
+type evidence struct {
+	*topologyv1.Connector
+	links *topologyv1.ShowResponse
+	// findings has the first finding for each cause.
+	findings map[Cause]*doctorv1.Finding
+	failing  bool
+}
+
+func found(c Cause) func(evidence) bool {
+	return func(e evidence) bool { return e.findings[c] != nil }
+}
+
+func (e evidence) isDegradedSomewhere() bool {
+	return slices.ContainsFunc(e.GetBridgeheads(), func(b *topologyv1.Bridgehead) bool { return verify.IsDegraded(b.GetDegraded()) })
+}
+
+// hasDrainedEnd reports whether all bridgeheads at one end are drained, so that a connector is down by intent.
+func (e evidence) hasDrainedEnd() bool {
+	inService := func(name string) bool {
+		s := e.server(name)
+		return s.GetDrain() == "" || s.GetState() != "up" || s.GetRefusal() != ""
+	}
+	drained := func(servers []string) bool { return len(servers) > 0 && !slices.ContainsFunc(servers, inService) }
+	var local []string
+	for _, b := range e.GetBridgeheads() {
+		local = append(local, b.GetServer())
+	}
+	return drained(local) || drained(e.GetRemoteBridgeheads())
+}
+
+// server returns nil for a name that the map lacks.
+func (e evidence) server(name string) *topologyv1.Server {
+	for _, g := range e.links.GetGroups() {
+		for _, s := range g.GetServers() {
+			if s.GetName() == name {
+				return s
+			}
+		}
+	}
+	return nil
+}
