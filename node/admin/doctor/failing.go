@@ -17,10 +17,12 @@ var mailFailingCheck = Check{Code: MailFailing, Area: Cluster, Limit: localLimit
 	Causes: []string{PasswordFile, SecretExpired, OutboundPort, SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin, LMTP, MailFolder,
 		LinkDown, ProviderHold},
 	Impact: Hurts, Title: "mail is bouncing",
-	Explanation: "On one node, at least ten different recipients of at least three messages have failed or expired at a connector, " +
-		"and the connector has delivered nothing since. The reply does not matter. Only mail from trusted or authenticated clients and from " +
-		"local programs counts, and bounces do not. For a list with dead addresses, one failure is ignored for every three deliveries of the " +
-		"last five minutes. Mail without a connector is checked in the same way. The finding ends with the next delivery on that node, " +
+	Explanation: "On one node, at least three messages have failed or expired at a connector, and the connector has delivered nothing since. " +
+		"The reply does not matter, but the recipients do. It takes ten different ones, or three if the connector has lately delivered to them or has " +
+		"never delivered anything. For a list with dead addresses, one failure is ignored for every three deliveries of the last 15 minutes. " +
+		"Two recipients are enough, and none is ignored, if they have had half of the connector's last 128 deliveries. " +
+		"Only mail from trusted or authenticated clients and from local programs counts, and bounces do not. " +
+		"Mail without a connector is checked in the same way. The finding ends with the next delivery on that node, " +
 		"which may be the test of `postroadctl probe send`. It also ends when the connector is drained, disabled or deleted, or seven days after the last failure."}
 
 // FailingMail is a path on which a node has failed many recipients, and has delivered none since.

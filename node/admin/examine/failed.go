@@ -15,7 +15,7 @@ func (n *Node) failedMail() []doctor.Finding {
 		f.Lost = kept.Lost.Messages
 	}
 	f.Messages, f.Oldest, f.Spam = kept.Messages, kept.Oldest, spam
-	f.BadRecipients = n.Stages.Failed.OnlyBadRecipients()
+	f.BadRecipients = n.Stages.Failures.AreEveryday(kept.Messages, kept.Oldest) && n.Stages.Failed.OnlyBadRecipients()
 	f.BouncesSuppressed = n.Stages.Failed.HasSuppressedBounce()
 	if err != nil {
 		f.Unreadable = err.Error()

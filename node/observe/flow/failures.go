@@ -20,7 +20,7 @@ func (p Path) compare(other Path) int {
 	return cmp.Or(cmp.Compare(p.Kind, other.Kind), cmp.Compare(p.Connector, other.Connector))
 }
 
-// Failing describes a path on which many recipients have failed, and none was delivered since.
+// Failing describes a path on which many or most recipients have failed, and none was delivered since.
 type Failing struct {
 	Path
 	// Recipients is the number of different recipients. If AtLeast is set, more have failed that were not counted.
@@ -36,24 +36,37 @@ type Failing struct {
 // Failures finds the paths on which the mail of trusted clients fails as a whole. It reads no reply, because a host
 // that refuses all mail may use the same words as for a wrong address. The zero value is ready for use.
 type Failures struct {
-	mu    sync.Mutex
-	paths map[Path]*pathRecord
-	dirty bool
+	mu     sync.Mutex
+	paths  map[Path]*pathRecord
+	totals totals
+	dirty  bool
 }
 
 // Note takes any tracking event.
 func (f *Failures) Note(e *mail.Event) {
 	path := Path{Kind: e.Tally.Passage.Path}
-	switch path.Kind {
-	case mail.NoPath:
-		return
-	case mail.PathConnector:
+	if path.Kind == mail.PathConnector {
 		path.Connector = e.Connector
+	}
+	delivery := e.Kind == mail.EventSend || e.Kind == mail.EventDeliver
+	if path.Kind == mail.NoPath && !delivery {
+		return
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if delivery {
+		f.totals.count(e)
+	}
+	if path.Kind == mail.NoPath {
+		f.dirty = true
+		return
+	}
 	if e.Kind == mail.EventFail {
-		f.dirty = f.recordOf(path).failed(e) || f.dirty
+		r := f.recordOf(path)
+		f.dirty = r.failed(e) || f.dirty
+		if r.isFailing(e.At) {
+			f.totals.LastOutage = r.Run.Last
+		}
 		return
 	}
 	// Mail that fails before it has a next hop has no deliveries of its own. Any delivery shows that recipients
@@ -88,9 +101,9 @@ func (f *Failures) Failing(now time.Time) (all []Failing) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for path, r := range f.paths {
-		if run := r.Run; run.lasts(now) && run.isLong() {
+		if run := r.Run; r.isFailing(now) {
 			uncounted := len(run.Recipients) >= mostFailedRecipients || r.Excused > 0
-			all = append(all, Failing{Path: path, Recipients: len(run.Recipients), AtLeast: uncounted,
+			all = append(all, Failing{Path: path, Recipients: max(len(run.Recipients), len(run.Regulars)), AtLeast: uncounted,
 				Since: run.Since, LastError: run.LastError, LastConnector: run.LastConnector})
 		}
 	}

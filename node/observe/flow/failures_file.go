@@ -10,7 +10,8 @@ import (
 
 // failuresFile is the stored form of [Failures].
 type failuresFile struct {
-	Paths []*pathRecord `json:"paths"`
+	Paths  []*pathRecord `json:"paths"`
+	Totals totals        `json:"totals"`
 }
 
 // File returns the content of the file, or nil if it need not be written. It drops the expired runs, whose last error may name a person.
@@ -26,7 +27,7 @@ func (f *Failures) File(now time.Time) ([]byte, error) {
 		return nil, nil
 	}
 	f.dirty = false
-	return json.Marshal(failuresFile{slices.SortedFunc(maps.Values(f.paths), func(a, b *pathRecord) int { return a.compare(b.Path) })})
+	return json.Marshal(failuresFile{slices.SortedFunc(maps.Values(f.paths), func(a, b *pathRecord) int { return a.compare(b.Path) }), f.totals})
 }
 
 // Unsaved says that the last result of File is not on the disk.
@@ -44,6 +45,10 @@ func (f *Failures) Restore(content []byte, now time.Time) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.totals = file.Totals
+	if f.totals.LastOutage.After(now) {
+		f.totals.LastOutage = now
+	}
 	for _, r := range file.Paths {
 		if r == nil {
 			continue

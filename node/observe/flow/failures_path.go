@@ -14,10 +14,12 @@ const (
 	// If a fifth of a list is dead, ten dead addresses in a row occur once in ten million.
 	manyRecipients = 10
 	manyMessages   = 3
+	// fewRecipients are enough if the path has delivered to them before, or has never delivered anything.
+	fewRecipients = 3
 	// Each deliveriesPerExcuse recipients that were delivered in the last excuseMinutes excuse one failure, because a
 	// newsletter may have its dead addresses at the end.
 	deliveriesPerExcuse = 3
-	excuseMinutes       = 5
+	excuseMinutes       = 15
 	// FailuresLast is how long failures are remembered after the last one, if the path gets no more mail.
 	FailuresLast = 7 * 24 * time.Hour
 
@@ -35,6 +37,7 @@ type pathRecord struct {
 	// Excused counts the failures that were excused since the last delivery.
 	Excused int         `json:"excused,omitempty"`
 	Run     *failureRun `json:"run,omitempty"`
+	History history     `json:"history"`
 }
 
 // deliveredMinute counts the recipients that were delivered in one minute since 1970.
@@ -43,9 +46,11 @@ type deliveredMinute struct {
 	Recipients int   `json:"recipients"`
 }
 
-// failureRun has the failures since the last delivery. Recipients and Messages are sorted digests.
+// failureRun has the failures since the last delivery, as sorted digests.
 type failureRun struct {
+	// Recipients leaves out the excused ones. Regulars has those that are in the path's history, excused or not.
 	Recipients    []uint64  `json:"recipients"`
+	Regulars      []uint64  `json:"regulars,omitempty"`
 	Messages      []uint64  `json:"messages"`
 	Since         time.Time `json:"since"`
 	Last          time.Time `json:"last"`
@@ -58,6 +63,10 @@ func (r *pathRecord) delivered(e *mail.Event) (save bool) {
 	minute := e.At.Unix() / 60
 	m := &r.Minutes[uint64(minute)%excuseMinutes]
 	save = r.Run != nil || m.Minute != minute
+	if r.Run != nil { // The path works, so these addresses are dead, and their next failures say nothing about it.
+		r.History.forget(r.Run.Regulars)
+	}
+	save = r.History.add(e.Recipients) || save
 	if m.Minute != minute {
 		*m = deliveredMinute{Minute: minute}
 	}
@@ -86,7 +95,7 @@ func (r *pathRecord) failed(e *mail.Event) (save bool) {
 	}
 	excused := min(max(r.excuses(e.At)-r.Excused, 0), len(e.Recipients))
 	r.Excused += excused
-	if excused == len(e.Recipients) {
+	if excused == len(e.Recipients) && !slices.ContainsFunc(e.Recipients, r.History.has) {
 		return true
 	}
 	if !r.Run.lasts(e.At) {
@@ -96,10 +105,36 @@ func (r *pathRecord) failed(e *mail.Event) (save bool) {
 	run.Last, run.LastConnector = e.At, e.Connector
 	run.LastError = strings.Clone(strings.ToValidUTF8(e.Detail[:min(len(e.Detail), longestLastError)], ""))
 	run.Messages = withDigest(run.Messages, message, manyMessages)
-	for _, address := range e.Recipients[excused:] {
-		run.Recipients = withDigest(run.Recipients, digestOf([]byte(strings.ToLower(address))), mostFailedRecipients)
+	for i, address := range e.Recipients {
+		if i >= excused {
+			run.Recipients = withDigest(run.Recipients, digestOfAddress(address), mostFailedRecipients)
+		}
+		if r.History.has(address) {
+			run.Regulars = withDigest(run.Regulars, digestOfAddress(address), historyLength)
+		}
 	}
 	return true
+}
+
+// isFailing judges the run by what the path has delivered before. One address proves nothing, however often it fails.
+func (r *pathRecord) isFailing(now time.Time) bool {
+	run := r.Run
+	if !run.lasts(now) || len(run.Messages) < manyMessages {
+		return false
+	}
+	unexcusedRegulars := 0
+	for _, digest := range run.Regulars {
+		if _, found := slices.BinarySearch(run.Recipients, digest); found {
+			unexcusedRegulars++
+		}
+	}
+	switch {
+	case len(run.Recipients) >= manyRecipients, unexcusedRegulars >= fewRecipients:
+		return true
+	case r.Newest.IsZero():
+		return len(run.Recipients) >= fewRecipients
+	}
+	return len(run.Regulars) > 1 && r.History.isMostlyFor(run.Regulars)
 }
 
 func (r *pathRecord) excuses(now time.Time) int {
@@ -117,10 +152,6 @@ func (run *failureRun) lasts(now time.Time) bool {
 	return run != nil && now.Sub(run.Last) < FailuresLast
 }
 
-func (run *failureRun) isLong() bool {
-	return len(run.Recipients) >= manyRecipients && len(run.Messages) >= manyMessages
-}
-
 // withDigest adds to a sorted set, unless it is full.
 func withDigest(set []uint64, digest uint64, most int) []uint64 {
 	i, known := slices.BinarySearch(set, digest)
@@ -135,3 +166,5 @@ func digestOf(b []byte) uint64 {
 	h.Write(b)
 	return h.Sum64()
 }
+
+func digestOfAddress(address string) uint64 { return digestOf([]byte(strings.ToLower(address))) }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -137,6 +138,23 @@ func TestHealthyMailIsNeverFailing(t *testing.T) {
 				r.wait(time.Minute)
 			}
 		},
+		"the only person that a job mails has left": func(r *failureRig, _ func()) {
+			r.deliverEach(toProvider, 200)
+			r.wait(time.Hour)
+			for range 600 {
+				r.fail(toProvider, r.arrive(), "pat@example.net")
+			}
+		},
+		"three people have left, and a delivery has once shown that the connector works": func(r *failureRig, _ func()) {
+			r.deliver(toProvider, r.arrive(), manyAddresses(3)...)
+			for range 5 {
+				r.deliverEach(toProvider, 1)
+				r.wait(24 * time.Hour)
+				for _, to := range manyAddresses(3) {
+					r.fail(toProvider, r.arrive(), to)
+				}
+			}
+		},
 		"an old list is dead, and its sender tries twice": func(r *failureRig, _ func()) {
 			r.fail(toPartner, r.arrive(), manyAddresses(50)...)
 			r.fail(toPartner, r.arrive(), manyAddresses(50)...)
@@ -212,12 +230,74 @@ func TestHealthyMailIsNeverFailing(t *testing.T) {
 	}
 }
 
+func TestAFewRecipientsAreEnoughIfTheyAreTheUsualMail(t *testing.T) {
+	for name, c := range map[string]struct{ people, before, others, want int }{
+		"an office of four":                      {people: 4, before: 10, want: 4},
+		"an office of two":                       {people: 2, before: 10, others: 20, want: 2},
+		"two among more mail to others":          {people: 2, before: 10, others: 21},
+		"an office whose connector never worked": {people: 3, want: 3},
+		"two addresses on a new connector":       {people: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, office := newFailureRig(), manyAddresses(c.people)
+			for range c.before {
+				r.deliver(toProvider, r.arrive(), office...)
+			}
+			r.deliverEach(toProvider, c.others)
+			r.restart(t)
+			for n := range 4 {
+				r.fail(toProvider, r.arrive(), office[n%c.people])
+			}
+			want := map[Path]int{}
+			if c.want > 0 {
+				want[toProvider] = c.want
+			}
+			r.expect(t, want)
+		})
+	}
+}
+
+func TestWrongAddressesAreEverydayUpToAQuarterOfTheMail(t *testing.T) {
+	r := newFailureRig()
+	since := r.now
+	check := func(messages int, want bool) {
+		t.Helper()
+		if got := r.AreEveryday(messages, since); got != want {
+			t.Errorf("%d messages at %v: got %v", messages, r.now, got)
+		}
+	}
+	check(20, true)
+	check(21, false)
+	r.Note(&mail.Event{At: r.now, Kind: mail.EventSend, Recipients: manyAddresses(225)}) // of an untrusted client
+	r.wait(6 * 24 * time.Hour)
+	r.restart(t)
+	check(75, true)
+	check(76, false)
+
+	r.failEach(toProvider, 10)
+	r.deliverEach(toProvider, 1)
+	r.restart(t)
+	check(10, false)
+	since = r.now
+	check(10, true)
+}
+
+func TestARunLastsInAFileWithoutHistory(t *testing.T) {
+	r := newFailureRig()
+	const file = `{"paths":[{"kind":1,"connector":"m365","newest":"2027-01-04T08:00:00Z","minutes":[{},{},{},{},{}],"run":` +
+		`{"recipients":[1,2,3,4,5,6,7,8,9,10],"messages":[1,2,3],"since":"2027-01-04T08:30:00Z","last":"2027-01-04T08:40:00Z","lastError":"550"}}]}`
+	if err := r.Restore([]byte(file), r.now); err != nil {
+		t.Fatal(err)
+	}
+	r.expect(t, map[Path]int{toProvider: 10})
+}
+
 func TestExcusesOfABusyConnectorRunOut(t *testing.T) {
 	r := newFailureRig()
 	r.deliverEach(toProvider, 3000)
 	r.failEach(toProvider, 500)
 	r.expect(t, nil)
-	r.wait(5 * time.Minute)
+	r.wait(15 * time.Minute)
 	r.failEach(toProvider, 10)
 	r.expect(t, map[Path]int{toProvider: 10})
 }
@@ -318,42 +398,71 @@ type pastOutcome struct {
 
 // failingByHistory states the rule on the whole history of one connector. It returns 0 if the connector is not failing.
 func failingByHistory(history []pastOutcome, now time.Time) int {
-	var deliveries, failures []pastOutcome
-	for _, o := range history {
-		if o.delivered {
-			deliveries, failures = append(deliveries, o), nil
-		} else {
-			failures = append(failures, o)
-		}
-	}
 	const week = 7 * 24 * time.Hour
-	recipients, messages := map[string]bool{}, map[mail.ID]bool{}
+	var deliveries []pastOutcome
+	var served []string // An empty entry is an address that has proved dead.
+	recipients, regulars, messages := map[string]bool{}, map[string]bool{}, map[mail.ID]bool{}
 	var last time.Time
 	excused := 0
-	for _, f := range failures {
+	for _, o := range history {
+		latest := served[max(len(served)-128, 0):]
+		if o.delivered {
+			for i, address := range latest {
+				if regulars[address] {
+					latest[i] = ""
+				}
+			}
+			deliveries, served, excused = append(deliveries, o), append(served, o.to), 0
+			recipients, regulars, messages = map[string]bool{}, map[string]bool{}, map[mail.ID]bool{}
+			continue
+		}
 		overtaken, recent := false, 0
 		for _, d := range deliveries {
-			overtaken = overtaken || !d.arrived.Before(f.arrived)
-			if f.at.Truncate(time.Minute).Sub(d.at.Truncate(time.Minute)) < 5*time.Minute {
+			overtaken = overtaken || !d.arrived.Before(o.arrived)
+			if o.at.Truncate(time.Minute).Sub(d.at.Truncate(time.Minute)) < 15*time.Minute {
 				recent++
 			}
 		}
-		switch {
-		case overtaken:
-		case 3*(excused+1) <= recent:
+		isExcused, isRegular := 3*(excused+1) <= recent, slices.Contains(latest, o.to)
+		if overtaken {
+			continue
+		} else if isExcused {
 			excused++
-		default:
-			if f.at.Sub(last) >= week {
-				clear(recipients)
-				clear(messages)
-			}
-			recipients[f.to], messages[f.id], last = true, true, f.at
+		}
+		if isExcused && !isRegular {
+			continue
+		}
+		if o.at.Sub(last) >= week {
+			recipients, regulars, messages = map[string]bool{}, map[string]bool{}, map[mail.ID]bool{}
+		}
+		messages[o.id], last = true, o.at
+		if !isExcused {
+			recipients[o.to] = true
+		}
+		if isRegular {
+			regulars[o.to] = true
 		}
 	}
-	if len(recipients) < 10 || len(messages) < 3 || now.Sub(last) >= week {
+	var unexcusedRegulars, theirs, all int
+	for address := range regulars {
+		if recipients[address] {
+			unexcusedRegulars++
+		}
+	}
+	for _, address := range served[max(len(served)-128, 0):] {
+		if regulars[address] {
+			theirs++
+		}
+		if address != "" {
+			all++
+		}
+	}
+	many := len(recipients) >= 10 || unexcusedRegulars >= 3 || deliveries == nil && len(recipients) >= 3
+	most := len(regulars) >= 2 && 2*theirs >= all
+	if !many && !most || len(messages) < 3 || now.Sub(last) >= week {
 		return 0
 	}
-	return len(recipients)
+	return max(len(recipients), len(regulars))
 }
 
 func TestFailuresAgreeWithTheWholeHistory(t *testing.T) {
@@ -362,7 +471,7 @@ func TestFailuresAgreeWithTheWholeHistory(t *testing.T) {
 	for seed := range uint64(50) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random, r := rand.New(rand.NewPCG(seed, 0)), newFailureRig()
-			pool := manyAddresses(8 + random.IntN(60))
+			pool := manyAddresses(6 + random.IntN([]int{4, 60}[seed%2]))
 			history := map[Path][]pastOutcome{}
 			var queued []sentMessage
 			deadPercent := 20

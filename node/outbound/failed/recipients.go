@@ -7,22 +7,21 @@ import (
 	"github.com/postroad/postroad/node/mail/codes"
 )
 
-// mostMistyped is how many kept messages may be put down to their recipients. More than that suggest
-// a fault, such as a lost list of recipients or a host that refuses everybody.
-const mostMistyped = 20
+// newestRead is how many of the records from before its start a node reads in any case.
+const newestRead = 20
 
-// OnlyBadRecipients reports whether the store has a few messages besides suspected spam, and each has failed only because
-// an address does not exist or its mailbox is full or closed. It says no if it cannot tell.
-func (s *Store) OnlyBadRecipients() bool {
-	newest := s.newestBesidesSpam(mostMistyped + 1)
-	if len(newest) == 0 || len(newest) > mostMistyped {
-		return false
+// OnlyBadRecipients reports whether the store has messages besides suspected spam, and each has failed only because an address
+// does not exist or its mailbox is full or closed. It says no if it cannot tell. It reads each record once at most.
+func (s *Store) OnlyBadRecipients() (only bool) {
+	for e := range s.besidesSpam {
+		if only = e.mistyped; !only {
+			break
+		}
 	}
-	return !slices.ContainsFunc(newest, func(e entry) bool {
-		m, err := s.Load(e.id)
-		return err != nil || slices.ContainsFunc(m.Outcomes, mayBeOurFault)
-	})
+	return only
 }
+
+func isMistyped(m *Message) bool { return !slices.ContainsFunc(m.Outcomes, mayBeOurFault) }
 
 func mayBeOurFault(o mail.Outcome) bool {
 	expired := o.Status.Subject == 4 && o.Status.Detail == 7
@@ -34,14 +33,10 @@ func mayBeOurFault(o mail.Outcome) bool {
 }
 
 // HasSuppressedBounce reports whether a message other than suspected spam is kept whose bounce was suppressed. Of the messages from
-// before the node's start it reads only the newest, which include all that [Store.OnlyBadRecipients] can excuse.
+// before the node's start it knows the newest, and all that [Store.OnlyBadRecipients] has excused.
 func (s *Store) HasSuppressedBounce() bool {
-	candidates := s.newestBesidesSpam(mostMistyped)
+	s.readNewest()
 	s.mu.Lock()
-	candidates = append(candidates, entry{id: s.lastSuppressed})
-	s.mu.Unlock()
-	return slices.ContainsFunc(candidates, func(e entry) bool {
-		m, err := s.Load(e.id)
-		return err == nil && m.BounceSuppressed
-	})
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.index, func(e entry) bool { return e.suppressed && !e.spam })
 }

@@ -38,13 +38,22 @@ func TestOnlyTheRecipientsFaultIsExcused(t *testing.T) {
 	}
 }
 
-func TestManyUnknownRecipientsAreNotExcused(t *testing.T) {
+func TestManyUnknownRecipientsHideNoOlderFault(t *testing.T) {
 	r := newRig(t)
-	for n := byte(1); n <= mostMistyped+1; n++ {
+	for n := byte(2); n <= 3*newestRead; n++ {
 		r.keep(n, "scan", "mistyped")
-		if got := r.OnlyBadRecipients(); got != (n <= mostMistyped) {
-			t.Errorf("%d messages: got %v", n, got)
-		}
+	}
+	if !r.OnlyBadRecipients() {
+		t.Error("unknown recipients are not excused")
+	}
+	a := mail.Address{Local: "ada", Domain: "far.test"}
+	env := &mail.Envelope{ID: mail.ID{1}, Size: 4, Recipients: []mail.Recipient{{Address: a}}}
+	refused := mail.Fail(mail.Status{Class: 5, Subject: 7, Detail: 1}, "554 5.7.1 Relay access denied")
+	if _, err := r.Keep(&Message{Envelope: env, Targets: []mail.Target{{Address: a}}, Outcomes: []mail.Outcome{refused}}, text("scan")); err != nil {
+		t.Fatal(err)
+	}
+	if r.OnlyBadRecipients() || New(r.folder, r.Store.limits, r.log).OnlyBadRecipients() {
+		t.Error("the oldest message is overlooked")
 	}
 }
 
@@ -61,7 +70,7 @@ func TestSuppressedBounceIsRemembered(t *testing.T) {
 		t.Error("it is forgotten after another recipient and a restart")
 	}
 	r.keep(2, "scan", "suppressed")
-	for n := range byte(mostMistyped) {
+	for n := range byte(newestRead) {
 		r.keep(3+n, "scan", "a")
 	}
 	if !r.HasSuppressedBounce() {

@@ -8,10 +8,10 @@ import (
 )
 
 // SummaryBesidesSpam is like [Store.Summary] without the suspected spam, which it counts apart. After a restart it reads only
-// as many old records as [Store.OnlyBadRecipients] needs, and the others do not count as spam.
+// the newest records, and the others do not count as spam until they are read.
 func (s *Store) SummaryBesidesSpam() (sum Summary, spam int, err error) {
 	err = s.load()
-	s.newestBesidesSpam(mostMistyped + 1)
+	s.readNewest()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var oldest, latest entry
@@ -32,17 +32,28 @@ func (s *Store) SummaryBesidesSpam() (sum Summary, spam int, err error) {
 	return sum, spam, err
 }
 
-// newestBesidesSpam returns up to limit entries that are no suspected spam. It reads each record once at most.
-func (s *Store) newestBesidesSpam(limit int) (newest []entry) {
-	if s.load() != nil { // Summary reports the error
-		return nil
-	}
-	for e, ok := s.olderBesidesSpam(nil); ok && len(newest) < limit; e, ok = s.olderBesidesSpam(&e) {
-		if e.read || !s.readsAsSpam(e.id) {
-			newest = append(newest, e)
+func (s *Store) readNewest() {
+	n := 0
+	for range s.besidesSpam {
+		if n++; n > newestRead {
+			return
 		}
 	}
-	return newest
+}
+
+// besidesSpam yields the entries that are no suspected spam, the newest first. It reads each record once at most.
+func (s *Store) besidesSpam(yield func(entry) bool) {
+	if s.load() != nil { // Summary reports the error
+		return
+	}
+	for e, ok := s.olderBesidesSpam(nil); ok; e, ok = s.olderBesidesSpam(&e) {
+		if !e.read {
+			e.traits = s.readTraits(e.id)
+		}
+		if !e.spam && !yield(e) {
+			return
+		}
+	}
 }
 
 // olderBesidesSpam returns the entry before another that is not known to be spam. With nil it returns the last such entry.
@@ -61,17 +72,17 @@ func (s *Store) olderBesidesSpam(than *entry) (entry, bool) {
 	return entry{}, false
 }
 
-// readsAsSpam reads a record, and notes the answer in the index. A record that cannot be read is no spam.
-func (s *Store) readsAsSpam(id mail.ID) bool {
+// readTraits reads a record, and notes the answer in the index. A record that cannot be read is neither spam nor mistyped.
+func (s *Store) readTraits(id mail.ID) traits {
 	defer s.lock(id)()
 	m, err := s.Load(id)
 	if err != nil {
-		return false
+		return traits{}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if i, found := s.find(id); found {
-		s.index[i].spam, s.index[i].read = m.Spam, true
+		s.index[i].traits = traitsOf(m)
 	}
-	return m.Spam
+	return traitsOf(m)
 }

@@ -7,7 +7,7 @@ import (
 )
 
 func TestSuspectedSpamIsCountedApart(t *testing.T) {
-	const spam = 3 * mostMistyped
+	const spam = 3 * newestRead
 	r := newRig(t)
 	r.keep(1, "scan", "mistyped")
 	for n := range byte(spam) {

@@ -59,16 +59,20 @@ type Store struct {
 	index  []entry // in the order of IDs
 	bytes  int64
 	lost   Losses
-
-	lastSuppressed mail.ID // the last message that was written with BounceSuppressed
 }
 
 type entry struct {
 	id     mail.ID
 	failed int64 // Unix ms
 	charge int64
-	// spam is [Message.Spam]. It is valid once the record has been read or written.
-	spam, read bool
+	traits
+}
+
+// traits are what diagnosis asks of every message. They are valid once its record has been read or written.
+type traits struct{ read, spam, mistyped, suppressed bool }
+
+func traitsOf(m *Message) traits {
+	return traits{read: true, spam: m.Spam, mistyped: isMistyped(m), suppressed: m.BounceSuppressed}
 }
 
 // New does no I/O. The folder is read when it is first needed, and made with the first message.
@@ -302,12 +306,9 @@ func (s *Store) writeRecord(m *Message) error {
 	if !found {
 		s.index = slices.Insert(s.index, i, entry{id: id})
 	}
-	now := entry{id: id, failed: m.Failed.UnixMilli(), charge: charge(m.Size() + int64(len(text))), spam: m.Spam, read: true}
+	now := entry{id: id, failed: m.Failed.UnixMilli(), charge: charge(m.Size() + int64(len(text))), traits: traitsOf(m)}
 	s.bytes += now.charge - s.index[i].charge
 	s.index[i] = now
-	if m.BounceSuppressed && !m.Spam {
-		s.lastSuppressed = id
-	}
 	return nil
 }
 
