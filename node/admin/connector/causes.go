@@ -23,6 +23,8 @@ const (
 	Bounces Cause = "bounces"
 	// Deferred: the last attempt has failed for a reason that holds for all mail of the connector.
 	Deferred Cause = "deferred"
+	// Stalled: mail has waited long, and the next host is to blame.
+	Stalled Cause = "stalled"
 	// PoorLink: the link is up, but mail makes poor progress over it.
 	PoorLink Cause = "poor-link"
 	// PartlyRefused: the smart host refuses one bridgehead, or the mail that has failed over to it, or a limit holds some mail.
@@ -49,10 +51,12 @@ func rules() []rule {
 		{Failing, Refused, found(Refused)},
 		{Failing, Bounces, found(Bounces)},
 		{Failing, Deferred, func(e evidence) bool { return e.failing }},
+		{Failing, Stalled, func(e evidence) bool { return e.findings[Stalled].GetResult() == doctor.Fail }},
 		{Degraded, PoorLink, func(e evidence) bool { return e.GetDegraded() }},
 		// A host that defers all mail passes the probes of link state. A bridgehead that link state knows as degraded has a healthy partner here.
 		{Degraded, PoorLink, func(e evidence) bool { return found(PoorLink)(e) && !e.isDegradedSomewhere() }},
 		{Degraded, PartlyRefused, found(PartlyRefused)},
+		{Degraded, Stalled, found(Stalled)},
 	}
 }
 
@@ -61,12 +65,15 @@ func CauseOf(f *doctorv1.Finding) (name string, cause Cause) {
 	kind, name, _ := strings.Cut(f.GetObject(), "/")
 	failure := f.GetResult() == doctor.Fail
 	switch code := f.GetCode(); {
-	case f.GetResult() < doctor.Warn, !strings.HasSuffix(kind, "Connector"):
+	case f.GetResult() < doctor.Warn:
+	case code == doctor.MailStalled && f.GetFault() != "" && f.GetLastError() != "": // Its object is a queue, and its fault the connector.
+		return f.GetFault(), Stalled
+	case !strings.HasSuffix(kind, "Connector"):
 	case code == doctor.SmartHost && failure: // With a warning, its other smart hosts work.
 		return name, Unreachable
 	case (doctor.OfSmartHost(f) || code == doctor.ProviderHold) && failure:
 		return name, Refused
-	case f.GetOutcome().GetKind() == doctor.Failing:
+	case code == doctor.MailFailing:
 		return name, Bounces
 	case code == doctor.ProviderHold, code == doctor.SpareRefuses:
 		return name, PartlyRefused
@@ -80,7 +87,7 @@ func CauseOf(f *doctorv1.Finding) (name string, cause Cause) {
 type evidence struct {
 	*topologyv1.Connector
 	links *topologyv1.ShowResponse
-	// findings has the first finding for each cause.
+	// findings has the most serious finding for each cause.
 	findings map[Cause]*doctorv1.Finding
 	failing  bool
 }

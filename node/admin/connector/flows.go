@@ -33,6 +33,9 @@ type Flows struct {
 // while mail is deferred, and otherwise it may have been mistyped.
 const refusalsToDoubt = 2
 
+// refusalsToFail is how many it takes until a connector is no longer named as a way out. Nodes stop counting there.
+const refusalsToFail = 3
+
 // Explain completes the outcomes of unfolded findings, and begins their texts with them. A text without an outcome stays.
 func (s Flows) Explain(findings []*doctorv1.Finding) {
 	faults := faultsIn(findings)
@@ -87,6 +90,8 @@ func (s Flows) outcomeOf(k *topologyv1.Connector, faults []*doctorv1.Finding) *d
 	deferred := s.deferred(name) > 0
 	backupDefers := slices.ContainsFunc(outcome.GetConnectors(), func(backup string) bool { return outcome.GetBackup() && s.deferred(backup) > 0 })
 	switch kind := outcome.GetKind(); {
+	case !deferred && k.GetUp() && len(outcome.GetConnectors()) == 0 && shows(faults, name, Bounces):
+		return &doctorv1.Outcome{Kind: doctor.Failing, Connectors: []string{name}}
 	case kind == doctor.Held, kind == doctor.Slow, kind == doctor.Queued:
 	case kind == doctor.Sent, outcome.GetTargetGroup() != "":
 		outcome.SomeDeferred = deferred || backupDefers
@@ -94,7 +99,7 @@ func (s Flows) outcomeOf(k *topologyv1.Connector, faults []*doctorv1.Finding) *d
 		return &doctorv1.Outcome{Kind: doctor.Queued}
 	}
 	isDoubtful := func(other string) bool {
-		unproven := outcome.GetKind() == doctor.Routed && s.deferred(other) > 0 && !s.acceptsMail(other, faults)
+		unproven := outcome.GetKind() == doctor.Routed && s.isInDoubt(other)
 		return other != name && (unproven || s.hasFault(other, faults))
 	}
 	carried := outcome.GetKind() == doctor.Sent || outcome.GetKind() == doctor.Routed
@@ -204,10 +209,26 @@ func (s Flows) carriesAsBackup(name string) bool {
 	return false
 }
 
-// Outbound names the connectors for all domains that have recently delivered mail. Without any, it gives the answer of routing, which may be nil.
+// Outbound names the connectors for all domains that have recently delivered mail. Without any, it gives the answer of routing. It leaves
+// out those that have failed and have accepted no mail since, and is nil if none remains.
 func (s Flows) Outbound(findings []*doctorv1.Finding) *doctorv1.Outcome {
+	out := s.delivering(faultsIn(findings))
+	if len(out.GetConnectors()) == 0 {
+		out = proto.CloneOf(s.Routes.DefaultRoute())
+	}
+	if out.GetKind() == doctor.Routed {
+		out.Connectors = slices.DeleteFunc(out.GetConnectors(), s.hasFailed)
+	}
+	if len(out.GetConnectors()) == 0 {
+		return nil
+	}
+	out.SomeDeferred = slices.ContainsFunc(out.GetConnectors(), s.isInDoubt)
+	return out
+}
+
+// delivering names the connectors for all domains, or their backups, whose deliveries still stand for the present.
+func (s Flows) delivering(faults []*doctorv1.Finding) *doctorv1.Outcome {
 	sent := &doctorv1.Outcome{Kind: doctor.Sent, SentAgoMs: math.MaxInt64}
-	faults := faultsIn(findings)
 	for _, k := range s.Map.GetConnectors() {
 		if k.GetTargetGroup() != "" || !slices.ContainsFunc(k.GetAddressSpaces(), doctor.IsAll) {
 			continue
@@ -215,7 +236,7 @@ func (s Flows) Outbound(findings []*doctorv1.Finding) *doctorv1.Outcome {
 		names, ago := []string{k.GetName()}, s.sentAgo(k.GetName())
 		fails := slices.ContainsFunc(faults, func(f *doctorv1.Finding) bool { return f.GetObject() == objectOf(k) && f.GetOutcome() != nil })
 		switch backups := s.failedOver(k.GetName(), faults); {
-		case backups == nil && !s.acceptsMail(k.GetName(), faults):
+		case backups == nil && (!s.acceptsMail(k.GetName(), faults) || s.hasFailed(k.GetName())):
 			continue
 		case backups == nil:
 		case fails || backups.GetSmartHost() != "":
@@ -226,9 +247,6 @@ func (s Flows) Outbound(findings []*doctorv1.Finding) *doctorv1.Outcome {
 		if ago < math.MaxInt64 {
 			sent.Connectors, sent.SentAgoMs = union(sent.GetConnectors(), names), min(sent.GetSentAgoMs(), ago)
 		}
-	}
-	if len(sent.GetConnectors()) == 0 {
-		return s.Routes.DefaultRoute()
 	}
 	return sent
 }
@@ -246,6 +264,41 @@ func (s Flows) acceptsMail(name string, faults []*doctorv1.Finding) bool {
 		}
 	}
 	return false
+}
+
+// hasFailed reports whether a connector turns all mail away. Fewer messages may be greylisted, and bounces may be the dead addresses of a list.
+func (s Flows) hasFailed(name string) bool {
+	return s.refusesEverywhere(name, func(f *doctorv1.ConnectorFlow) bool {
+		return f.GetRefused() >= refusalsToFail && (f.GetDeferred() > 0 || len(f.GetFailovers()) > 0)
+	})
+}
+
+// isInDoubt is the stricter test for a connector that would be offered in the place of another.
+func (s Flows) isInDoubt(name string) bool {
+	return s.refusesEverywhere(name, func(f *doctorv1.ConnectorFlow) bool {
+		return f.GetRefused() >= refusalsToDoubt || f.GetDeferred() > 0 && (f.GetRefused() > 0 || f.SentAgoMs == nil)
+	})
+}
+
+// refusesEverywhere reports whether a connector refuses mail or is on trial on some node, and has lately delivered on no other.
+func (s Flows) refusesEverywhere(name string, refuses func(*doctorv1.ConnectorFlow) bool) (somewhere bool) {
+	for node := range s.ByNode {
+		switch flow := s.at(node, name); {
+		case refuses(flow), s.isOnTrial(node, name):
+			somewhere = true
+		case flow.SentAgoMs != nil:
+			return false
+		}
+	}
+	return somewhere
+}
+
+// shows reports whether a finding gives a connector this cause.
+func shows(findings []*doctorv1.Finding, name string, cause Cause) bool {
+	return slices.ContainsFunc(findings, func(f *doctorv1.Finding) bool {
+		of, its := CauseOf(f)
+		return of == name && its == cause
+	})
 }
 
 // isOnTrial reports whether a connector has failed on a node since its last delivery there. A host that hangs refuses no message.

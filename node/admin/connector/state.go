@@ -97,7 +97,7 @@ func States(facts Facts) []State {
 		if doctor.Rerouted(f) != "" {
 			routes[f.GetObject()] = f
 		}
-		if name, cause := CauseOf(f); cause != "" {
+		if name, cause := CauseOf(f); cause != "" && f.GetResult() >= findings[name][cause].GetResult() {
 			if findings[name] == nil {
 				findings[name] = make(map[Cause]*doctorv1.Finding)
 			}
@@ -145,6 +145,7 @@ func (s State) fate(q Queues) Fate {
 		return Rerouted
 	case route.GetKind() == doctor.Sent:
 		return PartlyRerouted
+	case s.Cause == Bounces: // Its queue has mail only until the next attempt.
 	case stuck, q.Queued[s.GetName()]:
 		return Queued
 	case !s.GetUp():

@@ -80,6 +80,9 @@ func (o Overview) flow(all connectorStates) string {
 		if slices.Contains(names, s.GetName()) || s.Route != nil || kind == doctor.Depends {
 			return "" // The headline has said what happens.
 		}
+		if o.Outbound.GetSomeDeferred() {
+			return ""
+		}
 		text = "Still available for outbound mail: " + connectorsNamed(names) + "."
 	}
 	if kind == doctor.Sent {

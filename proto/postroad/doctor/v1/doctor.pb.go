@@ -470,7 +470,7 @@ type ExamineResponse struct {
 	EndedUnixMs int64 `protobuf:"varint,6,opt,name=ended_unix_ms,json=endedUnixMs,proto3" json:"ended_unix_ms,omitempty"`
 	// The connectors that have had mail recently, if the request is for joining.
 	Flows []*ConnectorFlow `protobuf:"bytes,7,rep,name=flows,proto3" json:"flows,omitempty"`
-	// Where outbound mail goes now. It is set if the check link-degraded has run.
+	// Where outbound mail goes now. It is set if the check link-degraded has run, and a way out is known that has not failed.
 	Outbound      *Outcome `protobuf:"bytes,8,opt,name=outbound,proto3" json:"outbound,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -725,7 +725,7 @@ type Outcome struct {
 	Backup bool `protobuf:"varint,5,opt,name=backup,proto3" json:"backup,omitempty"`
 	// If the failing connector leads to a routing group, this is its name.
 	TargetGroup string `protobuf:"bytes,6,opt,name=target_group,json=targetGroup,proto3" json:"target_group,omitempty"`
-	// True if other mail of the failing connector is deferred.
+	// True if other mail of the failing connector is deferred. For outbound mail as a whole, true if the latest mail of these connectors was not accepted.
 	SomeDeferred bool `protobuf:"varint,7,opt,name=some_deferred,json=someDeferred,proto3" json:"some_deferred,omitempty"`
 	// The age of the last delivery in milliseconds, if the kind is SENT.
 	SentAgoMs     int64 `protobuf:"varint,8,opt,name=sent_ago_ms,json=sentAgoMs,proto3" json:"sent_ago_ms,omitempty"`
