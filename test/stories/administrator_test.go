@@ -25,6 +25,9 @@ type screen struct {
 	at    time.Duration
 	level string
 	text  string
+	// connectors has the status of each, as the JSON gives it.
+	connectors map[string]string
+	findings   []*doctorv1.Finding
 }
 
 // headline returns the first paragraph in one line.
@@ -41,7 +44,11 @@ func (w *world) status() screen {
 	o, err := overview.Gather(w.t.Context(), conn, links)
 	must(w.t, err)
 	must(w.t, o.Uncounted)
-	return screen{time.Since(w.journal.start), o.Verdict().Level, view.Status(o.Overview, o.Findings)}
+	s := screen{time.Since(w.journal.start), o.Verdict().Level, view.Status(o.Overview, o.Findings), map[string]string{}, o.Findings}
+	for _, k := range o.Connectors() {
+		s.connectors[k.GetName()] = string(k.Status)
+	}
+	return s
 }
 
 // noteStatus puts the level, the headline and the titles of the findings into the transcript, or else the whole screen.

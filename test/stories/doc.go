@@ -70,4 +70,7 @@
 // commands, restarts and two sites. By the hosts' own logs, mail takes only permitted exits, has the TLS that is demanded, and arrives
 // once such an exit works, and the review has announced the queued mail that a change moves. Its flags are -episodes and
 // -first-episode. A failure prints the episode as a story, which -shrink=KIND cuts down to one kind of breach.
+// TestScreensAgreeWithTheMail plays such episodes with diagnosis, and then a workday with few or many recipients, dead addresses or
+// untrusted mail. It compares `status`, the console and the alerts with each other and with the hosts' logs. Its flags are -screens and
+// -first-episode.
 package stories

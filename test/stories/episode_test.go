@@ -119,6 +119,8 @@ type episode struct {
 	layout string // the setting for the second node, if there is one
 	// start makes the first configuration, and finale lets all mail leave.
 	start, moves, finale []move
+	// afterWait is called after each move that lets time pass. It may be nil.
+	afterWait func(*logbook)
 }
 
 // dice draws the moves of an episode. now lets it prefer those that have an effect.

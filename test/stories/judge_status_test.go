@@ -139,7 +139,7 @@ func (h *history) judgeLevel(s screen) error {
 		return fmt.Errorf("is %s without a fault", s.level)
 	case s.level == "bad" && h.disprovedAt(s.at-time.Minute):
 		return fmt.Errorf("is bad, although mail has disproved the fault")
-	case s == last && (s.level == "bad" || s.level != "good" && !mayWarn):
+	case s.at == last.at && (s.level == "bad" || s.level != "good" && !mayWarn):
 		return fmt.Errorf("is %s long after the fault", s.level)
 	}
 	return nil

@@ -78,6 +78,11 @@ func (e *episode) play(w *world, settings ...string) *logbook {
 		next.line, next.review = strings.Join(lines, "; "), do(lines)
 		if lines != nil && !strings.HasPrefix(next.line, "wait") {
 			b.scenes = append(b.scenes, next)
+		} else if lines != nil && e.afterWait != nil {
+			mu.Lock()
+			b.sightings = slices.Clone(sightings)
+			mu.Unlock()
+			e.afterWait(b)
 		}
 	}
 	mu.Lock()
