@@ -101,6 +101,9 @@ func (p *place) settle(spec proto.Message) {
 	switch s := spec.(type) {
 	case *directoryv1.VirtualServer:
 		s.Server = p.server
+		if !p.alone { // only with bindings may it take the port of a virtual server of the routing group
+			s.Bindings = directory.Bindings(s)
+		}
 	case *directoryv1.SMTPConnector:
 		s.RoutingGroup = p.group
 		if p.alone { // no connector leads to the new group, so the mail of other groups would wait for it

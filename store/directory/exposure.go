@@ -98,9 +98,9 @@ func relaysForTheInternet(v *directoryv1.VirtualServer) bool {
 const smuggling = "would apply to clients all over the Internet, including mail servers that pass on the mail of strangers, " +
 	"which allows SMTP smuggling; list only the devices in clients"
 
-// exposure refuses the changes that open a virtual server or a connector to the Internet in a dangerous way. Earlier
-// versions have stored some such objects. These pass, or their organisation could be neither
-// changed nor restored; doctor reports them.
+// exposure refuses the changes that open a virtual server or a connector to the Internet in a dangerous way, or that
+// take a port by accident. Earlier versions have stored some such objects. These pass, or their organisation
+// could be neither changed nor restored; doctor reports them.
 func (c *checker) exposure(changes []Change) {
 	for _, ch := range changes {
 		c.at = ch.Key()
@@ -112,6 +112,7 @@ func (c *checker) exposure(changes []Change) {
 		if after == nil {
 			continue
 		}
+		c.takenPort(after, changes)
 		if allowsSmuggling(after) && !allowsSmuggling(before) {
 			c.failf("oldDevices.bareLineFeeds", smuggling)
 		}

@@ -129,6 +129,39 @@ func (c *checker) leftOut(v *directoryv1.VirtualServer) {
 	}
 }
 
+// takenPort refuses a change by which a server's own virtual server displaces a running one of its routing group, although it
+// names neither that port nor any clients. Its author may not know that every virtual server listens.
+func (c *checker) takenPort(own *directoryv1.VirtualServer, changes []Change) {
+	server := own.GetServer()
+	if server == "" || len(own.GetBindings())+len(own.GetClients()) > 0 {
+		return
+	}
+	for _, o := range c.byKind[KindVirtualServer] {
+		v := o.GetVirtualServer()
+		covers := OfGroup(v) && v.GetRoutingGroup() == c.servers[server].GetRoutingGroup()
+		if covers && Displaces(own, v) && c.ranOn(KeyOf(o), server, changes) {
+			binding := Bindings(own)[0]
+			c.failf("bindings", "is missing, so this virtual server would replace %s on port %d of Server/%s; "+
+				"give it another port or a list of clients, or write `bindings: [%q]` if you mean that",
+				KeyOf(o), ParseBinding(binding).Port(), server, binding)
+		}
+	}
+}
+
+// ranOn reports whether a virtual server ran on a server before the changes.
+func (c *checker) ranOn(virtualServer Key, server string, changes []Change) bool {
+	before := map[Key]*Object{}
+	for _, o := range slices.Concat(c.byKind[KindServer], c.byKind[KindVirtualServer]) {
+		before[KeyOf(o)] = o
+	}
+	for _, ch := range changes {
+		before[ch.Key()] = ch.Before
+	}
+	return slices.ContainsFunc(Listeners(afterChanges(before, nil)), func(o *Object) bool {
+		return KeyOf(o) == virtualServer && o.GetVirtualServer().GetServer() == server
+	})
+}
+
 // shareServer reports whether two virtual servers, as they are written, run side by side somewhere.
 func (c *checker) shareServer(a, b VirtualServer) bool {
 	return placeOf(a.Spec) == placeOf(b.Spec) || c.runsOn(a.Name, b.Spec.GetServer()) || c.runsOn(b.Name, a.Spec.GetServer())

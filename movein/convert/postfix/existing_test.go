@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/postroad/postroad/movein/convert"
+	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"
 )
 
@@ -72,5 +73,23 @@ func TestWhatInitHasLeft(t *testing.T) {
 		if !strings.Contains(r.File(), c.want) {
 			t.Errorf("%s: the file lacks %q:\n%s", c.name, c.want, r.File())
 		}
+	}
+}
+
+// A Postfix without an SMTP service gets a stopped virtual server, which replaces that of the routing group on purpose.
+func TestBesideTheVirtualServerOfAGroup(t *testing.T) {
+	site := strings.Replace(fmt.Sprintf(organization, true), "{server: new}", "{routingGroup: office}", 1) +
+		"---\n{kind: Server, name: other, spec: {routingGroup: office, fqdn: other.corp.example.test}}"
+	existing, err := document.DecodeYAML(strings.NewReader(site), "organization")
+	must(t, err)
+	existing, err = directory.Overlay(nil, existing)
+	must(t, err)
+	r, err := Convert(folderOf(t, usual+"master_service_disable = inet\n"), convert.Target{Existing: existing, Server: "new"})
+	must(t, err)
+	must(t, r.Finish())
+	converted, err := document.DecodeYAML(strings.NewReader(r.File()), "converted")
+	must(t, err)
+	if _, err := directory.Overlay(existing, converted); err != nil || !strings.Contains(r.File(), "state: stopped") {
+		t.Errorf("%v:\n%s", err, r.File())
 	}
 }

@@ -42,7 +42,7 @@ func knownChanges() []knownChange {
 	return []knownChange{
 		{name: "networks replaced", command: "patch VirtualServer mx relay.networks=127.2.0.0/24",
 			warnings: []string{refusesOthers, refusesOurs, "550", "lets 127.2.0.0/24 relay"}},
-		{name: "second virtual server", command: "apply -f -", stdin: "{kind: VirtualServer, name: second, spec: {server: paris-1}}",
+		{name: "second virtual server", command: "apply -f -", stdin: "{kind: VirtualServer, name: second, spec: {server: paris-1, bindings: [':25']}}",
 			warnings: []string{refusesOthers, refusesOurs, "550"}},
 		{name: "relay to a top-level domain", command: "patch SMTPConnector partner addressSpaces+=*.com forceOpenRelay=true",
 			warnings: []string{"relay", "*.com"}},
