@@ -492,6 +492,7 @@ func (p *Pipeline) settings(h mail.Hop) deliver.Settings {
 		s.Proofs.Policy = nil // It would ask the real DNS.
 	}
 	s.VerifyForPassword = conf.VerifiesForPassword(p.Self.Name, h)
+	s.NodesNeedTLS = conf.NodesNeedTLS(p.Self.Name, h)
 	return s
 }
 

@@ -84,6 +84,15 @@ func (c *Configuration) VerifiesForPassword(server string, hop mail.Hop) bool {
 	return policy == directoryv1.TLSPolicy_TLS_POLICY_UNSPECIFIED
 }
 
+// NodesNeedTLS reports whether a hop may lead to one of our nodes over an SMTP connector, and no tls setting allows clear text.
+func (c *Configuration) NodesNeedTLS(server string, hop mail.Hop) bool {
+	if !hop.Options.Joins {
+		return false
+	}
+	connector, _ := c.SMTPConnector(hop.ConnectorName)
+	return cmp.Or(connector.Spec.GetTls(), c.SendsBy(server, hop).Spec.GetOutbound().GetTls()) == directoryv1.TLSPolicy_TLS_POLICY_UNSPECIFIED
+}
+
 // proofs refuses tls none only beside a written mtaSts. The default gives way to it.
 func (c *checker) proofs(o *directoryv1.Outbound) {
 	if (o.GetDane() || o.GetMtaSts()) && o.GetTls() == directoryv1.TLSPolicy_TLS_POLICY_NONE {

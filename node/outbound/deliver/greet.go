@@ -150,6 +150,10 @@ func (a *Agent) secure(ctx context.Context, p *peer, limit time.Duration) error 
 	if conf == nil {
 		return nil
 	}
+	// A node always offers STARTTLS, so only something on the path can have removed it. HELO has no STARTTLS.
+	if !must && conf != stranger && p.set.NodesNeedTLS && !p.hop.Options.UseHELO {
+		must, p.tlsForNode = true, true
+	}
 	demand := &p.at.demand
 	if demand.proof != "" {
 		a.demandProof(p, conf)

@@ -27,7 +27,7 @@ func (p *peer) whyNoTLS() (ending, fix string) {
 	switch {
 	case p.maskedGreeting || p.ext.masked:
 		return ": " + string(phrase.InspectsESMTP), cure.StopESMTPInspection
-	case p.hop.Kind == mail.HopNode:
+	case p.hop.Kind == mail.HopNode || p.tlsForNode:
 		return ": " + string(phrase.NodeWithoutTLS), cure.RestoreNodeTLS
 	}
 	return "", ""
@@ -42,6 +42,13 @@ func (p *peer) explainNoTLS(e *ConnectError) *ConnectError {
 	e.Outcome.Text += ending
 	e.fix.Steps = fix
 	return e
+}
+
+// offerClearText adds the way out if a node behind a connector gets no mail only because STARTTLS is missing or refused.
+func (a *Agent) offerClearText(p *peer, c *ConnectError) {
+	if p.tlsForNode && c.Outcome.Status == statusNeedTLS {
+		c.fix = cure.ClearTextToNode(a.opts.Place, c.fix.Steps, p.hop.ConnectorName)
+	}
 }
 
 // unprovenWithoutTLS is explainNoTLS for a host whose domain demands TLS.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -119,5 +120,49 @@ func TestRefusalOfANodeIsMarked(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// A node always offers STARTTLS, so something on the path has removed it.
+func TestNoClearTextForANodeBehindAConnector(t *testing.T) {
+	const ours, masked = "250 fake.example", "250-fake.example\r\n250 XXXXXXXA"
+	for name, c := range map[string]struct {
+		hello    string
+		explicit bool // the connector has a tls setting
+		useHELO  bool
+		want     phrase.Phrase // "": the mail is sent
+	}{
+		"STARTTLS is missing": {hello: ours, want: phrase.NodeWithoutTLS},
+		"STARTTLS is masked":  {hello: masked, want: phrase.InspectsESMTP},
+		"STARTTLS is refused": {hello: "250-fake.example\r\n250 STARTTLS", want: phrase.NodeWithoutTLS},
+		"EHLO is refused":     {hello: "500 5.5.1 unrecognized command", want: phrase.NodeWithoutTLS},
+		"a gateway":           {hello: "250 gateway.example"},
+		"tls is set":          {hello: masked, explicit: true},
+		"useHelo is set":      {useHELO: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := &fake{script: func(verb, _ string) string {
+				return map[string]string{"EHLO": c.hello, "HELO": ours, "STARTTLS": "500 5.5.1 unrecognized command"}[verb]
+			}}
+			hop := mail.Hop{Kind: mail.HopSmartHost, Name: "oslo", ConnectorName: "to-oslo", Hosts: []string{"192.0.2.2:25"},
+				Options: mail.HopOptions{Joins: true, UseHELO: c.useHELO}}
+			err := serveBy(t, &pipeDialer{server: f.serve, tcp: true}, hop, newFeed(t, many(1)...), func(o *Options) {
+				o.Members = organization{own: certificate(t, "paris-1")}
+				o.Settings = func(mail.Hop) Settings { return Settings{NodesNeedTLS: !c.explicit} }
+			})
+			if c.want == "" {
+				if err != nil || len(f.bodies) != 1 {
+					t.Errorf("error %v, %d messages", err, len(f.bodies))
+				}
+				return
+			}
+			if len(f.bodies) != 0 {
+				t.Fatal("the message was sent in clear text")
+			}
+			e := connectError(t, err)
+			if e.Outcome.Result != mail.Deferred || !c.want.In(e.Outcome.Text) || e.fix.Command != "postroadctl patch SMTPConnector to-oslo tls=opportunistic" {
+				t.Errorf("%+v, with the fix %+v", e.Outcome, e.fix)
+			}
+		})
 	}
 }

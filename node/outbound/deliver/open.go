@@ -263,6 +263,7 @@ func (a *Agent) asConnectError(p *peer, err error) error {
 		c = &ConnectError{Outcome: lost(err, "the greeting"), Temporary: true, Err: err}
 	}
 	a.explainUnverified(p, c)
+	a.offerClearText(p, c)
 	a.refusedCertificates.Store(p.hop.Connector, p.explainCertificate(c))
 	c.Outcome.Remote = p.remote
 	c.Outcome.At = a.opts.Clock()

@@ -36,6 +36,8 @@ type peer struct {
 	tolerated *ProofError
 	// maskedGreeting says that a firewall has overwritten the greeting.
 	maskedGreeting bool
+	// tlsForNode says that TLS is required only because the host behind a connector gives the name of a node.
+	tlsForNode bool
 	// phase is how far the opening dialog has come.
 	phase Phase
 	// until is when the session must end because its login is old. It is zero without an account.

@@ -24,6 +24,8 @@ type Settings struct {
 	Proofs Proofs
 	// VerifyForPassword demands TLS and a valid certificate of the hosts that get the hop's password, whatever its TLS policy is.
 	VerifyForPassword bool
+	// NodesNeedTLS demands TLS of a host behind a connector that gives the name of one of our nodes, whatever the TLS policy is.
+	NodesNeedTLS bool
 	// Hostname is the name for EHLO and HELO; "": Options.Hostname.
 	Hostname string
 	// Timeouts; zero fields are those of Options.
