@@ -27,7 +27,8 @@ func spoolExportCommand() *cobra.Command {
 Stop the node first. Without IDs, all messages are exported.
 
 Each message becomes one file, addressed to the recipients that have not received it yet. You can
-read and edit the files, and give them to any node with "postroad spool import".
+read and edit the files, and give them to any node with "postroad spool import". A message that
+was frozen or quarantined, or was in a frozen queue, is on hold after the import.
 
 The export removes nothing from the spool. If you import the files and also start a node on this
 spool again, the mail is sent twice.
@@ -52,7 +53,9 @@ type exporter struct {
 	to          string
 	out, failed io.Writer
 	spool       *spool.Spool
+	freezes     queue.Freezes
 	written     int
+	frozen      int
 	bad         int
 }
 
@@ -64,6 +67,7 @@ func (x *exporter) run(ctx context.Context, dir string, ids []string) (err error
 	if err := safefile.MakeFolder(x.to, 0o700); err != nil {
 		return err
 	}
+	x.freezes = queue.FreezesOf(x.spool.Control())
 	if len(ids) == 0 {
 		err = x.spool.Messages(func(id spool.ID) error { x.message(mail.ID(id)); return ctx.Err() })
 	}
@@ -76,6 +80,10 @@ func (x *exporter) run(ctx context.Context, dir string, ids []string) (err error
 	}
 	err = errors.Join(err, safefile.SyncFolder(x.to))
 	fmt.Fprintf(x.out, "%s written to %s\n", syntax.Count(x.written, "message"), x.to)
+	if x.frozen > 0 {
+		fmt.Fprintf(x.out, "%s will be on hold after the import; list them then with postroadctl queue messages --filter 'hold = quarantine'\n",
+			syntax.Count(x.frozen, "message"))
+	}
 	if len(ids) == 0 {
 		copies, unread := checkCopies(ctx, x.spool, func(spool.Problem) {})
 		printCopies(x.out, copies)
@@ -102,7 +110,7 @@ func (x *exporter) export(id mail.ID) (err error) {
 	if err != nil {
 		return err
 	}
-	env, to, err := queue.Waiting(st)
+	env, to, err := x.freezes.Export(st)
 	if err != nil {
 		return err
 	}
@@ -111,7 +119,11 @@ func (x *exporter) export(id mail.ID) (err error) {
 		return err
 	}
 	defer body.Close()
-	return writeWhole(filepath.Join(x.to, id.String()+".eml"), func(w io.Writer) error { return pickup.Write(w, env, to, body) })
+	err = writeWhole(filepath.Join(x.to, id.String()+".eml"), func(w io.Writer) error { return pickup.Write(w, env, to, body) })
+	if err == nil && env.Quarantine != "" {
+		x.frozen++
+	}
+	return err
 }
 
 // writeWhole makes a file that is not there yet appear whole or not at all, whenever the

@@ -1,11 +1,18 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"github.com/postroad/postroad/node/inbound/pickup"
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codec"
+	"github.com/postroad/postroad/store/spool"
 )
 
 // A process that dies while it exports leaves nothing that looks like a message, and what it
@@ -38,5 +45,29 @@ func TestExportedWholeOrNotAtAll(t *testing.T) {
 	}
 	if err := writeWhole(path, func(io.Writer) error { return nil }); err == nil {
 		t.Error("a file that is there was replaced")
+	}
+}
+
+func TestExportedFileKeepsAFreeze(t *testing.T) {
+	data, files := t.TempDir(), t.TempDir()
+	s, err := spool.Open(filepath.Join(data, "spool"), spool.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	e := &mail.Envelope{ID: mail.ID{1}, Origin: mail.ID{9}, Recipients: []mail.Recipient{{Address: mail.Address{Local: "b", Domain: "x.test"}}}}
+	control := `{"early": {"` + e.ID.String() + `": {"note": {"by": "ada", "at": 1}}}}`
+	err = errors.Join(s.Accept(spool.Incoming{ID: spool.ID(e.ID), Body: s.NewBody(), Envelope: codec.EncodeEnvelope(e)}), s.SetControl([]byte(control)), s.Close())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if out, err := runSpool("export", "--data", data, "--to", files); err != nil || !strings.Contains(out, "1 message will be on hold") {
+		t.Errorf("%q, %v", out, err)
+	}
+	file, err := os.ReadFile(filepath.Join(files, e.ID.String()+".eml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if l, err := pickup.Read(bytes.NewReader(file)); err != nil || l.Envelope.Quarantine != "before its export, frozen by ada" {
+		t.Errorf("%+v, %v", l, err)
 	}
 }

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
@@ -34,8 +35,8 @@ func Waiting(st spool.Stored) (*mail.Envelope, []mail.Recipient, error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		if suspect(t.Note) {
-			m.env.Quarantine = t.Note.Reason
+		if suspect(t.Note) && !strings.Contains(m.env.Quarantine, t.Note.Reason) {
+			m.env.Quarantine = join(m.env.Quarantine, t.Note.Reason)
 		}
 		if t.Targets == nil {
 			for i := range open {
