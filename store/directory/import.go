@@ -42,6 +42,9 @@ type importer struct {
 	rows   []*importRow
 	places map[*Object]string // of their recipients
 
+	// hasMailboxes says that the source has mailboxes in Postroad, which are members of its distribution groups.
+	hasMailboxes bool
+
 	displaced map[*Object]bool // stored recipients whose entries are displaced
 
 	after  map[string]*Object // as it will be
@@ -101,6 +104,7 @@ func PlanImport(req *directoryv1.ImportRequest, config map[Key]*Object, recipien
 	}
 	im.weighClaims()
 	im.match()
+	im.hasMailboxes = slices.ContainsFunc(im.rows, im.isMailboxHere)
 	im.build()
 	notes := im.prune()
 	im.grantAddresses()
@@ -261,6 +265,7 @@ func (im *importer) build() {
 		spec := withoutReferences(r.spec)
 		r.next = &Object{Metadata: meta, Spec: &directoryv1.Object_Recipient{Recipient: spec}}
 		im.relay(r)
+		im.relayGroup(r)
 		if r.current != nil {
 			im.update(r)
 		}

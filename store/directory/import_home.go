@@ -108,6 +108,37 @@ func (im *importer) relay(r *importRow) {
 	im.relayByDomain(r, addresses)
 }
 
+// relayGroup leaves an LDAP distribution group in a shared domain to the other system, which has had its mail so far. A copy here
+// would lack the members that the import does not see, and bypass that system's moderation. A file is different: a person imports
+// it to define the groups, and is warned. An existing distribution group stays, and so does a relay recipient until homeServers is set.
+func (im *importer) relayGroup(r *importRow) {
+	scheduled := im.config[Key{KindDirectorySource, im.req.GetSource()}] != nil
+	if r.spec.GetGroup() == nil || !scheduled || len(im.req.GetHomeServers()) > 0 {
+		return
+	}
+	isNew := r.current == nil && !im.hasMailboxes
+	if !isNew && !im.isRelayedByDomain(r.current) {
+		return
+	}
+	shared := func(a string) bool { return im.isServedElsewhere(a) && im.check.domains[domainOf(a)] }
+	if i := slices.IndexFunc(r.spec.Addresses, shared); i >= 0 {
+		target := r.spec.Addresses[i]
+		if isNew {
+			r.note("is not expanded here: its mail goes on to the other system of %s; to expand it here, set homeServers of the source", domainOf(target))
+		}
+		r.become(&directoryv1.Contact{TargetAddress: target})
+	}
+}
+
+// isMailboxHere foresees whether an entry becomes a mailbox. It is for a source without rules for home servers.
+func (im *importer) isMailboxHere(r *importRow) bool {
+	if r.skipped || r.spec.GetMailbox() == nil || len(im.req.GetHomeServers()) > 0 {
+		return false
+	}
+	onlyOurs := slices.ContainsFunc(r.spec.Addresses, im.addressing.ours) && !slices.ContainsFunc(r.spec.Addresses, im.isServedElsewhere)
+	return im.chosenHome(r) != "" || onlyOurs && im.placedElsewhere(r) == nil
+}
+
 // placedElsewhere returns the contact for a mailbox that the source itself places on another system, or nil.
 func (im *importer) placedElsewhere(r *importRow) *directoryv1.Contact {
 	c := proto.CloneOf(r.entry.GetElsewhere())
@@ -157,6 +188,10 @@ func (r *importRow) passOn(c *directoryv1.Contact) {
 		r.note("gets no mailbox here: its mail goes on to %s; for a mailbox, name a server with --home-server, or in homeServers of the source",
 			cmp.Or(c.MailHost, "the other system of "+domainOf(c.TargetAddress)))
 	}
+	r.become(c)
+}
+
+func (r *importRow) become(c *directoryv1.Contact) {
 	r.spec.Type = &directoryv1.Recipient_Contact{Contact: c}
 	r.next.GetRecipient().Type = &directoryv1.Recipient_Contact{Contact: proto.CloneOf(c)}
 }

@@ -128,3 +128,58 @@ func TestLaterImportsIntoASharedDomain(t *testing.T) {
 		o.importsFile(staff, "kim kim@s.test >kim@out.test", "")
 	})
 }
+
+// The other system has the distribution group too, with members, moderators and an archive that an import does not see.
+func TestLDAPLeavesGroupsOfASharedDomainToTheOtherSystem(t *testing.T) {
+	const (
+		kim     = "k: addresses: [kim@s.test]"
+		staff   = "s: addresses: [staff@s.test], group: {members: [kim@s.test]}"
+		people  = "kim kim@s.test >kim@s.test; "
+		relayed = people + "staff staff@s.test >staff@s.test"
+		here    = people + "staff staff@s.test has:kim"
+		source  = "kind: DirectorySource, name: hr, spec: {urls: ['ldaps://dc.x.test'], bases: ['dc=x'], servers: [one]}"
+	)
+	sync := func(o *office, homes []*directoryv1.HomeServerRule, entries ...string) {
+		req := o.request(entries...)
+		req.HomeServers = homes
+		o.run(req)
+	}
+	groupsHere := []*directoryv1.HomeServerRule{{Filter: "type = group", Server: "one"}}
+	for name, c := range map[string]struct {
+		homes   []*directoryv1.HomeServerRule
+		entries []string
+		want    string
+	}{
+		"by default":         {nil, []string{kim, staff}, relayed},
+		"with a home server": {groupsHere, []string{kim, staff}, here},
+		"beside a mailbox":   {nil, []string{"a: addresses: [ada@x.test]", kim, staff}, "ada ada@; " + here},
+		"unshared domain":    {nil, []string{kim, "s: addresses: [staff@r.test], group: {members: [kim@s.test]}"}, people + "staff staff@r.test has:kim"},
+		"alias in the domain": {nil, []string{kim, "s: addresses: [staff@x.test, staff@s.test], group: {members: [kim@s.test]}"},
+			people + "staff staff@ staff@s.test >staff@s.test"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := relayOffice(t)
+			o.apply(source)
+			for range 2 {
+				sync(o, c.homes, c.entries...)
+				o.is(c.want)
+			}
+		})
+	}
+	t.Run("later imports", func(t *testing.T) {
+		o := relayOffice(t)
+		o.apply(source)
+		sync(o, nil, kim, staff)
+		sync(o, nil, "a: addresses: [ada@x.test]", kim, staff)
+		o.is("ada ada@; " + relayed)
+		sync(o, groupsHere, kim, staff)
+		o.is(here)
+		sync(o, nil, kim, staff)
+		o.is(here)
+	})
+	t.Run("a file defines the group", func(t *testing.T) {
+		o := relayOffice(t)
+		sync(o, nil, kim, staff)
+		o.is(here)
+	})
+}
