@@ -20,6 +20,9 @@ func Password(path string) (password, doubt string, err error) {
 	if password, doubt = textfile.Password(content); password == "" {
 		err = empty(path)
 	}
+	if strings.Contains(password, "PRIVATE KEY-----") { // in PEM, or inside Google's JSON
+		return "", "", unusable(path, "holds a private key, which must not be sent as a password", "write the password into it, and keep the key in a file of its own")
+	}
 	return password, doubt, err
 }
 

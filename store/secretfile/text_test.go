@@ -72,3 +72,14 @@ func FuzzFiles(f *testing.F) {
 		}
 	})
 }
+
+// A host gets a password as it is. The key of another provider, written over the password, must not go there.
+func TestAPrivateKeyIsNoPassword(t *testing.T) {
+	certificate, key := issue(t)
+	google := `{"type": "service_account", "private_key": "` + strings.ReplaceAll(key, "\n", `\n`) + `"}`
+	for _, content := range []string{key, certificate + key, google, inUTF16(google)} {
+		if got, _, err := Password(write(t, content)); got != "" || err == nil || !strings.Contains(err.Error(), "holds a private key") {
+			t.Errorf("%.30q: got %d bytes and %v", content, len(got), err)
+		}
+	}
+}
