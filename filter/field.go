@@ -171,7 +171,7 @@ var table = [fieldCount]spec{
 	Source:      {name: "source", recipients: true},
 	DN:          {name: "dn", recipients: true},
 
-	Hold:           {name: "hold", form: formWord, messages: true, words: []string{"none", "hand", "rule", "quarantine"}},
+	Hold:           {name: "hold", form: formWord, messages: true, words: []string{"none", "hand", "rule", "quarantine", "limit"}},
 	Header:         {name: "header", messages: true},
 	VirtualServer:  {name: "virtualserver", messages: true},
 	Client:         {name: "client", form: formNetwork, messages: true, sessions: true},

@@ -153,7 +153,7 @@ not expire, and its sender gets no delay notice.` + aboutMessageIDs + aboutMessa
 
 Mail that a milter or the DMARC check has frozen with the action "quarantine" is protected against
 release by accident. It is released only by its ID, or by a --filter that contains
-'hold = quarantine'.` + aboutMessageIDs + aboutMessageFilters,
+'hold = quarantine'. The filter 'hold = limit' releases the mail that only a rate limit has frozen.` + aboutMessageIDs + aboutMessageFilters,
 		}),
 		actCommand(c, queuev1.Action_ACTION_DELETE, true, &cobra.Command{
 			Use:   "delete [ID...]",

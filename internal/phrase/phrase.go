@@ -88,6 +88,9 @@ const (
 	OfMTASTS              Phrase = "MTA-STS: "
 )
 
+// OfRateLimit begins the reason for which a rate limit holds a message. Spools store it.
+const OfRateLimit Phrase = "rate limit: "
+
 // Phrases of the operating system, of crypto/x509 and of gRPC.
 const (
 	OfX509           Phrase = "x509: "

@@ -29,8 +29,8 @@ type Selection struct {
 	// ByRule is set when a mail rule makes the selection. Unrouted messages are skipped, because routing applies the rules.
 	// Actions on messages in flight are not stored, because each start applies the rules again.
 	ByRule bool
-	// Suspect lets a thaw release mail that a filter has quarantined, even if IDs does not name it.
-	Suspect bool
+	// Holds lets a thaw release the quarantined mail with one of these holds, even if IDs does not name it. See [HoldsNamed].
+	Holds []string
 }
 
 // Tally counts what an action changed, or would change. A message in several queues counts
@@ -487,7 +487,7 @@ func (a *actionRun) choose(name string, e spool.QueueEntry, of *candidate) (c ch
 		a.refuse(err)
 		return c, nil
 	}
-	if o.Verb == VerbThaw && suspect(t.Note) && a.sel.IDs == nil && !a.sel.Suspect {
+	if o.Verb == VerbThaw && suspect(t.Note) && a.sel.IDs == nil && !a.sel.releases(t.Note) {
 		a.refuse(errSuspect)
 		return c, nil
 	}

@@ -71,7 +71,7 @@ type filtered interface {
 	recipients() []string
 	errors() []string
 	state() string
-	hold() string
+	holds() []string
 	source(filter.Field, *mail.Envelope) ([]string, bool)
 	addressees(recipients []string) ([]string, bool)
 	size() int64
@@ -86,7 +86,7 @@ func messageText(f filter.Field, m filtered) ([]string, bool) {
 	case filter.Error:
 		return m.errors(), true
 	case filter.Hold:
-		return []string{m.hold()}, true
+		return m.holds(), true
 	case filter.Account:
 		return []string{m.envelope().Account}, true
 	case filter.VirtualServer, filter.Client, filter.Submitter, filter.Authentication:
@@ -137,7 +137,7 @@ func (it *Item) record(node string, destination func(schedule.Info) string) item
 func (r itemRecord) envelope() *mail.Envelope { return r.Envelope }
 func (r itemRecord) recipients() []string     { return r.to }
 func (r itemRecord) errors() []string         { return r.failed }
-func (r itemRecord) hold() string             { return holdWord(r.Key.Hold, r.note) }
+func (r itemRecord) holds() []string          { return holdWords(r.Key.Hold, r.note) }
 func (r itemRecord) created() time.Time       { return time.UnixMilli(r.Created) }
 func (r itemRecord) attempts() (int, string)  { return r.Attempts, r.LastErr }
 

@@ -130,12 +130,12 @@ func (r *record) state() string {
 	return r.at.Word()
 }
 
-func (r *record) hold() string {
+func (r *record) holds() []string {
 	if r.action.frozen() {
-		return ondisk.HoldByHand
+		return []string{ondisk.HoldByHand}
 	}
 	key, _ := ondisk.ParseName(r.at.Name) // a queue before routing has no name, and no hold
-	return holdWord(key.Hold, r.tag.Note)
+	return holdWords(key.Hold, r.tag.Note)
 }
 
 // ready returns when the entry is due, regardless of its link (Unix ms).

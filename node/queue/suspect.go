@@ -3,8 +3,12 @@ package queue
 import (
 	"cmp"
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
@@ -31,17 +35,39 @@ func waived(t ondisk.Tag) (verdict, failure bool) {
 	return !t.Unfiltered, t.Unfiltered
 }
 
-// holdWord is the value of filter.Hold.
-func holdWord(hold string, n *ondisk.Note) string {
+// holdWords are the values of filter.Hold.
+func holdWords(hold string, n *ondisk.Note) []string {
 	switch {
 	case hold == "":
-		return "none"
+		return []string{"none"}
 	case hold != ondisk.HoldByHand:
-		return "rule"
-	case suspect(n):
-		return byQuarantine
+		return []string{"rule"}
+	case !suspect(n):
+		return []string{hold}
+	case onlyAboveRate(n.Reason):
+		return []string{byQuarantine, "limit"}
 	}
-	return hold
+	return []string{byQuarantine}
+}
+
+// onlyAboveRate reports whether rate limits have given all the reasons for a quarantine, so that no scanner or check objects.
+func onlyAboveRate(reasons string) bool {
+	return !slices.ContainsFunc(strings.Split(reasons, "; "), func(r string) bool { return !strings.HasPrefix(r, string(phrase.OfRateLimit)) })
+}
+
+// HoldsNamed returns the holds that a filter asks for by name.
+func HoldsNamed(f *filter.Filter) (holds []string) {
+	for _, c := range f.Comparisons() {
+		if c.Field == filter.Hold && c.Op == filter.Equal {
+			holds = append(holds, c.Text)
+		}
+	}
+	return holds
+}
+
+// releases reports whether a selection names a hold of the suspect mail with this note.
+func (s *Selection) releases(n *ondisk.Note) bool {
+	return slices.ContainsFunc(holdWords(ondisk.HoldByHand, n), func(hold string) bool { return slices.Contains(s.Holds, hold) })
 }
 
 // withQuarantine returns the envelope with this reason for quarantine, copying it if necessary. A report about a quarantined

@@ -141,3 +141,29 @@ func TestThawAfterAFilterFailedIsNoRelease(t *testing.T) {
 		equal(t, "excused, released", seen, []string{"false false", "true false", "true false", "true true"})
 	})
 }
+
+func TestReleaseFromARateLimitIsNoReleaseFromAScanner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = "rate limit: client 10.20.4.7 has exceeded 4 recipients in 1h"
+		g := newRig()
+		for i, c := range [][2]string{
+			{"limit@x", limit}, {"two-limits@x", limit + "; " + limit}, {"virus@x", "milter clamav: Eicar"},
+			{"virus-first@x", "milter clamav: Eicar; " + limit}, {"unscanned@x", limit + "; not filtered: milter clamav failed: timeout"},
+		} {
+			env := envelope(i+1, c[0])
+			env.Quarantine = c[1]
+			g.store.accept(env)
+		}
+		defer g.start().stop()
+		pass(time.Second)
+		for text, want := range map[string]int{"hold = limit": 2, "hold = quarantine": 5} {
+			if got := found(t, g.Runner, Search{Limit: 10, Filter: messageFilter(t, text)}); len(got) != want {
+				t.Errorf("%s: %q", text, got)
+			}
+		}
+		f := messageFilter(t, "hold = limit or recipient = virus@x")
+		g.act(t, Selection{Match: Matcher(f, "", nil), Holds: HoldsNamed(f)}, letGo)
+		synctest.Wait()
+		equal(t, "released", slices.Sorted(slices.Values(g.agent.got())), []string{"x limit@x", "x two-limits@x"})
+	})
+}

@@ -297,7 +297,7 @@ func (qs *mailQueues) actOnMessages(ctx context.Context, req *queuev1.ActRequest
 			return err
 		}
 		sel.Match = qs.orders.Match(f)
-		sel.Suspect = slices.Contains(f.Comparisons(), filter.Compare{Field: filter.Hold, Op: filter.Equal, Text: "quarantine"})
+		sel.Holds = queue.HoldsNamed(f)
 	}
 	var err error
 	if sel.IDs, res.Unknown, err = qs.messagesNamed(ctx, req.GetMessages()); err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/inbound/ratelimit"
 	"github.com/postroad/postroad/node/inbound/smtpd"
@@ -268,7 +269,7 @@ func (s *session) holdAboveRate() {
 		if s.env.Quarantine != "" {
 			s.env.Quarantine += "; "
 		}
-		s.env.Quarantine += fmt.Sprintf("rate limit: %s %s has exceeded %s", o.Per, o.Name, o.Limit)
+		s.env.Quarantine += fmt.Sprintf("%s%s %s has exceeded %s", phrase.OfRateLimit, o.Per, o.Name, o.Limit)
 	}
 }
 
