@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/postroad/postroad/node/admin/connector"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/overview"
 	"github.com/postroad/postroad/node/admin/view"
@@ -31,6 +32,7 @@ it at 0. It is 5 if the node that you ask does not answer, and 6 if the queues c
 
 With -o json, "level" is good, warning or bad, as the first line is. General advice, next steps
 and drains leave it good. "findings" has all failures and warnings, and next steps count as warnings.
+"connectors" has the status of each connector, beside that of its link alone.
 If some checks could not be made, "unknown" lists them with the reasons.`,
 		Example: "  postroadctl status\n  postroadctl status --watch\n  postroadctl status -o json",
 		Args:    needs(),
@@ -66,6 +68,16 @@ func (c *cli) showStatus(ctx context.Context, _ []string) error {
 	return nil
 }
 
+// connectorStatus is an entry of "connectors" in JSON and YAML.
+type connectorStatus struct {
+	Name        string           `json:"name"`
+	TargetGroup string           `json:"target_group,omitempty"`
+	Status      connector.Status `json:"status"`
+	Link        connector.Status `json:"link"`
+	Cause       connector.Cause  `json:"cause,omitempty"`
+	LastError   string           `json:"last_error,omitempty"`
+}
+
 func (c *cli) printStatus(o view.Overview, findings []*doctorv1.Finding) error {
 	if !c.structured() {
 		return printText(c.out, view.Status(o, o.Findings))
@@ -79,13 +91,18 @@ func (c *cli) printStatus(o view.Overview, findings []*doctorv1.Finding) error {
 			unknown = append(unknown, member{f})
 		}
 	}
+	var connectors []connectorStatus
+	for _, s := range o.Connectors() {
+		connectors = append(connectors, connectorStatus{s.GetName(), s.GetTargetGroup(), s.Status, s.Link, s.Cause, s.LastError})
+	}
 	return c.value(c.out, struct {
-		Level    string        `json:"level"`
-		Summary  string        `json:"summary"`
-		Remarks  []view.Remark `json:"remarks"`
-		Waiting  view.Waiting  `json:"waiting"`
-		LastHour member        `json:"last_hour"`
-		Findings []member      `json:"findings"`
-		Unknown  []member      `json:"unknown,omitempty"`
-	}{v.Level, v.Sentence, v.Remarks, o.Waiting, member{o.Hour.GetTotals()}, faults, unknown})
+		Level      string            `json:"level"`
+		Summary    string            `json:"summary"`
+		Remarks    []view.Remark     `json:"remarks"`
+		Connectors []connectorStatus `json:"connectors"`
+		Waiting    view.Waiting      `json:"waiting"`
+		LastHour   member            `json:"last_hour"`
+		Findings   []member          `json:"findings"`
+		Unknown    []member          `json:"unknown,omitempty"`
+	}{v.Level, v.Sentence, v.Remarks, connectors, o.Waiting, member{o.Hour.GetTotals()}, faults, unknown})
 }

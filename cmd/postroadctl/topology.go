@@ -19,7 +19,8 @@ func topologyShow(c *cli) *cobra.Command {
 		Long: `Draw the routing groups and connectors with their costs and states, as the node that you are
 connected to sees them. Each connector shows how many messages wait for it and how much mail it
 carried in the last 24 hours, summed over all nodes. Servers and connectors beyond a network
-partition are drawn as unknown, and have beyond_partition set in JSON.
+partition are drawn as unknown, and have beyond_partition set in JSON. The states are those of link
+state, by which mail is routed. "postroadctl status" also knows whether a connector delivers its mail.
 
 The default, -o text, draws for the terminal. -o dot is for Graphviz, -o mermaid is for wikis,
 and -o svg makes an image.`,
