@@ -18,8 +18,14 @@ import (
 var screenEpisodes = flag.Int("screens", 10, "how many random episodes to judge the screens and the alerts by")
 
 func TestScreensAgreeWithTheMail(t *testing.T) {
+	var seeds []int
+	if *firstEpisode == 0 { // This one has found a fault that the first few miss.
+		seeds = []int{11}
+	}
 	for n := range testsize.Cases(*screenEpisodes) {
-		seed := *firstEpisode + n
+		seeds = append(seeds, *firstEpisode+n)
+	}
+	for _, seed := range slices.Compact(slices.Sorted(slices.Values(seeds))) {
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
 				w, e := newWorld(t), drawEpisode(seed)

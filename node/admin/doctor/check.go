@@ -76,10 +76,10 @@ func QuickCodes() (codes []string) {
 	return codes
 }
 
-// BeyondQuick returns the known failures that the quick checks cannot see, if exactly those checks are asked for.
-// That is the question of `postroadctl status`, whose answer must not contradict the notices.
+// BeyondQuick returns the known failures that the asked checks cannot see, if the question is that of `postroadctl status` or the
+// console's about connectors. Their answers must not contradict the notices.
 func BeyondQuick(asked []string, known []*doctorv1.Finding) []*doctorv1.Finding {
-	if !slices.Equal(asked, QuickCodes()) {
+	if !AsksStanding(asked) {
 		return nil
 	}
 	return slices.DeleteFunc(known, func(f *doctorv1.Finding) bool { return slices.Contains(asked, f.GetCode()) })
