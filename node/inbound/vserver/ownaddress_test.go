@@ -55,6 +55,25 @@ func TestTheOwnAddressRelaysOnlyIfListedByItself(t *testing.T) {
 	}
 }
 
+// The whole Internet comes from the own address, so a network that is meant for a gateway must not let it forge senders.
+func TestTheOwnAddressUsesOwnDomainsOnlyIfListedByItself(t *testing.T) {
+	for _, c := range []struct {
+		distrusts     bool
+		network, want string
+	}{{true, "127.0.0.0/8", "550 5.7.1"}, {true, "127.0.0.1", "250"}, {false, "127.0.0.0/8", "250"}} {
+		s := newContainer(t, c.distrusts, "senderPolicy: {ownDomainsFrom: ["+c.network+"]}", "")
+		p := s.connect()
+		p.say("EHLO gateway.local", "250")
+		p.say("MAIL FROM:<bob@example.test>", c.want)
+		v, _ := s.book.Config().VirtualServer("default")
+		told := s.set.Inquire(t.Context(), v, Question{Client: netip.MustParseAddr("127.0.0.1"), Hello: "gateway.local",
+			Sender: &mail.Address{Local: "bob", Domain: "example.test"}, Size: 1, Recipient: "bob@example.test"})
+		if told.Accepts != (c.want == "250") {
+			t.Errorf("%+v: an inquiry tells %+v", c, told)
+		}
+	}
+}
+
 func TestEachRefusalOfTheOwnAddressNamesTheCure(t *testing.T) {
 	const networks = "relay: {networks: [127.0.0.0/8]}"
 	greeting := newContainer(t, true, "preset: relay, "+networks, "").open().expect("554 5.7.1")

@@ -133,7 +133,7 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 		organizationMaxRecipients: directory.MaxRecipients(conf.Organization().Spec),
 		relay:                     newRelayRules(v, conf),
 		filters:                   newFilters(v.Spec.GetFiltering(), conf),
-		sender:                    newSenderRules(v.Spec.GetSenderPolicy()),
+		sender:                    newSenderRules(v.Spec.GetSenderPolicy(), conf),
 		recipient:                 newRecipientRules(v.Spec),
 		blockLists:                newBlockLists(v.Spec.GetBlockLists()),
 		checks:                    newChecks(v.Spec.GetChecks()),

@@ -36,11 +36,13 @@ type senderRules struct {
 }
 
 // newSenderRules reads the setting senderPolicy, which may be nil.
-func newSenderRules(p *directoryv1.SenderPolicy) senderRules {
+func newSenderRules(p *directoryv1.SenderPolicy, conf *directory.Configuration) senderRules {
+	exempt := newClientList(p.GetOwnDomainsFrom(), nil)
+	exempt.distrustsOwnAddress = conf.DistrustsOwnAddress()
 	return senderRules{
 		refuseOwnDomains:  directory.RefusesOwnDomains(p),
 		explicit:          p.GetRefuseOwnDomains(),
-		ownDomainsFrom:    newClientList(p.GetOwnDomainsFrom(), nil),
+		ownDomainsFrom:    exempt,
 		ownAddressesOnly:  directory.LimitsSenders(p),
 		refuseNullMX:      p.GetRefuseNullMx(),
 		usePrimaryAddress: p.GetUsePrimaryAddress(),
@@ -60,7 +62,7 @@ func (r *rules) forgesOwnDomain(conf *directory.Configuration, c client, sender 
 	if !ours || shared {
 		return false, nil // In a domain that we share with another mail system, its users send from outside.
 	}
-	if listed, _ := r.sender.ownDomainsFrom.has(c); listed {
+	if listed, _ := r.sender.ownDomainsFrom.grants(c); listed {
 		return false, nil
 	}
 	trusted, err := r.relay.trusts(c)
@@ -116,11 +118,14 @@ func (r *rules) allowsSender(dir Directory, u user, a mail.Address) (bool, error
 }
 
 // limitsSendersOf reports whether there is any sender address that a user may not use.
-func (r *rules) limitsSendersOf(u user) bool {
+func (r *rules) limitsSendersOf(u user) bool { return u.isLimited(r.sender.ownAddressesOnly) }
+
+// isLimited is limitsSendersOf at a virtual server that does or does not keep users to their own addresses.
+func (u user) isLimited(ownAddressesOnly bool) bool {
 	if len(u.sendAs) > 0 {
 		return !slices.Contains(u.sendAs, directory.AnySender)
 	}
-	return r.sender.ownAddressesOnly
+	return ownAddressesOnly
 }
 
 // SendAsCovers reports whether a sendAs list allows an address. server names the Server that has completed the address,

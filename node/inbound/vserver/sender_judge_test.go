@@ -41,7 +41,7 @@ func verdicts(t *testing.T, b *book, name string, spec *directoryv1.Account, add
 		if err != nil {
 			t.Fatal(err)
 		}
-		may, err := (&rules{sender: newSenderRules(nil)}).allowsSender(b, userOf(directory.Account{Name: name, Spec: spec}), a)
+		may, err := (&rules{sender: newSenderRules(nil, b.Config())}).allowsSender(b, userOf(directory.Account{Name: name, Spec: spec}), a)
 		if err != nil {
 			t.Fatal(err)
 		}
