@@ -35,8 +35,7 @@ func Rewritable(conf *directory.Configuration, server string, e *mail.Envelope, 
 		m.Foreign = found.Checked()
 		m.Forged = found.Failed()
 	}
-	signedIn := e.Authenticated() || e.BeforeScanner.Authenticated
-	m.OwnAuthors = signedIn && !e.System
+	m.OwnAuthors = hasOwnAuthors(conf, entry, e)
 
 	var relay *relayRules // It is built when it is first needed.
 	m.MayName = func(a mail.Address) bool {
@@ -55,6 +54,21 @@ func Rewritable(conf *directory.Configuration, server string, e *mail.Envelope, 
 		return allowed
 	}
 	return m
+}
+
+// hasOwnAuthors reports whether the client of a message was kept to its own addresses in From and Sender. Strict mode assumes
+// that of every user and local program, and so does mail from a scanner, which no longer names its account.
+func hasOwnAuthors(conf *directory.Configuration, entry directory.VirtualServer, e *mail.Envelope) bool {
+	switch {
+	case e.System, !e.Authenticated() && !e.BeforeScanner.Authenticated:
+		return false
+	case conf.Strict(), e.BeforeScanner.Authenticated:
+		return true
+	case e.Account == "":
+		return false
+	}
+	account, _ := conf.Account(e.Account)
+	return userOf(account).isLimited(directory.LimitsSenders(entry.Spec.GetSenderPolicy()))
 }
 
 // RewriteNew applies the arrival rules to the envelope and the header of a message that enters the organisation. The

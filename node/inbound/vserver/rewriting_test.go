@@ -1,10 +1,13 @@
 package vserver
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/header"
+	"github.com/postroad/postroad/node/mail/rewrite"
 )
 
 func rewriteRule(spec string) string {
@@ -30,6 +33,36 @@ func TestMailIsRewrittenOnlyWhereItEnters(t *testing.T) {
 		}
 		if got := s.tray.text[0]; strings.Contains(got, "X-Rewritten") != c.rewritten {
 			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
+
+// Such a rule could bypass sendAs. Where a client may name any author anyway, to withhold the rule would protect nothing.
+func TestCapturesBuildAnAuthorOnlyForClientsThatMayNameAny(t *testing.T) {
+	rule := rewriteRule(`headers: [{replace: From, pattern: '^(.+)@old', value: "${1}@example.test"}]`)
+	const anyAddress, strict = ", senderPolicy: {anyAddress: true}", "security: strict"
+	for name, c := range map[string]struct {
+		organization, settings string
+		env                    mail.Envelope
+		rewritten              bool
+	}{
+		"an account":                    {env: mail.Envelope{Account: "ada"}},
+		"a user without an Account":     {env: mail.Envelope{Account: "dovecot"}},
+		"an account with any sender":    {env: mail.Envelope{Account: "gateway"}, rewritten: true},
+		"anyAddress":                    {settings: anyAddress, env: mail.Envelope{Account: "ada"}, rewritten: true},
+		"anyAddress, but a sendAs list": {settings: anyAddress, env: mail.Envelope{Account: "desk"}},
+		"a local program":               {env: mail.Envelope{Local: true}, rewritten: true},
+		"a local program, strict":       {organization: strict, env: mail.Envelope{Local: true}},
+	} {
+		s := newSite(t, "", "")
+		s.book.set(t, strings.Replace(base, "maxMessageSize: 5000", c.organization, 1)+fmt.Sprintf(anyVirtualServer, c.settings)+colleagues+rule)
+		conf := s.book.Config()
+		if v, _ := conf.VirtualServer("default"); !c.env.Local {
+			c.env.VirtualServer = v.GUID
+		}
+		res := conf.Rewrites().Apply(rewrite.Arrival, Rewritable(conf, "paris-1", &c.env, nil, header.Fields{"From: bob@old.test\r\n"}))
+		if got := res.Header.Values("From")[0]; (got == "bob@example.test") != c.rewritten {
+			t.Errorf("%s: From is %s", name, got)
 		}
 	}
 }
