@@ -85,6 +85,7 @@ type host struct {
 	failed sync.Map // the content of failed mail, by its record
 
 	pressed, full, cutOff atomic.Bool
+	firewalled            atomic.Bool  // new connections to it get no answer
 	delay                 atomic.Int64 // of each answer
 }
 
@@ -203,6 +204,10 @@ func (h *host) dial(ctx context.Context, address string) (net.Conn, error) {
 	to := h.of.host(address[0]).port.Load()
 	if from == nil || to == nil {
 		return nil, errors.New("connection refused")
+	}
+	if h.of.host(address[0]).firewalled.Load() {
+		<-ctx.Done()
+		return nil, ctx.Err()
 	}
 	conn, err := to.DialContext(ctx)
 	if err != nil {

@@ -1,6 +1,7 @@
 package secondcopy
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/secondcopy/custody"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	secondcopyv1 "github.com/postroad/postroad/proto/postroad/secondcopy/v1"
 	"github.com/postroad/postroad/store/spool"
 )
 
@@ -145,6 +148,63 @@ func TestWhenAllKeepersHang(t *testing.T) {
 			t.Errorf("afterwards: %+v", s)
 		}
 		c.drain()
+	})
+}
+
+// Copies are on by default, so a keeper that nobody has prepared may delay mail after a start, but only once.
+func TestNoKeeperStallsMailByDefault(t *testing.T) {
+	for name, k := range map[string]struct {
+		prepare func(keeper *host)
+		longest time.Duration // of simulated time
+	}{
+		"absent":              {func(*host) {}, 0},
+		"alone in its group":  {func(h *host) { h.spec = nil }, 0},
+		"without the service": {func(h *host) { h.service = secondcopyv1.UnimplementedSecondCopyServiceServer{}; start(h) }, 0},
+		"behind a firewall":   {func(h *host) { h.firewalled.Store(true); start(h) }, dialLimit},
+		"slow":                {func(h *host) { h.delay.Store(int64(custody.Stall + time.Second)); start(h) }, custody.Stall + time.Second},
+		"hanging":             {func(h *host) { h.delay.Store(int64(3 * deadAfter)); start(h) }, deadAfter},
+	} {
+		t.Run(name, func(t *testing.T) {
+			const unset = directoryv1.SecondCopyMode_SECOND_COPY_MODE_UNSPECIFIED
+			simulate(t, unset, func(t *testing.T, c *cluster) {
+				c.c.spec = nil
+				c.configure(unset)
+				k.prepare(c.b)
+				c.configure(unset)
+				delivers := func(within time.Duration) {
+					t.Helper()
+					ctx, cancel := context.WithTimeout(t.Context(), within)
+					defer cancel()
+					c.must(c.a.AwaitKeepers(ctx))
+				}
+				c.a.start()
+				delivers(k.longest + time.Second)
+				for i := range 20 {
+					began := time.Now()
+					c.a.accept(fmt.Sprint("m", i))
+					if waited := time.Since(began); waited > custody.Stall+tickEvery {
+						t.Errorf("client %d has waited %v of simulated time", i, waited)
+					}
+					delivers(0)
+					sleep(1700 * time.Millisecond) // This meets each phase of the attempts to reconnect.
+				}
+			})
+		})
+	}
+}
+
+// A node of 0.9.0 takes an omitted mode for off. During a rolling upgrade, it must keep copies all the same.
+func TestKeeperThatMakesNoCopiesKeepsThem(t *testing.T) {
+	simulate(t, off, func(t *testing.T, c *cluster) {
+		start(c.b)
+		c.configure(prefer)
+		upgraded := c.conf.Load()
+		c.configure(off)
+		start(c.a)
+		c.a.Configure(upgraded)
+		c.a.accept("m")
+		c.a.copied("m", c.b)
+		c.must(c.a.AwaitKeepers(t.Context()))
 	})
 }
 

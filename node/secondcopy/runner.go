@@ -95,9 +95,14 @@ type Runner struct {
 	*keeper
 }
 
-// Open returns a Runner that knows this node's messages and the copies that it keeps. Nothing is copied until Run.
-// It must be called before the queues start.
+// Open returns a Runner that knows this node's messages and the copies that it keeps. It must be called before the queues
+// start. Until Run has tried to reach the keepers, nothing is copied and AwaitKeepers blocks.
 func Open(c Config) *Runner {
+	if c.Dial == nil {
+		c.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", address)
+		}
+	}
 	o := openOwner(&c)
 	return &Runner{o, openKeeper(&c, o)}
 }

@@ -37,7 +37,7 @@
 //   - Copies have their own spool, which keeps them out of the ledger and the queues. A copy is verified when it is needed.
 //   - An owner uses one keeper at a time, so that simultaneous copies share a request and a sync.
 //   - A takeover needs no vote, because mail must flow without etcd, and a duplicate is better than a loss.
-//   - Copies cost throughput and disk, so they are off until `postroad init` or an administrator turns them on.
+//   - Copies are on by default, so a keeper that cannot be reached pauses delivery only until the first attempt has failed.
 //
 // # Files
 //
