@@ -17,7 +17,7 @@ import (
 	"github.com/postroad/postroad/node/pipeline"
 )
 
-// startNode runs paris-1 of an organisation: virtual servers, queues and delivery. Link
+// startNode runs paris-1 of an organisation: virtual servers, second copies, queues and delivery. Link
 // state does not run, so the routing table stays as it is.
 func startNode(t *testing.T, organization []byte) *Operator {
 	t.Helper()
@@ -32,6 +32,7 @@ func startParts(t *testing.T, parts testnode.Parts) *Operator {
 	}
 	p.Table.Rebuild()
 	t.Cleanup(func() { _ = p.Close() })
+	run(t, p.Copies.Run) // Delivery waits until this has tried to reach each keeper.
 	run(t, p.RunQueues)
 	t.Cleanup(func() { _ = p.Servers.Shutdown(context.Background()) })
 	if err := p.Servers.Start(); err != nil {

@@ -11,7 +11,7 @@ import (
 type world struct {
 	*rand.Rand
 	hosts []string // take all mail
-	peer  string   // where all other servers are; it takes none
+	peer  string   // where all other servers are; it takes no mail, and keeps no copies
 	yaml  strings.Builder
 	// matches are those of the rules, by name.
 	matches map[string]string
@@ -33,13 +33,13 @@ func (w *world) object(kind, name, spec string, args ...any) {
 func (w *world) host() string { return fmt.Sprintf("%q", w.pick(w.hosts...)) }
 
 func (w *world) organization() []byte {
-	w.object("Organization", "example", "postmaster: boss@corp.test, secondCopy: {mode: off}") // The rig runs no keeper.
+	w.object("Organization", "example", "postmaster: boss@corp.test")
 	w.object("RecipientPolicy", "default", "domains: [{domain: corp.test}, {domain: shared.test, shared: true}]")
 	w.object("Schedule", "never", "")
 	for _, group := range []string{"paris", "oslo", "rome"} {
 		w.object("RoutingGroup", group, "")
 		for _, name := range []string{group + "-1", group + "-2"} {
-			w.object("Server", name, "routingGroup: %s, fqdn: %s.hosts.test, smtpAddress: %q", group, name, w.peer)
+			w.object("Server", name, "routingGroup: %s, fqdn: %s.hosts.test, smtpAddress: %[3]q, gossipAddress: %[3]q", group, name, w.peer)
 		}
 	}
 	w.object("VirtualServer", "smtp", `server: paris-1, bindings: ["127.0.0.1:0"], relay: {networks: [127.0.0.1]}, %s %s`,
