@@ -13,6 +13,7 @@ import (
 	"github.com/postroad/postroad/node/authority/trust"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	logv1 "github.com/postroad/postroad/proto/postroad/log/v1"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	probev1 "github.com/postroad/postroad/proto/postroad/probe/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -93,6 +94,12 @@ func hideContent(ctx context.Context, resp any, known ...string) {
 	case *trackingv1.GetDeviceRecordsResponse:
 		redactRefused(r.GetRefused())
 		redactRefused(r.GetDistrusting())
+	case *nodev1.StatusResponse:
+		redactStatus(r)
+	case *nodev1.NodesResponse:
+		for _, n := range r.GetNodes() {
+			redactStatus(n)
+		}
 	case *probev1.SightingsResponse: // a probe that waits tells the last error of its queue
 		for _, s := range r.GetSightings() {
 			envelope(nil).redact(&s.Reason)
@@ -156,6 +163,13 @@ func redactRefused(clients []*trackingv1.RefusedClient) {
 	for i, c := range clients {
 		clients[i] = proto.CloneOf(c)
 		envelope{}.add(c.GetSender()).redact(&clients[i].Reply)
+	}
+}
+
+// redactStatus covers the answer of a webhook's receiver, which may repeat an address of the event that it refuses.
+func redactStatus(s *nodev1.StatusResponse) {
+	for _, w := range s.GetWebhooks() {
+		envelope(nil).redact(&w.LastError)
 	}
 }
 

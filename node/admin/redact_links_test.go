@@ -15,6 +15,7 @@ import (
 	channelv1 "github.com/postroad/postroad/proto/postroad/channel/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	probev1 "github.com/postroad/postroad/proto/postroad/probe/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -38,6 +39,8 @@ func TestLinkReasonsHideAddresses(t *testing.T) {
 		&channelv1.ListChannelsResponse{}: `results {reason: $}`,
 		&channelv1.TestChannelsResponse{}: `results {reason: $}`,
 		&queuev1.ActResponse{}:            `results {refused {key: $ value: 2}}`,
+		&nodev1.StatusResponse{}:          `webhooks {last_error: $}`,
+		&nodev1.NodesResponse{}:           `nodes {webhooks {last_error: $}}`,
 		&queuev1.ListResponse{}:           `queues {waiting_for: $}`,
 		&doctorv1.ExamineResponse{}:       `findings {area: AREA_CLUSTER text: $}`,
 		&doctorv1.MayStopResponse{}:       `findings {area: AREA_CLUSTER text: $}`,
