@@ -15,7 +15,8 @@ import (
 	"github.com/postroad/postroad/store/directory/document"
 )
 
-// upgraded is an organisation that omits the fields with new defaults. The commands of the changelog change the objects called "x".
+// upgraded is an organisation that omits the fields with new defaults, and has a deprecated one, which must stay valid.
+// The commands of the changelog change the objects called "x".
 const upgraded = `
 {kind: Organization, name: x, spec: {security: strict}}
 ---
@@ -27,7 +28,7 @@ const upgraded = `
 ---
 {kind: Server, name: edge, spec: {routingGroup: x, fqdn: edge.example.test, perimeter: true}}
 ---
-{kind: VirtualServer, name: x, spec: {server: x, smartHost: relay.test, outbound: {credentials: {user: u, passwordFile: /p}}}}
+{kind: VirtualServer, name: x, spec: {server: x, ndrCopyHeadersOnly: true, smartHost: relay.test, outbound: {credentials: {user: u, passwordFile: /p}}}}
 ---
 {kind: SMTPConnector, name: x, spec: {routingGroup: x, localBridgeheads: [x], addressSpaces: ["*.com"], allowRelay: true,
   smartHosts: [relay.test], credentials: {user: u, passwordFile: /p}}}

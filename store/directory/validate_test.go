@@ -159,7 +159,6 @@ func TestValidate(t *testing.T) {
 		"a secret's end":         {"kind: SMTPConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: ['*'], credentials: {user: u, passwordFile: /p, expires: 6/30/2028}}", "credentials.expires: must be a date"},
 		"half credentials":       {"kind: SMTPConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: ['*'], credentials: {user: u}}", "credentials: must have user and an absolute passwordFile"},
 		"open gateway":           {"kind: ForeignConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: ['*'], dropDirectory: /d, allowRelay: true}", "allowRelay: would let any client"},
-		"no copies":              {"kind: VirtualServer\nname: x\nspec: {server: paris-1, ndrCopyHeadersOnly: true}", "ndrCopyTo: is missing"},
 		"TLS hidden from a name": {"kind: VirtualServer\nname: x\nspec: {server: paris-1, tls: {hiddenFrom: [app]}}", "tls.hiddenFrom[0]: is \"app\""},
 		"needed TLS is hidden":   {"kind: VirtualServer\nname: x\nspec: {server: paris-1, preset: submission, tls: {hiddenFrom: [10.0.0.1]}}", "tls.hiddenFrom: cannot be used"},
 		"old and new TLS":        {"kind: VirtualServer\nname: x\nspec: {server: paris-1, tls: {onlyTls13: true}, oldDevices: {tls: true}}", "contradicts oldDevices.tls"},

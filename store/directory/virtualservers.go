@@ -41,8 +41,6 @@ func (c *checker) inbound(v *directoryv1.VirtualServer) {
 	c.protocolLog(v.GetProtocolLog())
 	if a := v.GetNdrCopyTo(); a != "" {
 		c.address("ndrCopyTo", a)
-	} else if v.GetNdrCopyHeadersOnly() {
-		c.failf("ndrCopyTo", "is missing, and ndrCopyHeadersOnly applies only to its copies; remove ndrCopyHeadersOnly")
 	}
 	if v.GetTls().GetOnlyTls13() && v.GetOldDevices().GetTls() {
 		c.failf("tls.onlyTls13", "contradicts oldDevices.tls; give the old devices a virtual server of their own")

@@ -27,10 +27,8 @@ func sizeAsTyped(size int64) string {
 
 // editableFields returns the fields of an object with their values as a form shows them.
 func editableFields(o *directoryv1.Object) []document.EditableField {
-	// ndrCopyHeadersOnly has no effect. It is shown only where it is stored, so that it can be removed.
-	fields := slices.DeleteFunc(document.Editable(o), func(e document.EditableField) bool {
-		return e.Path == "ndrCopyHeadersOnly" && !o.GetVirtualServer().GetNdrCopyHeadersOnly()
-	})
+	// The schema keeps a field that has lost its effect only so that old files and stored objects open.
+	fields := slices.DeleteFunc(document.Editable(o), func(e document.EditableField) bool { return strings.HasPrefix(e.Text, "Deprecated:") })
 	for i, e := range fields {
 		if size, err := syntax.ParseSize(e.Value); err == nil && e.Type == "size" {
 			fields[i].Value = sizeAsTyped(size)

@@ -2514,10 +2514,10 @@ type Organization struct {
 	// Default: apply only warns. Example: true.
 	ProtectChanges *bool `protobuf:"varint,260,opt,name=protect_changes,json=protectChanges,proto3,oneof" json:"protect_changes,omitempty"`
 	// Protects a node in a container from becoming an open relay. Rootless Podman forwards all clients
-	// of a published port from the container's own address. With true, that address may relay, or use
-	// PROXY and XCLIENT, only if it is listed by itself, and not as a part of a network or a range.
-	// With false, the address counts like any other, and doctor warns. Apply keeps the value if a
-	// file omits it.
+	// of a published port from the container's own address. With true, that address may relay, use
+	// PROXY and XCLIENT, or count for ownDomainsFrom only if it is listed by itself, and not as a part
+	// of a network or a range. With false, the address counts like any other, and doctor warns. Apply
+	// keeps the value if a file omits it.
 	// Default: true. Example: false.
 	DistrustOwnAddress *bool `protobuf:"varint,471,opt,name=distrust_own_address,json=distrustOwnAddress,proto3,oneof" json:"distrust_own_address,omitempty"`
 	// Lets a node reach other nodes, etcd and the issuer through its neighbours if a firewall blocks
@@ -3925,8 +3925,8 @@ type VirtualServer struct {
 	// rule applies to badmailDirectory and unresolvedHost.
 	// Default: nobody. Example: reports@example.test.
 	NdrCopyTo string `protobuf:"bytes,30,opt,name=ndr_copy_to,json=ndrCopyTo,proto3" json:"ndr_copy_to,omitempty"`
-	// Has no effect after version 0.9.0, because the copies for ndrCopyTo always have only the header
-	// of the returned message.
+	// Deprecated: has no effect, and may be removed from your files. The copies for ndrCopyTo always
+	// have only the header of the returned message.
 	NdrCopyHeadersOnly bool `protobuf:"varint,440,opt,name=ndr_copy_headers_only,json=ndrCopyHeadersOnly,proto3" json:"ndr_copy_headers_only,omitempty"`
 	// The folder for messages that can be neither delivered nor returned to their sender.
 	// If you set it, the folder also gets refused bounces whose original is kept as failed mail.
