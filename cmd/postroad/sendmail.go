@@ -244,7 +244,7 @@ func (o *letterOptions) verify(cmd *cobra.Command, args []string) error {
 		if r.Address.Domain == pickup.LocalDomain {
 			return fmt.Errorf("-bv %s: write the address with its domain", r.Address.Local)
 		}
-		questions = append(questions, []string{"route", "explain", "--", r.Address.String()})
+		questions = append(questions, []string{"route", "explain", "--local", "--", r.Address.String()})
 	}
 	return o.show(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), questions...)
 }

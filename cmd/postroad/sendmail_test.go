@@ -44,6 +44,21 @@ func sendmail(t *testing.T, input string, args ...string) (*pickup.Letter, error
 	return pickup.Read(strings.NewReader(string(b)))
 }
 
+func TestVerifyAsksAsALocalProgram(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "postroadctl"), []byte("#!/bin/sh\necho \"$@\"\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+	var out strings.Builder
+	cmd := sendmailCommand()
+	cmd.SetOut(&out)
+	cmd.SetArgs([]string{"--data", dir, "-bv", "b@x.test"})
+	if err := cmd.Execute(); err != nil || out.String() != "--data "+dir+" route explain --local -- b@x.test\n" {
+		t.Errorf("%q, %v", &out, err)
+	}
+}
+
 func TestSendmail(t *testing.T) {
 	for _, c := range []struct {
 		name, input string

@@ -75,6 +75,7 @@ MiB. If you ask for an older table, the error names the oldest one available.`,
 	f.StringVar(&req.From, "from", "", "show the route from this server (default: the node that you are connected to)")
 	f.StringVar(&req.Sender, "sender", "", "envelope sender; \"<>\" for a bounce from another host")
 	f.BoolVar(&req.Authenticated, "authenticated", false, "assume that the sender has authenticated")
+	f.BoolVar(&req.Local, "local", false, "assume that a program on the server submits the message with sendmail")
 	f.StringVar(&req.Client, "client", "", "IP address of the client that sends the message")
 	f.StringVar(&req.Helo, "helo", "", "name that the client gives in HELO or EHLO")
 	f.StringVar(&req.Account, "account", "", "account with which the client has authenticated")

@@ -47,7 +47,7 @@ type dialogue struct {
 // explainDialogue adds what an SMTP client is told. senderMatters is as in [vserver.Question].
 func (tp *topology) explainDialogue(e *entrance, req *topologyv1.ExplainRequest, senderMatters bool, out *topologyv1.ExplainResponse) {
 	typ, address := mail.AddressType(req.GetAddress())
-	if typ != directory.TypeSMTP || req.GetSystem() {
+	if typ != directory.TypeSMTP || req.GetSystem() || req.GetLocal() {
 		return
 	}
 	d := dialogue{entrance: e, question: vserver.Question{

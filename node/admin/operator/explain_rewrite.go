@@ -54,6 +54,15 @@ func newEntrance(conf *directory.Configuration, server string, isOwn func(netip.
 	if env.System && req.GetClient()+req.GetAccount()+req.GetVirtualServer() != "" {
 		return nil, errors.New("system: a message that Postroad creates has no client, account or virtual server; leave them out")
 	}
+	if req.GetLocal() {
+		if env.System || req.GetClient()+req.GetHelo()+req.GetAccount()+req.GetVirtualServer() != "" {
+			return nil, errors.New("local: a program on the server has no client, HELO, account or virtual server, and is not the system; leave them out")
+		}
+		env.Local = true
+		e.submitter = env.Submitter()
+		e.given = []filter.Field{filter.Client, filter.Account, filter.VirtualServer}
+		return e, nil
+	}
 	servers := conf.VirtualServersOf(server)
 	if name := req.GetVirtualServer(); name != "" {
 		v, err := listenerNamed(conf, server, name)
@@ -214,7 +223,7 @@ func (e *entrance) arrive(env *mail.Envelope, address string) (string, []*topolo
 }
 
 // bySMTP says whether the question is about a client of a virtual server.
-func (e *entrance) bySMTP() bool { return len(e.given) > 0 }
+func (e *entrance) bySMTP() bool { return len(e.given) > 0 && e.submitter != "local" }
 
 // asWritten gives a recipient's message the addresses that the client names, which refuse rules judge.
 func (e *entrance) asWritten(it queue.Item) queue.Item {

@@ -42,9 +42,9 @@ func explainTellsWays(t *testing.T) {
 			for n := range 30 {
 				l := w.letter(n)
 				said := c.explain(&topologyv1.ExplainRequest{
-					Address: l.to, Sender: cmp.Or(l.from, "<>"), Size: int64(len(l.text)), Priority: l.priority, Authenticated: l.local,
+					Address: l.to, Sender: cmp.Or(l.from, "<>"), Size: int64(len(l.text)), Priority: l.priority, Local: l.local,
 				})
-				if refused := send(t, c.op, l); refused != "" || said.GetRefusal() != "" && !l.local {
+				if refused := send(t, c.op, l); refused != "" || said.GetRefusal() != "" {
 					c.refusal(l, said, refused)
 				} else {
 					sent, answers = append(sent, l), append(answers, said)

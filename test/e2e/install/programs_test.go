@@ -62,7 +62,7 @@ start_node
 	r := on(t, build(t, "deb", "1.0.0"), script+`
 as ada /usr/sbin/sendmail pat@partner.example <text
 await sh -c 'mailq | grep ada@example.test | grep partner.example'
-say verified "$(sendmail -bv ada@example.test | grep " is mailbox ")"
+say verified "$(sendmail -bv ada@example.test | tail -n 1)"
 `).OK(t)
 
 	got := said(r)

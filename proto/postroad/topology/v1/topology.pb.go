@@ -771,6 +771,8 @@ type ExplainRequest struct {
 	VirtualServer string `protobuf:"bytes,10,opt,name=virtual_server,json=virtualServer,proto3" json:"virtual_server,omitempty"`
 	// The name that the client gives in HELO or EHLO.
 	Helo string `protobuf:"bytes,360,opt,name=helo,proto3" json:"helo,omitempty"`
+	// True if a program on the server submits the message, by sendmail or the pickup folder.
+	Local bool `protobuf:"varint,361,opt,name=local,proto3" json:"local,omitempty"`
 	// Asks an earlier routing table that the node still keeps. The default is the present table.
 	//
 	// Types that are valid to be assigned to At:
@@ -887,6 +889,13 @@ func (x *ExplainRequest) GetHelo() string {
 		return x.Helo
 	}
 	return ""
+}
+
+func (x *ExplainRequest) GetLocal() bool {
+	if x != nil {
+		return x.Local
+	}
+	return false
 }
 
 func (x *ExplainRequest) GetAt() isExplainRequest_At {
@@ -4495,7 +4504,7 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\rsince_unix_ms\x18\x04 \x01(\x03R\vsinceUnixMs\x12%\n" +
 	"\x0evirtual_server\x18\x05 \x01(\tR\rvirtualServer\x12>\n" +
 	"\bdegraded\x18\x06 \x01(\x0e2\".postroad.linkstate.v1.DegradationR\bdegraded\x12\x18\n" +
-	"\aavoided\x18\a \x01(\bR\aavoided\"\xf9\x02\n" +
+	"\aavoided\x18\a \x01(\bR\aavoided\"\x90\x03\n" +
 	"\x0eExplainRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x16\n" +
@@ -4508,7 +4517,8 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\aaccount\x18\t \x01(\tR\aaccount\x12%\n" +
 	"\x0evirtual_server\x18\n" +
 	" \x01(\tR\rvirtualServer\x12\x13\n" +
-	"\x04helo\x18\xe8\x02 \x01(\tR\x04helo\x12\x1f\n" +
+	"\x04helo\x18\xe8\x02 \x01(\tR\x04helo\x12\x15\n" +
+	"\x05local\x18\xe9\x02 \x01(\bR\x05local\x12\x1f\n" +
 	"\n" +
 	"at_version\x18\x14 \x01(\x04H\x00R\tatVersion\x12\x1e\n" +
 	"\n" +
