@@ -15,6 +15,7 @@ func TestSendingChanges(t *testing.T) {
 	p := newOperator(t)
 	const added = "kind: VirtualServer\nname: a\nspec:\n  server: paris-1\n  bindings: ['127.0.0.1:2598']\n"
 	const internet = "kind: SMTPConnector\nname: internet\nspec:\n  routingGroup: paris\n  smartHosts: ['[127.0.0.1]:2599']\n  addressSpaces: ['SMTP:*;1']\n"
+	const password = "  localBridgeheads: [paris-1, paris-2]\n  credentials: {user: relay, passwordFile: /etc/postroad/relay.password}\n"
 	for name, c := range map[string]struct {
 		change string
 		want   []string // "servers over connector: setting before > after"
@@ -32,6 +33,13 @@ func TestSendingChanges(t *testing.T) {
 		}},
 		"connector": {internet + "  localBridgeheads: [paris-1/paris-1-smtp, paris-2]\n  tls: required\n", []string{
 			"paris-1, paris-2 over internet: tls opportunistic > required",
+		}},
+		"a password": {internet + password, []string{
+			"paris-1, paris-2 over internet: tls opportunistic > verified",
+			"paris-1, paris-2 over internet: account none > relay",
+		}},
+		"a password for any certificate": {internet + password + "  tls: opportunistic\n", []string{
+			"paris-1, paris-2 over internet: account none > relay",
 		}},
 		"its smart host and sender": {added + "  retry: {first: 1s, second: 2s, third: 5s, subsequent: 10s, delayNotice: 5m, expiration: 1h}\n---\n" + strings.Replace(internet, "127.0.0.1", "127.0.0.7", 1) + "  localBridgeheads: [paris-1/a]\n", []string{
 			"paris-1 over internet: virtualServer paris-1-smtp > a",
