@@ -74,7 +74,7 @@ func (p *Pipeline) submitNew(ctx context.Context, s *mail.Submission, content io
 	}
 	defer d.Close()
 	if !s.Envelope.Scanned { // that mail was rewritten on its first arrival
-		vserver.RewriteNew(conf, p.Self.Name, s.Envelope, d)
+		p.Servers.RewriteNew(conf, p.Self.Name, s.Envelope, d)
 	}
 	if !filtered {
 		return p.submit.Submit(s, d.Reader())

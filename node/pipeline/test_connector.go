@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codes"
 	"github.com/postroad/postroad/node/mail/cure"
@@ -88,7 +87,7 @@ func (p *Pipeline) testTransaction(c directory.SMTPConnector, from, to mail.Addr
 		return nil, err
 	}
 	defer d.Close()
-	vserver.RewriteNew(p.Catalog.Config(), p.Self.Name, e, d)
+	p.Servers.RewriteNew(p.Catalog.Config(), p.Self.Name, e, d)
 	content, err := io.ReadAll(d.Reader())
 	to = e.Recipients[0].Address
 	dest := mail.Destination{Place: mail.PlaceForeign, Type: directory.TypeSMTP, Domain: mail.DomainKey(to.Domain), Connector: c.GUID}

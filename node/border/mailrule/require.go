@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"slices"
+	"sync/atomic"
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
@@ -34,6 +35,27 @@ func RequirementsOf(conf *directory.Configuration) (rs Requirements) {
 		rs.Version = digest.Sum64()
 	}
 	return rs
+}
+
+// RequirementsCache remembers the require rules of the latest configuration, so that a message does not parse them again.
+// The zero value is ready, and it is safe for concurrent use.
+type RequirementsCache struct {
+	last atomic.Pointer[parsedRequirements]
+}
+
+type parsedRequirements struct {
+	of *directory.Configuration
+	Requirements
+}
+
+// Of is [RequirementsOf]. The caller must not change the result.
+func (c *RequirementsCache) Of(conf *directory.Configuration) Requirements {
+	last := c.last.Load()
+	if last == nil || last.of != conf {
+		last = &parsedRequirements{conf, RequirementsOf(conf)}
+		c.last.Store(last)
+	}
+	return last.Requirements
 }
 
 // Judge evaluates the filter of a rule for a message with this envelope and this one recipient.

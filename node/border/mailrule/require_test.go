@@ -40,6 +40,18 @@ func TestRequireRulesSeeEveryAddressThatMailHasHad(t *testing.T) {
 	}
 }
 
+func TestRequireRulesAreParsedOnceForEachConfiguration(t *testing.T) {
+	const rule = "match: size > 0, action: require, tls: verified"
+	var cache RequirementsCache
+	conf := configurationOf(t, rule)
+	if first, again := cache.Of(conf), cache.Of(conf); first.Rules[0].Filter != again.Rules[0].Filter {
+		t.Error("the rule was parsed again")
+	}
+	if got := cache.Of(configurationOf(t, rule, rule)); len(got.Rules) != 2 {
+		t.Errorf("after a change: %+v", got)
+	}
+}
+
 func TestRedirectsToAnAddressAndToARouteBothApply(t *testing.T) {
 	const address, route, hold = "match: size > 0, action: redirect, to: qa@x.test", "match: size > 0, action: redirect, to: 'h:25'", "match: size > 0, action: hold"
 	for _, c := range []struct {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/border/authenticate"
+	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/border/milter"
 	"github.com/postroad/postroad/node/cluster/cutoff"
 	"github.com/postroad/postroad/node/inbound/checkpoint"
@@ -168,6 +169,8 @@ type Deps struct {
 	ownClients *ownClientLog
 	// passwordCache spares all virtual servers the hash of a password that one of them has just accepted.
 	passwordCache *passwordCache
+	// requirements has the require rules, which a message needs if its header is rewritten.
+	requirements *mailrule.RequirementsCache
 }
 
 // withDefaults returns a copy in which many optional dependencies have a default, so that their callers need not test
@@ -181,6 +184,9 @@ func (d Deps) withDefaults() Deps {
 	}
 	if d.passwordCache == nil {
 		d.passwordCache = newPasswordCache()
+	}
+	if d.requirements == nil {
+		d.requirements = &mailrule.RequirementsCache{}
 	}
 	if d.IsOwnAddress == nil {
 		d.IsOwnAddress = func(netip.Addr) bool { return false }

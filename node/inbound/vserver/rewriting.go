@@ -73,7 +73,11 @@ func hasOwnAuthors(conf *directory.Configuration, entry directory.VirtualServer,
 
 // RewriteNew applies the arrival rules to the envelope and the header of a message that enters the organisation. The
 // envelope keeps the old addresses, for message tracking and bounces.
-func RewriteNew(conf *directory.Configuration, server string, e *mail.Envelope, d *draft.Draft) {
+func (s *Set) RewriteNew(conf *directory.Configuration, server string, e *mail.Envelope, d *draft.Draft) {
+	rewriteNew(conf, s.deps.requirements, server, e, d)
+}
+
+func rewriteNew(conf *directory.Configuration, required *mailrule.RequirementsCache, server string, e *mail.Envelope, d *draft.Draft) {
 	e.Size = d.Size()
 	e.MessageID = messageIDOf(d.Header)
 	old := make([]mail.Address, len(e.Recipients))
@@ -86,7 +90,7 @@ func RewriteNew(conf *directory.Configuration, server string, e *mail.Envelope, 
 		return
 	}
 	if !slices.Equal(res.Header, m.Header) {
-		e.Required = e.Required.With(mailrule.RequirementsOf(conf).HiddenBy(m, res))
+		e.Required = e.Required.With(required.Of(conf).HiddenBy(m, res))
 	}
 	e.RewriteTrail = res.Trail(m)
 	e.Rewritten = &mail.Rewritten{From: e.From, Recipients: old, Summary: res.Summary()}
@@ -160,7 +164,7 @@ func (s *session) rewriteStep() contentStep {
 		return nil
 	}
 	return func(_ *mail.Submission, d *draft.Draft) error {
-		RewriteNew(conf, s.serverName(conf), s.env, d)
+		rewriteNew(conf, s.v.deps.requirements, s.serverName(conf), s.env, d)
 		return nil
 	}
 }
