@@ -138,7 +138,7 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 	// All targets share the visited groups and the rest of the class, so the destination and the require rules determine the key.
 	keys := map[way]ondisk.Key{}
 	seen := map[way]int{}
-	refusals := map[way]*mail.Outcome{}
+	noRoute := routeRefusals{}
 	named := map[string]int{}
 	parts := partsOf(env.Inherited)
 	for _, t := range p.Targets {
@@ -163,26 +163,15 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 		}
 		part := parts.of(t)
 		key, rule := pl.inheritKey(key, env, t, part, d)
-		if rule != nil && rule.Action.Diverts {
-			p.divert(&rule.Action, t)
-			continue
-		}
-		if rule != nil && rule.Action.Verb == VerbDelete {
-			p.Failed = append(p.Failed, Failure{Target: t, Outcome: bounced(rule, pl.c.hop(key))})
+		if pl.endByRule(p, t, key, rule) {
 			continue
 		}
 		if key.Via != "" && t.Destination.Place != mail.PlaceForeign {
 			key.Class.Rules = pl.ruleSet.required(key, env, t, d)
 		}
 		to := way{t.Destination, key.Class.Rules, rule, part}
-		if sent == nil && !hadRoute(env, t) {
-			if _, asked := refusals[to]; !asked {
-				refusals[to] = pl.refusedAsNew(key)
-			}
-			if refusals[to] != nil {
-				p.Failed = append(p.Failed, Failure{Target: t, Outcome: *refusals[to], noRoute: true})
-				continue
-			}
+		if isNew := sent == nil && !hadRoute(env, t); isNew && pl.failWithoutRoute(p, t, key, to, noRoute) {
+			continue
 		}
 		g, ok := seen[to]
 		if !ok {
@@ -195,8 +184,7 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 				name = key.Name()
 			}
 			if len(name) > ondisk.MaxName {
-				p.Failed = append(p.Failed,
-					Failure{Target: t, Outcome: mail.Fail(mail.StatusBadSyntax, fmt.Sprintf("the address is too long: %d octets", len(t.Destination.Domain)))})
+				p.Failed = append(p.Failed, addressTooLong(t))
 				continue
 			}
 			// Targets that a rule and an administrator redirected to the same place share a queue.
@@ -211,6 +199,42 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 		targets = append(targets, t)
 	}
 	return groups, targets
+}
+
+// endByRule reports whether a rule diverts or bounces a target, and records that in p. rule may be nil.
+func (pl *planner) endByRule(p *Plan, t mail.Target, key ondisk.Key, rule *Rule) bool {
+	switch {
+	case rule == nil:
+		return false
+	case rule.Action.Diverts:
+		p.divert(&rule.Action, t)
+	case rule.Action.Verb == VerbDelete:
+		p.Failed = append(p.Failed, Failure{Target: t, Outcome: bounced(rule, pl.c.hop(key))})
+	default:
+		return false
+	}
+	return true
+}
+
+// routeRefusals has the results of refusedAsNew for one message, so that routing is asked once for each way.
+type routeRefusals map[way]*mail.Outcome
+
+// failWithoutRoute reports whether a new target has no route, and records its failure in p.
+func (pl *planner) failWithoutRoute(p *Plan, t mail.Target, key ondisk.Key, to way, known routeRefusals) bool {
+	refusal, asked := known[to]
+	if !asked {
+		refusal = pl.refusedAsNew(key)
+		known[to] = refusal
+	}
+	if refusal != nil {
+		p.Failed = append(p.Failed, Failure{Target: t, Outcome: *refusal, noRoute: true})
+	}
+	return refusal != nil
+}
+
+// addressTooLong is the failure of a target whose queue cannot be named.
+func addressTooLong(t mail.Target) Failure {
+	return Failure{Target: t, Outcome: mail.Fail(mail.StatusBadSyntax, fmt.Sprintf("the address is too long: %d octets", len(t.Destination.Domain)))}
 }
 
 // hadRoute reports whether another node has routed a target. A member of a list that is expanded here is new.
