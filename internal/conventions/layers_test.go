@@ -48,7 +48,7 @@ var layers = [][]string{
 	{"node/mail/"},
 	{"linkstate/", "routing", "filter"},
 	{"internal/clientauth", "internal/intake/", "internal/secret"},
-	{"internal/syntax", "internal/budget", "internal/container", "internal/dialfault", "internal/envproxy", "internal/journald", "internal/lazyregexp", "internal/nameless", "internal/pace", "internal/phrase", "internal/tcpline", "internal/testport", "internal/testsize", "proto/", "deploy/scenarios"},
+	{"internal/syntax", "internal/budget", "internal/container", "internal/dialfault", "internal/envproxy", "internal/journald", "internal/lazyregexp", "internal/nameless", "internal/pace", "internal/phrase", "internal/recent", "internal/tcpline", "internal/testport", "internal/testsize", "proto/", "deploy/scenarios"},
 }
 
 // rules is the whole import graph. A new edge needs a new entry here, and a reason in the commit.
@@ -101,7 +101,7 @@ var rules = []rule{
 	{pkg: "node/observe/pressure"},
 	{pkg: "node/observe/probe", imports: []string{"node/mail", "proto/", "store/directory"}},
 	{pkg: "node/observe/runs", imports: []string{"store/safefile"}},
-	{pkg: "node/observe/top", imports: []string{"node/mail", "proto/", "store/safefile"}},
+	{pkg: "node/observe/top", imports: []string{"internal/recent", "node/mail", "proto/", "store/safefile"}},
 	{pkg: "node/observe/webhook", imports: []string{"filter", "node/post", "node/mail", "node/mail/codes", "proto/", "store/directory", "store/spool"}},
 	{pkg: "node/observe/track", imports: []string{"node/mail", "store/safefile", "internal/syntax"}},
 
@@ -187,7 +187,7 @@ var rules = []rule{
 	{pkg: "node/admin/view", imports: []string{"node/admin/connector", "filter", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/mail", "node/mail/codes", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "store/export", "internal/syntax"}, not: impure},
 
 	// pipeline connects the stages, and node starts and stops everything.
-	{pkg: "node/pipeline", imports: []string{"internal/container", "filter", "linkstate", "node/border/", "node/authority/", "node/categorize", "node/cluster/", "node/post", "node/inbound/", "node/mail/", "node/notice/channel", "node/outbound/", "node/pipeline/precheck", "node/observe/flow", "node/observe/pressure", "node/observe/webhook", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
+	{pkg: "node/pipeline", imports: []string{"internal/recent", "internal/container", "filter", "linkstate", "node/border/", "node/authority/", "node/categorize", "node/cluster/", "node/post", "node/inbound/", "node/mail/", "node/notice/channel", "node/outbound/", "node/pipeline/precheck", "node/observe/flow", "node/observe/pressure", "node/observe/webhook", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
 	{pkg: "node/simulate", imports: []string{"linkstate", "node/inbound/smtpd", "filter", "node/border/mailrule", "node/border/scanticket", "node/categorize", "node/cluster/topo", "node/inbound/vserver", "node/mail/", "node/outbound/local", "node/outbound/resolve", "node/pipeline/precheck", "node/route", "proto/", "store/directory"}},
 	{pkg: "node/pipeline/precheck", imports: []string{"filter", "node/categorize", "node/mail", "node/outbound/local", "node/route", "proto/", "routing", "store/directory", "internal/syntax"}},
 	{pkg: "internal/testnode", imports: []string{"deploy/scenarios", "node/", "proto/", "store/"}},
@@ -264,6 +264,7 @@ var rules = []rule{
 	{pkg: "internal/conventions"},
 	{pkg: "internal/lazyregexp", not: impure},
 	{pkg: "internal/phrase", not: impure},
+	{pkg: "internal/recent", not: impure},
 }
 
 // owners are the only packages that may use gRPC, etcd and Pebble. The etcd client's

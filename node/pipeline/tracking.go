@@ -3,11 +3,13 @@ package pipeline
 import (
 	"cmp"
 	"context"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/internal/phrase"
+	"github.com/postroad/postroad/internal/recent"
 	"github.com/postroad/postroad/node/cluster/load"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/observe/flow"
@@ -23,12 +25,37 @@ type Traffic struct {
 	*load.Counter
 	path string
 	log  *zap.Logger
+
+	mu sync.Mutex
+	// crossed has the messages that were counted for a connector, and routed those that were counted for a purpose.
+	crossed, routed recent.Set[crossing]
+}
+
+type crossing struct {
+	origin mail.ID
+	to     load.Purpose
+}
+
+// count counts a transfer, and reports whether it is the message's first over that connector. A message needs several
+// transfers if its recipients are in several domains, or if some of them are deferred.
+func (t *Traffic) count(e *mail.Event, to load.Purpose) (isFirst bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	isFirst = t.crossed.Add(crossing{e.Origin, load.Purpose{Connector: to.Connector}})
+	isNewPurpose := e.Sent.Entered && t.routed.Add(crossing{e.Origin, to})
+	switch {
+	case isFirst:
+		t.Sent(to, e.Size, isNewPurpose, e.At)
+	case isNewPurpose:
+		t.AlsoEntered(to, e.Size, e.At)
+	}
+	return isFirst
 }
 
 // newTraffic goes on with the counts of the last run. A file that cannot be read
 // loses numbers only, so it is no reason not to start.
 func newTraffic(path string, log *zap.Logger, now time.Time) *Traffic {
-	t := &Traffic{load.New(now), path, log}
+	t := &Traffic{Counter: load.New(now), path: path, log: log}
 	if err := counts.Restore(t, path, now); err != nil {
 		log.Warn("load_restore_failed", zap.String("path", path), zap.Error(err), zap.String("cure", "none needed: counting begins anew"))
 	}
@@ -59,7 +86,7 @@ type events struct {
 	failures *Failures
 }
 
-// sent counts a message that left.
+// sent counts a message that left. Only its first event for a connector keeps Sent, by which `top` counts it too.
 func (v *events) sent(e *mail.Event) {
 	d := e.Sent.Destination
 	to := load.Purpose{Connector: e.Connector}
@@ -68,7 +95,9 @@ func (v *events) sent(e *mail.Event) {
 	} else {
 		to.Group = groupName(v.config(), d.Server)
 	}
-	v.traffic.Sent(to, e.Size, e.Sent.Entered, e.At)
+	if !v.traffic.count(e, to) {
+		e.Sent = nil
+	}
 }
 
 // record writes an event. Stages without a clock leave its time empty.

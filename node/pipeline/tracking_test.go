@@ -34,6 +34,21 @@ func TestSentMailIsCounted(t *testing.T) {
 	}
 }
 
+// `topology whatif` must not call a route unused because its mail has also had other destinations.
+func TestAMessageCountsOnceForAConnectorAndOnceForEachRoute(t *testing.T) {
+	now := time.Now()
+	traffic := newTraffic(filepath.Join(t.TempDir(), "counts"), zap.NewNop(), now)
+	oslo, rome, backup := load.Purpose{Connector: "hub", Group: "oslo"}, load.Purpose{Connector: "hub", Group: "rome"}, load.Purpose{Connector: "spare", Group: "rome"}
+	for _, to := range []load.Purpose{oslo, rome, oslo, rome, backup} {
+		traffic.count(&mail.Event{At: now, Origin: mail.ID{1}, Size: 10, Sent: &mail.Sent{Entered: true}}, to)
+	}
+	whole := load.Count{Messages: 1, Bytes: 10, Entered: 1, EnteredBytes: 10}
+	want := []load.Flow{{Purpose: oslo, Count: whole}, {Purpose: rome, Count: load.Count{Entered: 1, EnteredBytes: 10}}, {Purpose: backup, Count: whole}}
+	if got := traffic.Flows(now); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 // The peer of a message that was received is the client, the node by its name, or the host's user.
 func TestReceivedEvent(t *testing.T) {
 	p := newPipeline(t)

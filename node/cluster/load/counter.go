@@ -26,7 +26,8 @@ func (p Purpose) compare(q Purpose) int {
 }
 
 // Count is messages and octets. Entered is those of them that entered the
-// organisation in the node's own group; the others pass through.
+// organisation in the node's own group; the others pass through. A message with several
+// purposes on one connector is in Messages of the first only, but in Entered of each.
 type Count struct{ Messages, Bytes, Entered, EnteredBytes int64 }
 
 func (c *Count) add(o Count) {
@@ -73,6 +74,16 @@ func (c *Counter) Sent(p Purpose, octets int64, entered bool, now time.Time) {
 		n.Entered = 1
 		n.EnteredBytes = octets
 	}
+	c.count(p, n, now)
+}
+
+// AlsoEntered counts a further purpose of a message that has entered here, and that [Counter.Sent] has
+// counted for the connector. A change of the map can move each purpose by itself.
+func (c *Counter) AlsoEntered(p Purpose, octets int64, now time.Time) {
+	c.count(p, Count{Entered: 1, EnteredBytes: octets}, now)
+}
+
+func (c *Counter) count(p Purpose, n Count, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.of(p, hourOf(now)).put(hourOf(now), n)

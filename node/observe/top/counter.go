@@ -3,7 +3,6 @@ package top
 import (
 	"context"
 	"errors"
-	"hash/maphash"
 	"sync"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/internal/recent"
 	"github.com/postroad/postroad/node/mail"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
@@ -29,7 +29,7 @@ type Counter struct {
 
 	mu      sync.Mutex
 	pending *period // nil: all counts are saved
-	seen    seen
+	seen    recent.Set[errorOf]
 
 	// disk is held while files are read or written. Count never waits for it.
 	disk           sync.Mutex
@@ -40,7 +40,7 @@ type Counter struct {
 // New returns a Counter that continues the counts in a folder. r may be nil.
 func New(dir string, r prometheus.Registerer, log *zap.Logger) *Counter {
 	return &Counter{
-		log: log, metrics: newMetrics(r), wake: make(chan struct{}, 1), seen: seen{seed: maphash.MakeSeed()},
+		log: log, metrics: newMetrics(r), wake: make(chan struct{}, 1),
 		minutes: series{dir: dir, layout: "2006-01-02T1504.minute", step: time.Minute, reach: 2 * time.Hour},
 		hours:   series{dir: dir, layout: "2006-01-02T15.hour", step: time.Hour, reach: Reach},
 	}

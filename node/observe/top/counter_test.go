@@ -51,15 +51,19 @@ func TestHowEventsCount(t *testing.T) {
 		return mail.Event{Kind: kind, Origin: mail.ID{1}, Sender: "Alice@example.test", Size: 100, Recipients: to, Connector: connector, Status: status,
 			Tally: mail.Tally{Account: "alice", Client: "192.0.2.1", Counts: how}}
 	}
+	first := func(e mail.Event) mail.Event {
+		e.Sent = new(mail.Sent)
+		return e
+	}
 	const out = mail.CountsOut | mail.CountsConnector
 	c := open(t.TempDir())
 	c.Count([]mail.Event{
 		event(mail.EventReceive, enters, "", "", "a@one.test", "b@ONE.test", "c@two.test"),
 		event(mail.EventReceive, mail.CountsRecipients, "", "", "d@example.test"), // split off
 		event(mail.EventDeliver, mail.CountsOut, "", "2.0.0", "d@example.test"),
-		event(mail.EventSend, mail.CountsConnector, "oslo-paris", "2.0.0", "a@one.test", "b@one.test", "c@two.test"),
+		first(event(mail.EventSend, mail.CountsConnector, "oslo-paris", "2.0.0", "a@one.test", "b@one.test", "c@two.test")),
 		event(mail.EventReceive, 0, "", "", "a@one.test", "b@one.test", "c@two.test"),
-		event(mail.EventSend, out|mail.CountsDeferral, "internet", "2.0.0", "a@one.test"),
+		first(event(mail.EventSend, out|mail.CountsDeferral, "internet", "2.0.0", "a@one.test")),
 		event(mail.EventDefer, out|mail.CountsDeferral, "internet", "4.2.0", "b@one.test"),
 		event(mail.EventDefer, out, "internet", "4.2.0", "b@one.test"),
 		event(mail.EventTakeover, 0, "", "", "b@one.test", "c@two.test"),

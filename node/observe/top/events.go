@@ -2,9 +2,9 @@ package top
 
 import (
 	"cmp"
-	"hash/maphash"
 	"strings"
 
+	"github.com/postroad/postroad/internal/recent"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -16,14 +16,14 @@ const (
 )
 
 // count adds an event to the period.
-func (p *period) count(e *mail.Event, seen *seen) {
+func (p *period) count(e *mail.Event, seen *recent.Set[errorOf]) {
 	if e.Tally.Counts&mail.CountsRecipients != 0 {
 		p.entered(e)
 		return
 	}
 	switch e.Kind {
 	case mail.EventSend, mail.EventDeliver:
-		p.handedOver(e, seen)
+		p.handedOver(e)
 	case mail.EventFail:
 		p.erred(e, failed, seen)
 	case mail.EventDefer:
@@ -49,20 +49,22 @@ func (p *period) entered(e *mail.Event) {
 	p.addToSource(e, c)
 }
 
-func (p *period) handedOver(e *mail.Event, seen *seen) {
+func (p *period) handedOver(e *mail.Event) {
 	n := int64(len(e.Recipients))
 	if e.Kind == mail.EventDeliver {
 		p.totals.delivered += n
 	} else if e.Tally.Counts&mail.CountsOut != 0 {
 		p.totals.sent += n
 	}
-	if name := connectorOf(e); name != "" {
-		p.add(connectors, name, seen.once(e, name, counts{recipients: n}))
+	c := counts{recipients: n}
+	if e.Sent != nil { // The map counts the same events.
+		c[messages], c[octets] = 1, e.Size
 	}
+	p.add(connectors, connectorOf(e), c)
 }
 
 // erred counts recipients in the column deferred or failed.
-func (p *period) erred(e *mail.Event, column int, seen *seen) {
+func (p *period) erred(e *mail.Event, column int, seen *recent.Set[errorOf]) {
 	var c counts
 	eachDomain(e.Recipients, func(domain string, n int64) {
 		c[column] = n
@@ -70,7 +72,10 @@ func (p *period) erred(e *mail.Event, column int, seen *seen) {
 		name := strings.TrimSpace(e.Status + " " + domain)
 		met := c
 		met[recipients] = n
-		p.add(errorCodes, name, seen.once(e, name, met))
+		if seen.Add(errorOf{e.Origin, name}) {
+			met[messages], met[octets] = 1, e.Size
+		}
+		p.add(errorCodes, name, met)
 	})
 	c[column] = int64(len(e.Recipients))
 	p.add(connectors, connectorOf(e), c)
@@ -141,29 +146,8 @@ func domainOf(address string) string {
 	return ""
 }
 
-// seen remembers which messages recently crossed a connector or met an error. The recipients of
-// one message may do so in several transactions, and the message is to count once.
-type seen struct {
-	seed        maphash.Seed
-	now, before map[uint64]struct{}
-}
-
-// remembered is the least number of entries that seen keeps; it keeps at most twice as many.
-const remembered = 50_000
-
-// once adds the message and its size to c, unless the message was counted for that name before.
-func (s *seen) once(e *mail.Event, name string, c counts) counts {
-	key := maphash.Comparable(s.seed, e.Origin) ^ maphash.String(s.seed, name)
-	_, recent := s.now[key]
-	_, earlier := s.before[key]
-	if !recent && !earlier {
-		c[messages] = 1
-		c[octets] = e.Size
-	}
-	if s.now == nil || len(s.now) >= remembered {
-		s.before = s.now
-		s.now = make(map[uint64]struct{})
-	}
-	s.now[key] = struct{}{}
-	return c
+// errorOf is a row of the table of errors for one message. Its recipients may meet the error in several transactions.
+type errorOf struct {
+	origin mail.ID
+	name   string
 }

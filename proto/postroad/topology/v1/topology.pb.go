@@ -3381,12 +3381,12 @@ type Flow struct {
 	// The address space that is the final destination, such as "SMTP:*.net". If target_group is empty
 	// too, the flow sums up destinations that there was no room to keep apart.
 	AddressSpace string `protobuf:"bytes,3,opt,name=address_space,json=addressSpace,proto3" json:"address_space,omitempty"`
-	// The number of messages.
+	// The number of messages. A message with several destinations counts in only one flow of the connector.
 	Messages int64 `protobuf:"varint,4,opt,name=messages,proto3" json:"messages,omitempty"`
 	// The size of those messages in bytes.
 	Bytes int64 `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	// The number of those messages that entered the organisation in the node's own routing group. The
-	// others were only passing through.
+	// The number of messages for this destination that entered the organisation in the node's own routing
+	// group, and were not only passing through. Here a message counts for each of its destinations.
 	EnteredMessages int64 `protobuf:"varint,6,opt,name=entered_messages,json=enteredMessages,proto3" json:"entered_messages,omitempty"`
 	// The size of the messages that entered there, in bytes.
 	EnteredBytes  int64 `protobuf:"varint,7,opt,name=entered_bytes,json=enteredBytes,proto3" json:"entered_bytes,omitempty"`
