@@ -417,6 +417,7 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 	}
 	web := n.openConsole(p, v)
 	notices := n.newNotifier(v)
+	examiner := n.startDoctor(p, v, sources, v.stages.Metrics)
 	a, err := admin.New(admin.Config{
 		Socket: n.cfg.AdminSocket, Listener: l, TLS: n.identity.ServerTLS(), Admits: n.admits(v.catalog), Verify: n.identity.Verify, FromNode: n.fromNode,
 		Delegated: n.delegated(v), Hashed: v.hashed, Certificate: n.identity.Certificate, Console: web.forAPI(),
@@ -428,7 +429,7 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 		Log: n.liveLog, Taps: []*dialog.Tap{&v.stages.Inbound, &v.stages.Outbound}, Lookup: net.DefaultResolver.LookupNetIP,
 		Sources: sources, Keys: keys, Issuer: n.issuer, Trust: n.adminTrust(v.directory), Recovery: v.directory, Connections: n.connections,
 		DialAdmin: n.forwarder.DialAdmin, Via: n.forwarder.Via,
-		Notices: notices, Probes: v, Flows: v.Operator, Examiner: n.startDoctor(p, v, sources, v.stages.Metrics),
+		Notices: notices, Probes: v, Flows: v.Operator, Examiner: examiner, SessionsOf: n.devices.SessionsOf,
 	})
 	if err != nil {
 		l.Close()
@@ -436,6 +437,9 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 	}
 	p.serve("admin API", a.Run)
 	p.serve("notices", func(ctx context.Context) error { return notices.Run(ctx, a) })
+	p.serve("clients at other nodes", func(ctx context.Context) error {
+		return examiner.WatchMovedClients(ctx, n.devices, a.SessionsElsewhere)
+	})
 	web.serve(p, a)
 	n.reached("admin")
 	return a, nil

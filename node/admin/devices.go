@@ -22,7 +22,7 @@ type deviceService struct {
 // GetDeviceRecords returns the records of this node.
 func (d *deviceService) GetDeviceRecords(ctx context.Context, req *trackingv1.GetDeviceRecordsRequest) (*trackingv1.GetDeviceRecordsResponse, error) {
 	if req.GetOnlySessions() {
-		return d.s.sessionsFor(ctx)
+		return d.s.sessionsFor(ctx, req.GetOnlyClients())
 	}
 	records := d.s.cfg.DeviceRecords(time.Now())
 	if req.GetOnlyApiKeys() {

@@ -35,12 +35,24 @@ func (s *Server) ownSessions() *trackingv1.GetDeviceRecordsResponse {
 }
 
 // sessionsFor answers only those who need the sessions, because these keep recipients for longer than tracking does.
-func (s *Server) sessionsFor(ctx context.Context) (*trackingv1.GetDeviceRecordsResponse, error) {
+func (s *Server) sessionsFor(ctx context.Context, onlyClients []string) (*trackingv1.GetDeviceRecordsResponse, error) {
 	if !readsHeaders(ctx) {
 		return nil, status.Error(codes.PermissionDenied, "the sessions of clients need the role admin")
 	}
 	if err := s.refusePerimeter(ctx, codes.PermissionDenied, "other servers' clients"); err != nil {
 		return nil, err
 	}
+	if len(onlyClients) > 0 && s.cfg.SessionsOf != nil {
+		return s.cfg.SessionsOf(onlyClients, time.Now()), nil
+	}
 	return s.ownSessions(), nil
+}
+
+// SessionsElsewhere returns the sessions of some addresses at the other nodes that answer.
+func (s *Server) SessionsElsewhere(ctx context.Context, addresses []string) []*trackingv1.GetDeviceRecordsResponse {
+	req := &trackingv1.GetDeviceRecordsRequest{OnlySessions: true, OnlyClients: addresses}
+	answers, _ := all(ctx, s.peers, func(ctx context.Context, c grpc.ClientConnInterface) (*trackingv1.GetDeviceRecordsResponse, error) {
+		return trackingv1.NewDeviceServiceClient(c).GetDeviceRecords(ctx, req, grpc.UseCompressor(gzip.Name))
+	})
+	return sortedByName(answers)
 }

@@ -99,6 +99,8 @@ type Config struct {
 	Top func(*trackingv1.TopRequest) (*trackingv1.TopResponse, error)
 	// DeviceRecords returns the records of this node, and Configuration has the devices' names.
 	DeviceRecords func(now time.Time) *trackingv1.GetDeviceRecordsResponse
+	// SessionsOf returns the latest sessions of some addresses at this node. It may be nil.
+	SessionsOf func(addresses []string, now time.Time) *trackingv1.GetDeviceRecordsResponse
 	// Sessions returns the recent sessions of this node's clients. It may be nil.
 	Sessions      func(now time.Time) *trackingv1.GetDeviceRecordsResponse
 	Configuration func() *directory.Configuration

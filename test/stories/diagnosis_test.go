@@ -75,6 +75,7 @@ func (r *relay) diagnose(w *world) {
 		},
 		Node: self, Directory: healthyEtcd{}, Catalog: catalogView{c: r.Catalog}, Configuration: r.Catalog.Config,
 		Examiner: examiner{checks}, Flows: self.Operator, Notices: alerts, DeviceRecords: r.devices.Records, Sessions: r.devices.Sessions,
+		SessionsOf: r.devices.SessionsOf,
 		Top: func(req *trackingv1.TopRequest) (*trackingv1.TopResponse, error) {
 			_ = r.Tracking.Flush()
 			return r.top.Top(req, time.Now())
@@ -85,6 +86,9 @@ func (r *relay) diagnose(w *world) {
 	r.run(w.t, server.Run)
 	if w.diagnosis {
 		r.run(w.t, checks.WatchSignIns)
+		r.run(w.t, func(ctx context.Context) error {
+			return checks.WatchMovedClients(ctx, r.devices, server.SessionsElsewhere)
+		})
 		r.run(w.t, func(ctx context.Context) error { return alerts.Run(ctx, surveyor{server}) })
 	}
 }

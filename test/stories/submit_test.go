@@ -79,13 +79,19 @@ func (w *world) offer(d draft) (name, refusal string) {
 	if accepted != nil && agrees("DATA", accepted...) {
 		agrees(text, accepted...)
 	}
-	must(w.t, client.PrintfLine("QUIT"))
+	if !strings.HasPrefix(refusal, "421") { // The node has closed the connection.
+		must(w.t, client.PrintfLine("QUIT"))
+	}
 	return name, refusal
 }
 
 func (w *world) listen(binding string) (net.Listener, error) {
 	if strings.HasSuffix(binding, ":2525") || binding == apiAddress {
-		return port{w.devices.Listen(binding), &w.client}, nil
+		l := port{w.devices.Listen(binding), &w.client}
+		if w.truePorts {
+			return truePort{l, netip.MustParseAddrPort(binding)}, nil
+		}
+		return l, nil
 	}
 	return port{w.lan.Listen(binding), new(atomic.Int32)}, nil
 }
@@ -104,3 +110,24 @@ func (p port) Accept() (net.Conn, error) {
 	from := netip.AddrFrom4([4]byte{198, 51, 100, byte(cmp.Or(p.client.Load(), 99))})
 	return socket{conn, netip.AddrPortFrom(from, 1024), func() {}}, nil
 }
+
+// truePort gives its connections the local address of the binding.
+type truePort struct {
+	net.Listener
+	at netip.AddrPort
+}
+
+func (p truePort) Accept() (net.Conn, error) {
+	conn, err := p.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return connectionAt{conn, p.at}, nil
+}
+
+type connectionAt struct {
+	net.Conn
+	local netip.AddrPort
+}
+
+func (c connectionAt) LocalAddr() net.Addr { return net.TCPAddrFromAddrPort(c.local) }

@@ -41,6 +41,7 @@ type world struct {
 	organization  string // more fields
 	virtualServer string
 	moreObjects   string // entries of a YAML list
+	truePorts     bool   // nodes see at which port a client has connected, without which they cannot replay its sessions
 
 	stored   []*directoryv1.Object // the last result of objects
 	created  uint64

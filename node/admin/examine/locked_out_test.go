@@ -1,6 +1,7 @@
 package examine
 
 import (
+	"cmp"
 	"net/netip"
 	"path/filepath"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/observe/devices"
@@ -92,11 +94,15 @@ func TestWhichClientsAreLockedOut(t *testing.T) {
 		"network blocked":         {office + ", connectionControl: {networks: [10.0.0.0/8]}", scan(), doctor.Warn, "connectionControl"},
 		"sender not allowed":      {users, list{user("shop", "news@example.com")}, doctor.Warn, "sendAs"},
 		"password needs TLS":      {"authentication: {dovecotSocket: /run/auth}", list{user("shop", "shop@example.com")}, doctor.Warn, "authentication.basicInClear"},
+		"check":                   {office + ", checks: [{action: REJECT}]", scan(), doctor.Warn, "checks[0]"},
+		"TLS from the start":      {office + ", tls: {implicit: true}", scan(), doctor.Warn, "tls.implicit"},
+		"proxy expected":          {office + ", protocol: {proxyNetworks: [10.1.0.0/16]}", scan(), doctor.Warn, "protocol.proxyNetworks"},
 		"devices pruned":          {elsewhere, list{device("10.1.0.7"), device("10.1.0.8"), device("10.1.0.9")}, doctor.Fail, "relay"},
 
 		"change undone":           {office, scan(), doctor.Pass, ""},
 		"only a lower size limit": {office + ", limits: {maxMessageSize: 500}", scan(), doctor.Pass, ""},
 		"paused":                  {office + ", state: paused", scan(), doctor.Pass, ""},
+		"stopped":                 {office + ", state: stopped", scan(), doctor.Pass, ""},
 		"address blocked":         {office + ", connectionControl: {networks: [10.1.0.7]}", scan(), doctor.Pass, ""},
 		"device removed":          {elsewhere, list{device("10.1.0.7")}, doctor.Pass, ""},
 		"user's own mistake":      {users, list{user("shop", "shop@example.com")}, doctor.Pass, ""},
@@ -129,6 +135,70 @@ func TestAConnectorCanLockClientsOut(t *testing.T) {
 		if len(found) != 1 || found[0].GetResult() != want {
 			t.Errorf("%s: got %v, want %v", fields, found, want)
 		}
+	}
+}
+
+func TestADrainedNodeLocksNobodyOut(t *testing.T) {
+	drained := strings.Replace(officeRelay, "fqdn:", "drain: hard, fqdn:", 1)
+	r, _ := lockOutIn(t, drained, "relay: {networks: [10.1.0.0/16]}", scanFrom("10.1.0.7"))
+	if found := r.node.newWorld().lockedOut(t.Context()); len(found) > 0 {
+		t.Errorf("got %v", found)
+	}
+}
+
+func TestRefusalsThatAReplayCannotProveMustRepeat(t *testing.T) {
+	type refusal = trackingv1.RefusedClient
+	const office = "relay: {networks: [10.1.0.0/16]}"
+	const milter, policy = office + ", milters: [{name: av, address: 'unix:/run/av'}]", office + ", checks: [{policyService: {address: 'unix:/run/grey'}}]"
+	const small = office + ", limits: {maxMessageSize: 500}"
+	byMilter := &refusal{Setting: "milters[av]", Reply: "550 5.7.1 Command rejected"}
+	greylisted := &refusal{Setting: "checks[0]", Reply: "450 4.7.1 Greylisted"}
+	tooLarge := &refusal{Setting: "limits.maxMessageSize", Reply: "552 5.3.4 Message too large"}
+	unknown := func(to string) *refusal {
+		return &refusal{Setting: "recipientFilter.acceptUnknown", Reply: "550 5.1.1 User unknown", Recipient: to}
+	}
+	for name, c := range map[string]struct {
+		settings          string
+		refusal           *refusal
+		to                string // of the earlier mail
+		clients, messages int
+		apart             time.Duration
+		want              string // in the fix
+	}{
+		"milter":                {milter, byMilter, "", 1, 3, 5 * time.Minute, "milters[av]"},
+		"milter, three clients": {milter, byMilter, "", 3, 1, 0, "milters[av]"},
+		"deferred for hours":    {policy, greylisted, "", 1, 3, time.Hour, "checks[0]"},
+		"lower size limit":      {small, tooLarge, "", 1, 3, time.Hour, "Raise the limit"},
+		"only recipient gone":   {office, unknown("gone@example.com"), "gone@example.com", 1, 3, time.Hour, "no longer exists"},
+
+		"milter, two messages":     {milter, byMilter, "", 1, 2, time.Hour, ""},
+		"milter, for a moment":     {milter, byMilter, "", 1, 20, time.Second, ""},
+		"milter, two clients":      {milter, byMilter, "", 2, 1, 0, ""},
+		"milter removed":           {office, byMilter, "", 1, 3, time.Hour, ""},
+		"greylisting":              {policy, greylisted, "", 5, 3, 10 * time.Minute, ""},
+		"one oversized scan":       {small, tooLarge, "", 1, 1, 0, ""},
+		"larger than earlier mail": {office + ", limits: {maxMessageSize: 5000}", tooLarge, "", 3, 3, time.Hour, ""},
+		"one mail to a leaver":     {office, unknown("gone@example.com"), "gone@example.com", 1, 1, 0, ""},
+		"typos":                    {office, unknown("pta@example.com"), "gone@example.com", 3, 3, time.Hour, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, records := lockOut(t, c.settings)
+			began := time.Now().Add(-5 * time.Hour)
+			for ip, n := netip.MustParseAddr("10.1.0.7"), 0; n < c.clients; ip, n = ip.Next(), n+1 {
+				s := scanFrom(ip.String())
+				s.LastUnix, s.Recipients[0].Address = began.Unix()-1, cmp.Or(c.to, "pat@partner.example")
+				records.Session(ip, s)
+				for i := range c.messages {
+					refused := proto.CloneOf(c.refusal)
+					refused.LastUnix, refused.MayRelay, refused.Messages = began.Add(time.Duration(i)*c.apart).Unix(), true, []uint32{uint32(i)}
+					records.TurnedAway(ip, refused)
+				}
+			}
+			found := r.node.newWorld().lockedOut(t.Context())
+			if len(found) > 0 != (c.want != "") || c.want != "" && !strings.Contains(found[0].Cure, c.want) {
+				t.Errorf("got %v, want a finding with %q, or none without that", found, c.want)
+			}
+		})
 	}
 }
 

@@ -48,7 +48,7 @@ func (s *session) Mail(from string, opts *smtp.MailOptions) error {
 	decided := s.mail
 	s.mail = mailCommand{}
 	if err == nil {
-		s.noteSender(from)
+		s.noteSender(from, opts.Size)
 		return nil
 	}
 	if s.env != nil {

@@ -26,9 +26,11 @@ const maxWritten = 3
 
 // writtenEnvelope has a part of the open transaction's envelope.
 type writtenEnvelope struct {
-	recorded   bool
-	sender     string
-	recipients []*trackingv1.SessionRecipient
+	recorded bool
+	sender   string
+	// declaredSize is the parameter SIZE, or 0.
+	declaredSize int64
+	recipients   []*trackingv1.SessionRecipient
 	// count and domains are those of all accepted recipients. domains stays nil while they have only firstDomain.
 	count       int
 	firstDomain string
@@ -39,9 +41,9 @@ type writtenEnvelope struct {
 const maxCountedDomains = 100
 
 // noteSender begins the record of a transaction. With relay.allExcept, the trusted clients are most of the Internet.
-func (s *session) noteSender(from string) {
+func (s *session) noteSender(from string, size int64) {
 	isKnown := s.client.account != "" || s.trusted && !s.rules().relay.allExcept
-	s.written = writtenEnvelope{recorded: isKnown && s.v.deps.Devices != nil && !s.isNodeOrProvider(), sender: s.asWritten(from)}
+	s.written = writtenEnvelope{recorded: isKnown && s.v.deps.Devices != nil && !s.isNodeOrProvider(), sender: s.asWritten(from), declaredSize: size}
 }
 
 // noteRecipient adds an accepted recipient to the record.

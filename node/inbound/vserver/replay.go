@@ -38,6 +38,8 @@ type Doubt struct {
 	// On completes "that depends on".
 	On    string
 	Value string
+	// Setting is set if the doubt may refuse mail before its content. It is the name in such a refusal, without an index.
+	Setting string
 }
 
 // replaying is the part of a Rehearsal that serves recorded sessions.
@@ -73,7 +75,7 @@ func (rehearsal *Rehearsal) prepareReplays() *replaying {
 		checks: map[string]checkDoubt{},
 	}
 	for _, m := range spec.GetMilters() {
-		p.always = append(p.always, Doubt{"the answer of a milter", wireOf(m)})
+		p.always = append(p.always, Doubt{"the answer of a milter", wireOf(m), "milters"})
 	}
 	if spec.GetProtocol().GetLineEnds() != directoryv1.LinePolicy_LINE_POLICY_REPAIR {
 		p.always = append(p.always, Doubt{On: "the line ends in their mail"})
@@ -87,7 +89,7 @@ func (rehearsal *Rehearsal) prepareReplays() *replaying {
 		stops := slices.Contains([]access.Verb{access.Reject, access.DeferIfPermit, access.Hold, access.Discard}, chk.action.Verb)
 		if !chk.dryRun && (stops || k.GetPolicyService() != nil || len(k.GetRefuse()) > 0) {
 			outside := k.GetPolicyService() != nil || k.GetZone() != "" || slices.ContainsFunc(k.GetRefuse(), isUnrehearsable)
-			p.checks[chk.name] = checkDoubt{Doubt{"a check that needs DNS, another service or the content", wireOf(k)}, outside}
+			p.checks[chk.name] = checkDoubt{Doubt{"a check that needs DNS, another service or the content", wireOf(k), "checks"}, outside}
 		}
 	}
 	v.reachesCheck = p.noteCheck
@@ -103,7 +105,11 @@ func isUnrehearsable(d directoryv1.Defect) bool {
 }
 
 func (p *replaying) doubt(applies bool, on, value string) {
-	if d := (Doubt{on, value}); applies && !slices.Contains(p.doubts, d) {
+	p.add(applies, Doubt{On: on, Value: value})
+}
+
+func (p *replaying) add(applies bool, d Doubt) {
+	if applies && !slices.Contains(p.doubts, d) {
 		p.doubts = append(p.doubts, d)
 	}
 }
@@ -118,7 +124,7 @@ func (p *replaying) noteCheck(run *checkRun, chk *check) {
 	if chk.match != nil {
 		verdict = chk.match.Judge(run)
 	}
-	p.doubt(verdict == filter.Unknown || verdict == filter.Yes && d.outside, d.On, d.Value)
+	p.add(verdict == filter.Unknown || verdict == filter.Yes && d.outside, d.Doubt)
 }
 
 // replay is [Rehearsal.Try] for a recorded session.
@@ -266,7 +272,7 @@ func (rehearsal *Rehearsal) replaySignIn(s *session, a *Attempt) *Refusal {
 	case r.ldap != nil:
 		s.login(user{name: a.Account, sendAs: []string{directory.AnySender}}, credential{})
 		p.doubt(true, "the LDAP directory", wireOf(rehearsal.spec.Spec.GetAuthentication().GetLdap()))
-		p.doubt(r.sender.ownAddressesOnly, "their addresses in the LDAP directory", "")
+		p.add(r.sender.ownAddressesOnly, Doubt{On: "their addresses in the LDAP directory", Setting: "sendAs"})
 	default:
 		s.login(user{name: a.Account}, credential{})
 		p.doubt(true, "the answer of Dovecot", r.dovecotSocket)

@@ -15,6 +15,7 @@ import (
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -266,6 +267,11 @@ func (s *Set) turnAway(candidate *claim, c net.Conn, client netip.AddrPort, err 
 	e.Tally.Client = client.Addr().Unmap().String()
 	e.Peer = "[" + e.Tally.Client + "]"
 	s.deps.Refused(e)
+	if s.deps.Devices != nil && d.reason == reasonProxy { // The other reasons are pauses.
+		s.deps.Devices.TurnedAway(client.Addr().Unmap().WithZone(""), &trackingv1.RefusedClient{
+			LastUnix: time.Now().Unix(), VirtualServer: candidate.Name, Reply: reply, Setting: d.setting,
+		})
+	}
 	candidate.sayAndClose(c, reply+"\r\n")
 }
 

@@ -9,7 +9,7 @@
 // The same records have the last sign-in with each API key, which therefore costs no write to etcd.
 //
 // For 30 days they also keep a few sessions of each client that may relay or has authenticated, which the review of a
-// change replays. If such a client is then refused for who it is, `doctor` replays its sessions too.
+// change replays. If such a client is then refused, here or at another node, `doctor` replays its sessions too.
 //
 // An administrator removes a device that is called silent, so silence needs proof. Each node notes
 // since when it has recorded each entry of the configuration, and up to when its records have gaps.

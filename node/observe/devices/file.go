@@ -36,7 +36,7 @@ func Open(path string, log *zap.Logger, now time.Time) *Recorder {
 		path: path, log: log, wake: make(chan struct{}, 1),
 		senders: map[netip.Addr]*trackingv1.SenderRecord{}, refused: map[netip.Addr]*trackingv1.RefusedClient{},
 		apiKeys: map[string]*trackingv1.APIKeyUse{}, distrusting: map[attempt]*trackingv1.RefusedClient{},
-		turnedAway: map[netip.Addr]*trackingv1.RefusedClient{},
+		turnedAway: map[netip.Addr]*trackingv1.RefusedClient{}, newcomers: map[netip.Addr]*trackingv1.RefusedClient{},
 	}
 	r.sessions = newSessionTables()
 	b, err := os.ReadFile(path)
@@ -74,12 +74,14 @@ func (r *Recorder) load(b []byte) error {
 			r.distrusting[attempt{ip, c.VirtualServer, c.AtApi}] = c
 		}
 	}
+	r.sessions.load(file.Sessions)
 	for _, c := range file.TurnedAway {
-		if ip, err := netip.ParseAddr(c.Address); err == nil {
+		if ip, err := netip.ParseAddr(c.Address); err == nil && len(r.sessions.at(ip, c.LastUnix)) > 0 {
 			r.turnedAway[ip] = c
+		} else if err == nil {
+			r.newcomers[ip] = c
 		}
 	}
-	r.sessions.load(file.Sessions)
 	maps.Copy(r.apiKeys, file.ApiKeys)
 	r.since = file.RecordedSinceUnix
 	r.servers = file.Servers
@@ -93,7 +95,9 @@ func (r *Recorder) age(now int64) {
 	maps.DeleteFunc(r.senders, func(_ netip.Addr, s *trackingv1.SenderRecord) bool { return now-s.GetSent().GetLastUnix() > senderLife })
 	maps.DeleteFunc(r.refused, func(_ netip.Addr, c *trackingv1.RefusedClient) bool { return now-c.LastUnix > refusalLife })
 	maps.DeleteFunc(r.distrusting, func(_ attempt, c *trackingv1.RefusedClient) bool { return now-c.LastUnix > refusalLife })
-	maps.DeleteFunc(r.turnedAway, func(_ netip.Addr, c *trackingv1.RefusedClient) bool { return now-c.LastUnix >= givenUpAfter })
+	hasGivenUp := func(_ netip.Addr, c *trackingv1.RefusedClient) bool { return now-c.LastUnix >= givenUpAfter }
+	maps.DeleteFunc(r.turnedAway, hasGivenUp)
+	maps.DeleteFunc(r.newcomers, hasGivenUp)
 	r.sessions.age(now)
 	if r.saved != 0 && now-r.saved > longestAbsence {
 		r.forgotten = max(r.forgotten, now)
@@ -133,7 +137,7 @@ func (r *Recorder) save(now time.Time) error {
 		return &trackingv1.SenderRecord{Address: s.Address, Sent: s.Sent, DailyMessages: slices.Clone(s.DailyMessages), DailyBytes: slices.Clone(s.DailyBytes)}
 	})
 	file.Distrusting = slices.Collect(maps.Values(r.distrusting))
-	file.TurnedAway = slices.Collect(maps.Values(r.turnedAway))
+	file.TurnedAway = r.allTurnedAway()
 	file.Sessions = slices.Concat(r.sessions.all()...)
 	r.saved = now.Unix()
 	r.changed = false

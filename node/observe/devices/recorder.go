@@ -17,7 +17,8 @@ import (
 
 // Periods, in seconds.
 const (
-	day         = 24 * 60 * 60
+	hour        = 60 * 60
+	day         = 24 * hour
 	countedDays = 30
 	silentAfter = 90 * day
 	refusalLife = 7 * day
@@ -43,6 +44,7 @@ type Recorder struct {
 	refused     map[netip.Addr]*trackingv1.RefusedClient // an entry is replaced, and never changed
 	distrusting map[attempt]*trackingv1.RefusedClient    // an entry is replaced, and never changed
 	turnedAway  map[netip.Addr]*trackingv1.RefusedClient // an entry is replaced, and never changed
+	newcomers   map[netip.Addr]*trackingv1.RefusedClient // like turnedAway, for the clients without a session here
 	apiKeys     map[string]*trackingv1.APIKeyUse         // by [directory.APIKey.ID]; an entry is replaced, and never changed
 	sessions    sessionTables
 	since       map[string]int64         // by [rangeKey]; replaced as a whole

@@ -96,6 +96,7 @@ func (r *Recorder) Session(ip netip.Addr, s *trackingv1.ClientSession) {
 	table[c] = withSession(table[c], s)
 	r.sessions.index(c)
 	delete(r.turnedAway, ip)
+	delete(r.newcomers, ip)
 	r.changed = true
 }
 
@@ -214,6 +215,7 @@ func (t sessionTables) load(saved []*trackingv1.ClientSession) {
 		if ip, err := netip.ParseAddr(s.Client); err == nil {
 			c := client{ip, s.Account}
 			t.of(c)[c] = append(t.of(c)[c], s)
+			t.index(c)
 		}
 	}
 }

@@ -738,7 +738,21 @@ type RefusedClient struct {
 	// The certificates and the offer of STARTTLS at which the client gave up. Only the file has them.
 	TlsOffer string `protobuf:"bytes,713,opt,name=tls_offer,json=tlsOffer,proto3" json:"tls_offer,omitempty"`
 	// The time of the first refusal since the client's last message, in seconds since 1970. Only the file has it.
-	FirstUnix     int64 `protobuf:"varint,730,opt,name=first_unix,json=firstUnix,proto3" json:"first_unix,omitempty"`
+	FirstUnix int64 `protobuf:"varint,730,opt,name=first_unix,json=firstUnix,proto3" json:"first_unix,omitempty"`
+	// The setting that refused the client, if one did. Only the file has it.
+	Setting string `protobuf:"bytes,740,opt,name=setting,proto3" json:"setting,omitempty"`
+	// The recipient, if the reply says that this address is wrong or its mailbox takes no mail. Only the file has it.
+	Recipient string `protobuf:"bytes,741,opt,name=recipient,proto3" json:"recipient,omitempty"`
+	// True if a message was refused for its content, other than for its size. Only the file has it.
+	ForContent bool `protobuf:"varint,742,opt,name=for_content,json=forContent,proto3" json:"for_content,omitempty"`
+	// Hashes of a few different messages that the setting has refused. Only the file has them.
+	Messages []uint32 `protobuf:"fixed32,743,rep,packed,name=messages,proto3" json:"messages,omitempty"`
+	// The time of the first of those refusals, in seconds since 1970. Only the file has it.
+	MessagesSinceUnix int64 `protobuf:"varint,744,opt,name=messages_since_unix,json=messagesSinceUnix,proto3" json:"messages_since_unix,omitempty"`
+	// The time when the other nodes were last asked about the client, in seconds since 1970. Only the file has it.
+	AskedUnix int64 `protobuf:"varint,745,opt,name=asked_unix,json=askedUnix,proto3" json:"asked_unix,omitempty"`
+	// The latest sessions of the client at other nodes, with times by this node's clock. Only the file has them.
+	Elsewhere     []*ClientSession `protobuf:"bytes,746,rep,name=elsewhere,proto3" json:"elsewhere,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -885,6 +899,55 @@ func (x *RefusedClient) GetFirstUnix() int64 {
 	return 0
 }
 
+func (x *RefusedClient) GetSetting() string {
+	if x != nil {
+		return x.Setting
+	}
+	return ""
+}
+
+func (x *RefusedClient) GetRecipient() string {
+	if x != nil {
+		return x.Recipient
+	}
+	return ""
+}
+
+func (x *RefusedClient) GetForContent() bool {
+	if x != nil {
+		return x.ForContent
+	}
+	return false
+}
+
+func (x *RefusedClient) GetMessages() []uint32 {
+	if x != nil {
+		return x.Messages
+	}
+	return nil
+}
+
+func (x *RefusedClient) GetMessagesSinceUnix() int64 {
+	if x != nil {
+		return x.MessagesSinceUnix
+	}
+	return 0
+}
+
+func (x *RefusedClient) GetAskedUnix() int64 {
+	if x != nil {
+		return x.AskedUnix
+	}
+	return 0
+}
+
+func (x *RefusedClient) GetElsewhere() []*ClientSession {
+	if x != nil {
+		return x.Elsewhere
+	}
+	return nil
+}
+
 // GetDeviceRecordsRequest is the request of the call GetDeviceRecords.
 type GetDeviceRecordsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -892,7 +955,10 @@ type GetDeviceRecordsRequest struct {
 	OnlyApiKeys bool `protobuf:"varint,1,opt,name=only_api_keys,json=onlyApiKeys,proto3" json:"only_api_keys,omitempty"`
 	// True to get only sessions, and the senders of the last 30 days that have none. Only administrators and nodes
 	// outside the perimeter may ask for them.
-	OnlySessions  bool `protobuf:"varint,2,opt,name=only_sessions,json=onlySessions,proto3" json:"only_sessions,omitempty"`
+	OnlySessions bool `protobuf:"varint,2,opt,name=only_sessions,json=onlySessions,proto3" json:"only_sessions,omitempty"`
+	// IP addresses to which the answer to only_sessions is limited. It then has last_unix of each session, and the
+	// node's present time in saved_unix.
+	OnlyClients   []string `protobuf:"bytes,740,rep,name=only_clients,json=onlyClients,proto3" json:"only_clients,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -941,6 +1007,13 @@ func (x *GetDeviceRecordsRequest) GetOnlySessions() bool {
 	return false
 }
 
+func (x *GetDeviceRecordsRequest) GetOnlyClients() []string {
+	if x != nil {
+		return x.OnlyClients
+	}
+	return nil
+}
+
 // GetDeviceRecordsResponse has the records of one node. The node keeps them on disk in this form too.
 type GetDeviceRecordsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -969,7 +1042,7 @@ type GetDeviceRecordsResponse struct {
 	Sessions []*ClientSession `protobuf:"bytes,720,rep,name=sessions,proto3" json:"sessions,omitempty"`
 	// The number of sessions and senders that did not fit into the answer to only_sessions.
 	SessionsLeftOut int32 `protobuf:"varint,721,opt,name=sessions_left_out,json=sessionsLeftOut,proto3" json:"sessions_left_out,omitempty"`
-	// The clients with a session that have since been refused for who they are. Only the file has them.
+	// The clients that have been refused since their last message. Only the file has them.
 	TurnedAway    []*RefusedClient `protobuf:"bytes,730,rep,name=turned_away,json=turnedAway,proto3" json:"turned_away,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1502,7 +1575,7 @@ const file_postroad_tracking_v1_devices_proto_rawDesc = "" +
 	"\x06sender\x18\x06 \x01(\tR\x06sender\x12%\n" +
 	"\x0evirtual_server\x18\a \x01(\tR\rvirtualServer\x12\x1f\n" +
 	"\vown_address\x18G \x01(\bR\n" +
-	"ownAddress\"\xca\x03\n" +
+	"ownAddress\"\xd8\x05\n" +
 	"\rRefusedClient\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1b\n" +
 	"\tlast_unix\x18\x02 \x01(\x03R\blastUnix\x12\x14\n" +
@@ -1522,10 +1595,20 @@ const file_postroad_tracking_v1_devices_proto_rawDesc = "" +
 	"\x06at_api\x18\xc8\x05 \x01(\bR\x05atApi\x12\x1c\n" +
 	"\ttls_offer\x18\xc9\x05 \x01(\tR\btlsOffer\x12\x1e\n" +
 	"\n" +
-	"first_unix\x18\xda\x05 \x01(\x03R\tfirstUnix\"b\n" +
+	"first_unix\x18\xda\x05 \x01(\x03R\tfirstUnix\x12\x19\n" +
+	"\asetting\x18\xe4\x05 \x01(\tR\asetting\x12\x1d\n" +
+	"\trecipient\x18\xe5\x05 \x01(\tR\trecipient\x12 \n" +
+	"\vfor_content\x18\xe6\x05 \x01(\bR\n" +
+	"forContent\x12\x1b\n" +
+	"\bmessages\x18\xe7\x05 \x03(\aR\bmessages\x12/\n" +
+	"\x13messages_since_unix\x18\xe8\x05 \x01(\x03R\x11messagesSinceUnix\x12\x1e\n" +
+	"\n" +
+	"asked_unix\x18\xe9\x05 \x01(\x03R\taskedUnix\x12B\n" +
+	"\telsewhere\x18\xea\x05 \x03(\v2#.postroad.tracking.v1.ClientSessionR\telsewhere\"\x86\x01\n" +
 	"\x17GetDeviceRecordsRequest\x12\"\n" +
 	"\ronly_api_keys\x18\x01 \x01(\bR\vonlyApiKeys\x12#\n" +
-	"\ronly_sessions\x18\x02 \x01(\bR\fonlySessions\"\xf5\x06\n" +
+	"\ronly_sessions\x18\x02 \x01(\bR\fonlySessions\x12\"\n" +
+	"\fonly_clients\x18\xe4\x05 \x03(\tR\vonlyClients\"\xf5\x06\n" +
 	"\x18GetDeviceRecordsResponse\x12<\n" +
 	"\asenders\x18\x01 \x03(\v2\".postroad.tracking.v1.SenderRecordR\asenders\x12=\n" +
 	"\arefused\x18\x02 \x03(\v2#.postroad.tracking.v1.RefusedClientR\arefused\x12u\n" +
@@ -1641,27 +1724,28 @@ var file_postroad_tracking_v1_devices_proto_depIdxs = []int32{
 	16, // 7: postroad.tracking.v1.ListDevicesResponse.missing:type_name -> postroad.tracking.v1.ListDevicesResponse.MissingEntry
 	8,  // 8: postroad.tracking.v1.Allowed.sent:type_name -> postroad.tracking.v1.Sent
 	0,  // 9: postroad.tracking.v1.Allowed.activity:type_name -> postroad.tracking.v1.Activity
-	14, // 10: postroad.tracking.v1.GetDeviceRecordsResponse.senders:type_name -> postroad.tracking.v1.SenderRecord
-	9,  // 11: postroad.tracking.v1.GetDeviceRecordsResponse.refused:type_name -> postroad.tracking.v1.RefusedClient
-	17, // 12: postroad.tracking.v1.GetDeviceRecordsResponse.recorded_since_unix:type_name -> postroad.tracking.v1.GetDeviceRecordsResponse.RecordedSinceUnixEntry
-	18, // 13: postroad.tracking.v1.GetDeviceRecordsResponse.api_keys:type_name -> postroad.tracking.v1.GetDeviceRecordsResponse.ApiKeysEntry
-	9,  // 14: postroad.tracking.v1.GetDeviceRecordsResponse.distrusting:type_name -> postroad.tracking.v1.RefusedClient
-	12, // 15: postroad.tracking.v1.GetDeviceRecordsResponse.sessions:type_name -> postroad.tracking.v1.ClientSession
-	9,  // 16: postroad.tracking.v1.GetDeviceRecordsResponse.turned_away:type_name -> postroad.tracking.v1.RefusedClient
-	13, // 17: postroad.tracking.v1.ClientSession.recipients:type_name -> postroad.tracking.v1.SessionRecipient
-	8,  // 18: postroad.tracking.v1.SenderRecord.sent:type_name -> postroad.tracking.v1.Sent
-	4,  // 19: postroad.tracking.v1.GetDeviceRecordsResponse.ApiKeysEntry.value:type_name -> postroad.tracking.v1.APIKeyUse
-	5,  // 20: postroad.tracking.v1.DeviceService.ListDevices:input_type -> postroad.tracking.v1.ListDevicesRequest
-	10, // 21: postroad.tracking.v1.DeviceService.GetDeviceRecords:input_type -> postroad.tracking.v1.GetDeviceRecordsRequest
-	1,  // 22: postroad.tracking.v1.DeviceService.ListAPIKeys:input_type -> postroad.tracking.v1.ListAPIKeysRequest
-	6,  // 23: postroad.tracking.v1.DeviceService.ListDevices:output_type -> postroad.tracking.v1.ListDevicesResponse
-	11, // 24: postroad.tracking.v1.DeviceService.GetDeviceRecords:output_type -> postroad.tracking.v1.GetDeviceRecordsResponse
-	2,  // 25: postroad.tracking.v1.DeviceService.ListAPIKeys:output_type -> postroad.tracking.v1.ListAPIKeysResponse
-	23, // [23:26] is the sub-list for method output_type
-	20, // [20:23] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	12, // 10: postroad.tracking.v1.RefusedClient.elsewhere:type_name -> postroad.tracking.v1.ClientSession
+	14, // 11: postroad.tracking.v1.GetDeviceRecordsResponse.senders:type_name -> postroad.tracking.v1.SenderRecord
+	9,  // 12: postroad.tracking.v1.GetDeviceRecordsResponse.refused:type_name -> postroad.tracking.v1.RefusedClient
+	17, // 13: postroad.tracking.v1.GetDeviceRecordsResponse.recorded_since_unix:type_name -> postroad.tracking.v1.GetDeviceRecordsResponse.RecordedSinceUnixEntry
+	18, // 14: postroad.tracking.v1.GetDeviceRecordsResponse.api_keys:type_name -> postroad.tracking.v1.GetDeviceRecordsResponse.ApiKeysEntry
+	9,  // 15: postroad.tracking.v1.GetDeviceRecordsResponse.distrusting:type_name -> postroad.tracking.v1.RefusedClient
+	12, // 16: postroad.tracking.v1.GetDeviceRecordsResponse.sessions:type_name -> postroad.tracking.v1.ClientSession
+	9,  // 17: postroad.tracking.v1.GetDeviceRecordsResponse.turned_away:type_name -> postroad.tracking.v1.RefusedClient
+	13, // 18: postroad.tracking.v1.ClientSession.recipients:type_name -> postroad.tracking.v1.SessionRecipient
+	8,  // 19: postroad.tracking.v1.SenderRecord.sent:type_name -> postroad.tracking.v1.Sent
+	4,  // 20: postroad.tracking.v1.GetDeviceRecordsResponse.ApiKeysEntry.value:type_name -> postroad.tracking.v1.APIKeyUse
+	5,  // 21: postroad.tracking.v1.DeviceService.ListDevices:input_type -> postroad.tracking.v1.ListDevicesRequest
+	10, // 22: postroad.tracking.v1.DeviceService.GetDeviceRecords:input_type -> postroad.tracking.v1.GetDeviceRecordsRequest
+	1,  // 23: postroad.tracking.v1.DeviceService.ListAPIKeys:input_type -> postroad.tracking.v1.ListAPIKeysRequest
+	6,  // 24: postroad.tracking.v1.DeviceService.ListDevices:output_type -> postroad.tracking.v1.ListDevicesResponse
+	11, // 25: postroad.tracking.v1.DeviceService.GetDeviceRecords:output_type -> postroad.tracking.v1.GetDeviceRecordsResponse
+	2,  // 26: postroad.tracking.v1.DeviceService.ListAPIKeys:output_type -> postroad.tracking.v1.ListAPIKeysResponse
+	24, // [24:27] is the sub-list for method output_type
+	21, // [21:24] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_postroad_tracking_v1_devices_proto_init() }
