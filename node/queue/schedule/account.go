@@ -350,16 +350,13 @@ func (s *Scheduler) sweepAccounts(now int64) {
 		switch {
 		case a.exhausted == "" && connector != "":
 			a.exhausted = connector
-			s.effect(Effect{Kind: EffectAlarm, Alarm: new(st.alarm(now))})
+			s.announce(st.alarm(now), false)
 		case a.exhausted != "" && !waiting && connector == "":
-			s.effect(Effect{Kind: EffectAlarm, Alarm: new(st.alarm(now)), OK: true})
+			s.announce(st.alarm(now), true)
 			a.exhausted, a.usedUp = "", nil
 		}
 	}
 }
-
-// CauseDailyLimit is the cause of the alarm that a daily limit of our own holds mail back.
-const CauseDailyLimit = "daily-limit"
 
 func (st *site) alarm(now int64) Alarm {
 	al := Alarm{Refusal: Refusal{Cause: CauseDailyLimit, All: true,

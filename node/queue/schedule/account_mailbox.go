@@ -2,7 +2,6 @@ package schedule
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -357,43 +356,14 @@ func (f fault) ofOneMailbox(address string) fault {
 		f.ofMailbox = true
 		return f
 	}
-	if f.refusal.locksOut() { // in words that prove neither that the mailbox is missing, nor that the application is locked out
+	if f.refusal.LocksOut() { // in words that prove neither that the mailbox is missing, nor that the application is locked out
 		f.culprit, f.refusal = codes.Unexplained, Refusal{}
 	}
 	own := fault{culprit: f.culprit, refusal: f.refusal, ofMailbox: true}
 	if f.refusal.All {
-		own.refusal.All, own.refusal.Text, own.stopsMailbox = false, f.refusal.Text+" ("+address+")", true
-		own.refusal.mailbox = address
+		own.refusal, own.stopsMailbox = f.refusal.OfMailbox(address), true
 	}
 	return own
-}
-
-// noteMailbox records the mailbox for which an entry was refused, and forgets those of the entries that have left.
-func (a *alarm) noteMailbox(e heldEntry) {
-	maps.DeleteFunc(a.mailboxes, func(known heldEntry, _ string) bool { _, held := a.held[known]; return !held })
-	if a.mailboxes == nil {
-		a.mailboxes = map[heldEntry]string{}
-	}
-	a.mailboxes[e] = a.mailbox
-}
-
-// textForMailboxes names all mailboxes whose mail the alarm holds, in place of the last one that was refused.
-func (a *alarm) textForMailboxes() string {
-	const most = 5
-	var all []string
-	for e, address := range a.mailboxes {
-		if _, held := a.held[e]; held {
-			all = append(all, address)
-		}
-	}
-	if len(all) == 0 || a.mailbox == "" {
-		return a.Text
-	}
-	slices.Sort(all)
-	if all = slices.Compact(all); len(all) > most {
-		all = append(all[:most], fmt.Sprintf("and %d more", len(all)-most))
-	}
-	return strings.TrimSuffix(a.Text, "("+a.mailbox+")") + "(" + strings.Join(all, ", ") + ")"
 }
 
 // pauseMailbox stops the calls for a mailbox that the provider has throttled or refused.

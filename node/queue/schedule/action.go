@@ -145,7 +145,7 @@ func (s *Scheduler) release(q *queue, now int64) (ends int64) {
 	case s.stoppedWhole(q):
 		return 0
 	case q.key.Hold != "":
-		until, held := s.holds(q.key.Hold)
+		until, held := s.inForce(q.key.Hold)
 		if held && (until == 0 || now < until) {
 			return until
 		}

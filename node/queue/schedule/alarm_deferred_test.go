@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/hold"
 )
 
 // deferAgain answers a retry of the latest message after a time (ms).
@@ -38,12 +39,12 @@ func TestHalfAnHourOfDeferrals(t *testing.T) {
 				if c.old {
 					g.resend(c.reply)
 				} else {
-					g.send(slices.Repeat([]mail.Outcome{c.reply}, anyInARow)...)
+					g.send(slices.Repeat([]mail.Outcome{c.reply}, hold.AnyInARow)...)
 				}
 			}
 			g.idleFor(10_000)
 			g.want(g.keepsMailLonger(), false)
-			fate := g.deferAgain(defersFor, c.reply)
+			fate := g.deferAgain(hold.DefersFor, c.reply)
 			g.want(fate.Held.Why != "", c.alarm)
 			g.want(fate.Troubled && c.alarm, false)
 			g.want(g.keepsMailLonger(), c.keptLonger)
@@ -55,17 +56,21 @@ func TestWhenDeferralsBeginAHold(t *testing.T) {
 	heldAfter := func(g *gateway, ms int64) bool { g.now += ms; return g.send(saysSlowDown).Held.Why != "" }
 	twice := func(g *gateway, o mail.Outcome) { g.send(o); g.deferAgain(minute, o) }
 	shutOutTwice := func(g *gateway, o mail.Outcome) { g.turnAway(o); g.now += minute; g.turnAway(o) }
-	sweepFinds := func(g *gateway, causes ...string) { g.t.Helper(); g.sweepAfter(defersFor); g.wantAlarms(causes...) }
+	sweepFinds := func(g *gateway, causes ...string) {
+		g.t.Helper()
+		g.sweepAfter(hold.DefersFor)
+		g.wantAlarms(causes...)
+	}
 	gatewayCases{
 		"steady new mail, and then even rare mail": func(g *gateway) {
-			g.want(heldAfter(g, 0) || heldAfter(g, defersFor/2), false)
-			g.want(heldAfter(g, defersFor/2) && heldAfter(g, defersFor), true)
+			g.want(heldAfter(g, 0) || heldAfter(g, hold.DefersFor/2), false)
+			g.want(heldAfter(g, hold.DefersFor/2) && heldAfter(g, hold.DefersFor), true)
 		},
-		"not after a long silence": func(g *gateway) { g.want(heldAfter(g, 0) || heldAfter(g, defersFor), false) },
+		"not after a long silence": func(g *gateway) { g.want(heldAfter(g, 0) || heldAfter(g, hold.DefersFor), false) },
 		"not one message that other mail has passed": func(g *gateway) {
 			g.send(saysOK, saysSlowDown)
-			for range 2 * sameInARow {
-				g.deferAgain(defersFor, saysSlowDown)
+			for range 2 * hold.SameInARow {
+				g.deferAgain(hold.DefersFor, saysSlowDown)
 			}
 			g.wantAlarms()
 		},
@@ -75,13 +80,17 @@ func TestWhenDeferralsBeginAHold(t *testing.T) {
 			g.wantAlarms()
 			sweepFinds(g, CauseDefersAll)
 		},
-		"not a single deferral":      func(g *gateway) { g.send(saysSlowDown); sweepFinds(g) },
-		"not one message's error":    func(g *gateway) { twice(g, saysError); sweepFinds(g) },
-		"not deleted mail":           func(g *gateway) { twice(g, saysSlowDown); g.remove(); sweepFinds(g) },
-		"not rerouted mail":          func(g *gateway) { twice(g, saysSlowDown); g.moveTo(backupHop); sweepFinds(g) },
-		"deferred connections":       func(g *gateway) { shutOutTwice(g, saysClosing); sweepFinds(g, CauseDefersAll) },
-		"not unanswered ones":        func(g *gateway) { shutOutTwice(g, noAnswer); sweepFinds(g) },
-		"not those to MX hosts":      func(g *gateway) { g.hop.Kind = mail.HopMX; g.turnAway(saysClosing); g.want(len(g.streaks), 0) },
+		"not a single deferral":   func(g *gateway) { g.send(saysSlowDown); sweepFinds(g) },
+		"not one message's error": func(g *gateway) { twice(g, saysError); sweepFinds(g) },
+		"not deleted mail":        func(g *gateway) { twice(g, saysSlowDown); g.remove(); sweepFinds(g) },
+		"not rerouted mail":       func(g *gateway) { twice(g, saysSlowDown); g.moveTo(backupHop); sweepFinds(g) },
+		"deferred connections":    func(g *gateway) { shutOutTwice(g, saysClosing); sweepFinds(g, CauseDefersAll) },
+		"not unanswered ones":     func(g *gateway) { shutOutTwice(g, noAnswer); sweepFinds(g) },
+		"not those to MX hosts": func(g *gateway) {
+			g.hop.Kind = mail.HopMX
+			g.turnAway(saysClosing)
+			g.want(len(g.Memory(g.now).Streaks), 0)
+		},
 		"not once the mail has left": func(g *gateway) { shutOutTwice(g, saysClosing); g.moveTo(backupHop); sweepFinds(g) },
 		"not one that has worked":    func(g *gateway) { twice(g, saysError); g.endWith(saysClosing); sweepFinds(g) },
 		"a single one only if the connector is down": func(g *gateway) {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/hold"
 )
 
 func TestAnAlarmSaysWhereItsMailGoes(t *testing.T) {
@@ -39,7 +40,7 @@ func TestAnAlarmSaysWhereItsMailGoes(t *testing.T) {
 			}
 			g.remove()
 			g.sweepAfter(minute)
-			g.wantAlarms(causeSignIn)
+			g.wantAlarms(hold.CauseSignIn)
 			g.key.Part++
 			g.send(saysOK)
 			g.wantAlarms()
@@ -51,10 +52,15 @@ func TestAnAlarmWhoseMailHasFailedOver(t *testing.T) {
 	failOver := func(g *gateway) { g.moveTo(backupHop); g.remove() }
 	probe := func(g *gateway, h mail.Hop) { g.Probed(h, nil, g.now) }
 	gatewayCases{
-		"a probe ends a failed login":    func(g *gateway) { g.turnAway(noToken); failOver(g); probe(g, g.hop); g.wantAlarms() },
-		"not a probe of the backup":      func(g *gateway) { g.turnAway(noToken); failOver(g); probe(g, backupHop); g.wantAlarms(causeSignIn) },
-		"a probe proves no permission":   func(g *gateway) { g.send(saysLogIn); failOver(g); probe(g, g.hop); g.wantAlarms(causeSignIn) },
-		"held mail waits for a delivery": func(g *gateway) { g.turnAway(noToken); probe(g, g.hop); g.wantAlarms(causeSignIn) },
+		"a probe ends a failed login": func(g *gateway) { g.turnAway(noToken); failOver(g); probe(g, g.hop); g.wantAlarms() },
+		"not a probe of the backup": func(g *gateway) {
+			g.turnAway(noToken)
+			failOver(g)
+			probe(g, backupHop)
+			g.wantAlarms(hold.CauseSignIn)
+		},
+		"a probe proves no permission":   func(g *gateway) { g.send(saysLogIn); failOver(g); probe(g, g.hop); g.wantAlarms(hold.CauseSignIn) },
+		"held mail waits for a delivery": func(g *gateway) { g.turnAway(noToken); probe(g, g.hop); g.wantAlarms(hold.CauseSignIn) },
 		"it ends without failed probes":  func(g *gateway) { g.turnAway(noToken); failOver(g); g.sweepAfter(sixtyMinutes); g.wantAlarms() },
 		"another connector's mail does not end it": func(g *gateway) {
 			g.send(saysLogIn)
@@ -62,7 +68,7 @@ func TestAnAlarmWhoseMailHasFailedOver(t *testing.T) {
 			g.switchConnector()
 			g.turnAway(noToken)
 			g.send(saysOK)
-			g.wantAlarms(causeSignIn)
+			g.wantAlarms(hold.CauseSignIn)
 		},
 		"held mail is due at once, but only at its own backup": func(g *gateway) {
 			for _, around := range []mail.GUID{worldConnector, primaryExit} {
@@ -80,17 +86,4 @@ func TestAnAlarmWhoseMailHasFailedOver(t *testing.T) {
 			g.want(g.Alarms(g.now)[0].FailedOverTo, "")
 		},
 	}.run(t)
-}
-
-func TestWhichRefusalsAnotherBridgeheadMayEscape(t *testing.T) {
-	for r, want := range map[Refusal]bool{
-		{Cause: "blocked"}:                  true,
-		{Cause: "blocked", Sparing: true}:   false,
-		{Cause: causeSignIn, Sparing: true}: true,
-		{Cause: "quota"}:                    false,
-	} {
-		if r.OfServer() != want {
-			t.Errorf("%+v: want %v", r, want)
-		}
-	}
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/hold"
 )
 
 func TestWhoseMailAnAlarmKeepsLonger(t *testing.T) {
@@ -33,14 +34,14 @@ func TestWhatEndsAnAlarm(t *testing.T) {
 			g.send(saysQuota)
 			g.send(saysOK)
 			g.remove()
-			g.wantAlarms(causeSignIn, "quota")
+			g.wantAlarms(hold.CauseSignIn, "quota")
 		},
 		"not at an MX host": func(g *gateway) {
 			g.turnAway(noToken)
 			g.switchDomain("example.org")
 			g.hop.Kind = mail.HopMX
 			g.send(saysOK)
-			g.wantAlarms(causeSignIn)
+			g.wantAlarms(hold.CauseSignIn)
 		},
 		"a refused message proves a login": func(g *gateway) { g.turnAway(noToken); g.send(saysQuota); g.wantAlarms("quota") },
 		"unless it asks for one":           func(g *gateway) { g.turnAway(noToken); g.send(saysLogIn); g.wantEffects(EffectAlarm, 1) },
@@ -51,13 +52,13 @@ func TestWhatEndsAnAlarm(t *testing.T) {
 		"a failed login lasts with its mail": func(g *gateway) {
 			g.turnAway(noToken)
 			g.sweepAfter(sixtyMinutes)
-			g.wantAlarms(causeSignIn)
+			g.wantAlarms(hold.CauseSignIn)
 		},
 		"and no longer":                 func(g *gateway) { g.turnAway(noToken); g.moveTo(pulled); g.sweepAfter(0); g.wantAlarms() },
 		"held mail outlasts a delivery": func(g *gateway) { g.send(saysQuota); g.send(saysOK); g.sweepAfter(0); g.wantAlarms("quota") },
 		"mail on disk may still be held": func(g *gateway) {
 			g.foundOnDisk()
-			g.restoreHolds(Memory{Alarms: []SavedAlarm{{Held: []SavedEntry{{g.name(), mail.ID{9}}}}}}, g.now)
+			g.Remember(Memory{Alarms: []hold.SavedHold{{Held: []hold.Entry{{Queue: g.name(), Message: mail.ID{9}}}}}}, g.now)
 			g.sweepAfter(0)
 			g.want(len(g.Alarms(g.now)), 1)
 			g.lastPage()
@@ -68,7 +69,7 @@ func TestWhatEndsAnAlarm(t *testing.T) {
 }
 
 func TestWhichMailAnAlarmHolds(t *testing.T) {
-	explained := func(g *gateway) bool { return g.alarmOf(g.queues[g.name()]) != nil }
+	explained := func(g *gateway) bool { return g.holds.AlarmOf(g.queues[g.name()].forHolds()) != nil }
 	gatewayCases{
 		"each cause and connector has its own": func(g *gateway) {
 			g.send(saysQuota)
@@ -76,7 +77,7 @@ func TestWhichMailAnAlarmHolds(t *testing.T) {
 			g.send(saysLogIn)
 			g.switchConnector()
 			g.send(saysQuota)
-			g.wantAlarms("quota", causeSignIn, "quota")
+			g.wantAlarms("quota", hold.CauseSignIn, "quota")
 			g.want(g.HeldBy(g.Alarms(g.now)[0], 9), []mail.ID{first})
 		},
 		"the oldest are listed, each once": func(g *gateway) {

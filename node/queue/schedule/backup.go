@@ -210,7 +210,7 @@ func (fate *Fate) weighBackup(l *link, q *queue, i int, o *mail.Outcome, f *faul
 	if !l.fromBackup(o) || ours || o.Result == mail.Delivered || o.Unanswered {
 		return
 	}
-	refused := o.Result == mail.Failed || f.refusal.locksOut()
+	refused := o.Result == mail.Failed || f.refusal.LocksOut()
 	ofContent := o.Result == mail.Failed && o.Command == 0 && f.culprit == codes.Unexplained
 	fate.rejected = fate.rejected || ofContent
 	if f.step == stays && !ofContent { // no further host should get what one has taken for spam

@@ -152,7 +152,6 @@ func (p *policies) stepThrottles(by, now int64) {
 		t.octets += budgetAt(by)
 	}
 	p.stepAccounts(by, now)
-	p.stepAlarms(by)
 	for _, st := range append(p.allSites(), p.accounts...) {
 		st.octets += budgetAt(by)
 		st.messages += budgetAt(by)

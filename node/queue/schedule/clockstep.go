@@ -134,7 +134,7 @@ func (s *Scheduler) ClockStep(by, now int64) {
 	shift(&s.resumed)
 	shift(&s.resumedAt)
 	s.stepThrottles(by, now)
-	s.stepHeardHolds(by)
+	s.holds.Shift(by)
 	for _, q := range s.queues.sorted() {
 		s.stepQueue(q, by, now)
 	}

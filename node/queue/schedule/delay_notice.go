@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/hold"
 	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
@@ -169,25 +170,20 @@ func (s *Scheduler) awaitsAttempt(notice *entry, w *noticeWait, m Taken, now int
 		// Only other mail or a limit is in its way. On another route, that backlog may have nothing to do with the notice's failure.
 		return now < w.since+longestWait
 	}
-	return now < l.by.Retry.quietAt(w.since)
+	return now < w.since+l.by.Retry.quiet()
 }
 
 // refusesBoth reports whether a smart host still refuses a notice and its message for the same cause. Only the message then
 // tests the host, or the notice could be the first mail to pass.
 func (s *Scheduler) refusesBoth(notice *entry, w *noticeWait, q *queue, message mail.ID) bool {
-	if !w.toSmartHost || !overConnector(q.hop, w.connector) || q.link.deliveredAt > notice.stuckSince() {
+	if !w.toSmartHost || !hold.OverConnector(&q.hop, w.connector) || q.link.deliveredAt > notice.stuckSince() {
 		return false
 	}
-	return slices.ContainsFunc(s.alarms, func(a *alarm) bool {
-		_, holdsNotice := a.held[heldEntry{notice.queue.name, notice.ID}]
-		_, holdsMessage := a.held[heldEntry{q.name, message}]
-		holdsBoth := a.All || holdsNotice && holdsMessage
-		return a.Connector == w.connector && a.lapses != 0 && holdsBoth
-	})
+	return s.holds.HoldsBoth(w.connector, notice.forHolds(), hold.Entry{Queue: q.name, Message: message})
 }
 
 // Decline takes an entry from its connection, which will not send it. The entry stays in flight until its result is written.
-// Its turn in a sending rate, and its role as the probe of an alarm, pass to the next message.
+// Its turn in a sending rate, and its role as the probe of a hold, pass to the next message.
 func (s *Scheduler) Decline(t Taken, now int64) {
 	e := s.queues.inFlight(t.Queue, t.Ref.ID)
 	if e == nil || s.conns[e.conn] == nil {
@@ -196,9 +192,5 @@ func (s *Scheduler) Decline(t Taken, now int64) {
 	s.conns[e.conn].paid = true
 	s.land(e, now)
 	e.conn = 0
-	for _, a := range s.alarms {
-		if _, held := a.held[heldEntry{t.Queue, e.ID}]; held && a.resting {
-			a.probeAt = min(a.probeAt, now)
-		}
-	}
+	s.holds.Declined(e.forHolds(), now)
 }

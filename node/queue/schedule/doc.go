@@ -85,7 +85,7 @@
 //   - connections has the links, connections and limits: connection.go, rest.go, limits.go, concurrency.go, link.go,
 //     opening.go, trigger.go; estimate.go, demand.go and underway.go for the times.
 //   - policies has the retry policies, sites, accounts and alarms: policy.go, backoff.go, recheck.go; site.go, slowdown.go, bandwidth.go;
-//     account*.go, usage.go, reserve.go and package quota; alarm*.go, streak*.go, spam.go, sparing.go, handover.go, exit_hold.go.
+//     account*.go, usage.go, reserve.go and package quota; holds.go, refusal.go and package hold.
 //   - ages corrects ages for clock steps (clockstep.go). The part deadlines embeds ages and policies, and computes when an
 //     entry causes a delay notice or expires (late.go).
 //   - freezes has the freezes and holds (freeze.go), and effects has the output and the timers (effect.go, timers.go).

@@ -96,7 +96,7 @@ func (c *conn) judgeAddress(a *Attempt, e *entry, faults []fault, now int64) {
 		l.judged.noteFailure(c, o, f, domain, now)
 	}
 	switch {
-	case f.refusal.locksOut():
+	case f.refusal.LocksOut():
 		passed := !e.isNew() && c.at.Cause == mail.Sound && c.at.TookAt > e.Created // by other mail
 		goesBack := ToBackup(&l.hop) && !e.queue.hop.AroundIsDown
 		if !passed && !goesBack && (!e.queue.hop.HasTaker || c.hasLaterHost()) {

@@ -111,7 +111,7 @@ func (s *Scheduler) failOver(c *conn, e *entry, o *mail.Outcome, f fault, return
 		t.skip(c.at.host())
 	}
 	var backup *queue
-	if f.step >= nextExit && !fate.bound && (ToBackup(&l.hop) || !f.refusal.locksOut()) { // a hold and link state move mail that is locked out
+	if f.step >= nextExit && !fate.bound && (ToBackup(&l.hop) || !f.refusal.LocksOut()) { // a hold and link state move mail that is locked out
 		backup = s.nextConnector(l, e, returns, now)
 	}
 	onlyTry := f.step == nextExit && len(t.tried) == 1 && !f.declined

@@ -11,16 +11,16 @@ import (
 // Each outcome is classified once, and the retries, the connection window, the judge, the slowdown and the holds all read that value.
 //
 //	culprit            early retries  failover                            holds mail
-//	TheHost            any number     next exit                           after defersFor
-//	Unexplained, 4yz   one            next exit                           after defersFor
-//	Unexplained, 5yz   none           no                                  after sameInARow messages
-//	AnAddress          none           next exit, unless it is a mailbox   after defersFor, if the host is blamed
-//	OurRate            none           no                                  after defersFor
-//	TheAccount         none           next host if [Refusal.locksOut]     at once
+//	TheHost            any number     next exit                           after DefersFor
+//	Unexplained, 4yz   one            next exit                           after DefersFor
+//	Unexplained, 5yz   none           no                                  after SameInARow messages
+//	AnAddress          none           next exit, unless it is a mailbox   after DefersFor, if the host is blamed
+//	OurRate            none           no                                  after DefersFor
+//	TheAccount         none           next host if [Refusal.LocksOut]     at once
 //	TheRecipient       none           no                                  never
 //	TheSize            none           no                                  never
 //
-// Only smart hosts cause holds, and only they get early retries beyond the first row.
+// Only smart hosts cause holds (package hold), and only they get early retries beyond the first row.
 
 // failoverStep says where failover takes a message next.
 type failoverStep uint8
@@ -62,7 +62,7 @@ func (l *link) faultOf(o *mail.Outcome) (f fault) {
 		f.setback, f.early = ownTrouble, anyNumber
 	case f.culprit == codes.TheAccount:
 		r, _ := codes.AboutAccount(*o.Reply)
-		f.refusal = Refusal{Cause: r.Cause, Text: r.Text, Cure: r.Cure, All: r.All, Sparing: r.Sparing, Drainable: r.IsQuota()}
+		f.refusal = Refusal{Cause: r.Cause, Text: r.Text, Cure: r.Cure, All: r.All, NeedsBackoff: r.Sparing, Drainable: r.IsQuota()}
 	case f.culprit == codes.Unexplained && l.toSmartHost() && isTemporary(o) && !o.Unanswered:
 		f.early = 1
 	}
@@ -79,7 +79,7 @@ func (l *link) faultOf(o *mail.Outcome) (f fault) {
 func (l *link) stepOf(o *mail.Outcome, f fault) failoverStep {
 	const subjectMailbox = 2 // RFC 3463 section 3.3
 	switch {
-	case f.refusal.locksOut():
+	case f.refusal.LocksOut():
 		return nextHost
 	case o.Quarantine:
 	case o.Reply == nil && o.Status == mail.StatusNoAnswer && !o.TimedOut: // this node has ended the transaction

@@ -64,8 +64,8 @@ func (s *Scheduler) SetRules(holds map[string]int64, now int64) {
 	}
 }
 
-// holds reports whether a hold is in force, and until when (0: without an end).
-func (f *freezes) holds(hold string) (until int64, ok bool) {
+// inForce reports whether a hold is in force, and until when (0: without an end).
+func (f *freezes) inForce(hold string) (until int64, ok bool) {
 	if hold == ondisk.HoldByHand {
 		return 0, true
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/hold"
 )
 
 // gateway is an outbox whose mail goes to a smart host. An answered message stays in flight unless a test requeues it, so that no
@@ -132,7 +133,7 @@ func (g *gateway) idleFor(ms int64) {
 
 func (g *gateway) sweepAfter(ms int64) {
 	g.now += ms
-	g.sweepAlarms(g.now)
+	g.sweepHolds(g.now)
 }
 
 func (g *gateway) wantVerdict(want mail.Degradation) {
@@ -149,4 +150,4 @@ func (g *gateway) wantAlarms(causes ...string) {
 	g.want(got, causes)
 }
 
-func (g *gateway) keepsMailLonger() bool { return g.RetryPolicy(g.hop).Expiration == heldFor }
+func (g *gateway) keepsMailLonger() bool { return g.RetryPolicy(g.hop).Expiration == hold.Lifetime }

@@ -194,7 +194,7 @@ func (s *Scheduler) faultOfProbe(j *judged, failure *mail.Outcome) fault {
 
 // Probed takes the result of a probe that link state has asked for. failure is nil if it has passed.
 func (s *Scheduler) Probed(h mail.Hop, failure *mail.Outcome, now int64) {
-	s.followProbe(h, failure == nil, now)
+	s.holds.Probed(s.smartHost(&h, nil), failure == nil, now)
 	j := s.judges[h.Connector]
 	if j == nil {
 		return

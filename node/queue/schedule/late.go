@@ -64,7 +64,7 @@ func (p *policies) working(q *queue) bool {
 		return false
 	}
 	_, glitches := l.by.Retry.linkWait(l.hop.Options, l.failures)
-	return l.failures <= glitches && p.alarmOf(q) == nil
+	return l.failures <= glitches && p.holds.AlarmOf(q.forHolds()) == nil
 }
 
 // spareDue extends the life of an expired entry that is due on a working route, and reports whether the entry then needs

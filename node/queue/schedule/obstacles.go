@@ -40,9 +40,9 @@ func (s *Scheduler) Obstacles(key ondisk.Key, hop mail.Hop, who quota.Identity, 
 		}
 		texts = append(texts, st.account.mailboxObstacles(now)...)
 	}
-	if a := s.alarmOf(q); a != nil {
-		texts = append(texts, a.waitText())
-	} else if s.streaks[streakKey(hop)].holdsMail() && s.hasStreakAlarm(hop.ConnectorName) {
+	if a := s.holds.AlarmOf(q.forHolds()); a != nil {
+		texts = append(texts, holdText(a))
+	} else if s.holds.HasStreak(&hop) {
 		texts = append(texts, "the smart host, if that refuses it like the last messages")
 	}
 	return texts

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/hold"
 	"github.com/postroad/postroad/node/queue/quota"
 )
 
@@ -118,8 +119,8 @@ type retries struct {
 	recheckAt int64
 	// Troubled messages that were deferred until tookAt (Unix ms) follow the message that the host took then.
 	tookAt int64
-	// resting is set if a stored due time beyond the retry interval is to be honoured; see sparing.go.
-	resting bool
+	// backsOff is set if a stored due time beyond the retry interval is to be honoured; see [hold.Table.BacksOff].
+	backsOff bool
 	// hasBackup is set for mail that has tried a backup connector in vain.
 	hasBackup bool
 }
@@ -153,8 +154,8 @@ func (t retries) ready(r Ref, now int64) int64 {
 // scheduled returns when the retry intervals make a deferred message due (Unix ms).
 func (t retries) scheduled(r Ref, now int64) int64 {
 	at := min(r.Failed, now) + t.intervals[min(r.Attempts, len(t.intervals))-1].Milliseconds()
-	if t.resting {
-		at = max(at, min(r.Due, now+longestRest))
+	if t.backsOff {
+		at = max(at, min(r.Due, now+hold.LongestBackoff))
 	}
 	if r.Troubled && t.hasBackup {
 		at = min(at, t.nextRound(r))
@@ -276,7 +277,7 @@ func (b *sender) forgetDomain(name string, d *connLimit) {
 	}
 }
 
-// policies holds the settings and state for sending: virtual servers, sites, bandwidths, accounts and alarms.
+// policies holds the settings and state for sending: virtual servers, sites, bandwidths, accounts and provider holds.
 type policies struct {
 	*effects
 	senders Senders
@@ -286,13 +287,7 @@ type policies struct {
 	accounts  []*site
 	accountOf map[mail.GUID]*site // by connector
 	counts    quota.Counts
-	// spareUntil maps a connector's name to the time until which its mail has the lifetime heldFor (Unix ms).
-	spareUntil map[string]int64
-	// heardUntil is the same for the holds of other servers; see exit_hold.go.
-	heardUntil map[string]int64
-	alarms     []*alarm
-	streaks    map[string]*Streak // by streakKey
-	serial     uint64             // of the latest transaction
+	holds     *hold.Table
 }
 
 // sender is the virtual server that sends to a hop.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codes"
+	"github.com/postroad/postroad/node/queue/hold"
 )
 
 // StatusHeld replaces the provider's status in delay notices and at expiry. That status would
@@ -17,48 +18,94 @@ func (l *link) toSmartHost() bool { return l.hop.Kind == mail.HopSmartHost && !l
 // statusCredentials is the status of a failed login (RFC 4954 section 6).
 var statusCredentials = mail.Status{Class: 4, Subject: 7, Detail: 8}
 
-const causeSignIn = "sign-in"
-
-// locksOut reports whether authentication has failed or a permission is missing. Only these refusals of the account cause a
-// failover. Mail that has met a spam block or a quota would do the same harm at the backup.
-func (r Refusal) locksOut() bool { return r.Cause == causeSignIn || r.Cause == "permission" }
-
-// holdRefused defers the recipients that a smart host has refused because of our account, or because it refuses or defers everything.
+// holdRefused tells the holds what a smart host has answered, and defers the recipients that they keep.
 func (s *Scheduler) holdRefused(c *conn, a *Attempt, faults []fault, fates []Fate, now int64) {
-	if !c.link.toSmartHost() {
+	l := c.link
+	if !l.toSmartHost() {
 		return
 	}
-	from := clientKindOf(a.Envelope)
 	accepted := firstDelivered(a.Outcomes)
 	if accepted >= 0 && slices.ContainsFunc(a.Outcomes, func(o mail.Outcome) bool { return isTemporary(&o) }) {
-		s.streakOf(c.link.hop, now) // so that the message is marked as passed
+		s.holds.PartlyDeferred(&l.hop, now)
 	}
 	for n, p := range a.Parts {
 		if firstDelivered(a.Outcomes[p.From:p.To]) >= 0 {
-			s.accepted(c.id, a.Serial, p.Queue, p.Ref.ID, from, &a.Outcomes[accepted], now)
+			s.releaseHeld(new(s.answerFor(l, a, p, &a.Outcomes[accepted])), now)
 		}
 		// Mail that goes on to another exit is not held, unless all its exits have failed before.
-		leaves := fates[n].follows || fates[n].MovesTo != nil && !fates[n].onlyMarked && (ToBackup(&c.link.hop) || p.Ref.Failed == 0)
+		leaves := fates[n].follows || fates[n].MovesTo != nil && !fates[n].onlyMarked && (ToBackup(&l.hop) || p.Ref.Failed == 0)
 		for i := p.From; i < p.To; i++ {
 			o, f := &a.Outcomes[i], faults[i]
-			var held Held
-			ok := false
-			switch {
-			case leaves && o.Result != mail.Failed:
-			case f.culprit == codes.TheAccount:
-				held, ok = s.refused(c.id, p.Queue, p.Ref.ID, f.refusal, o, now), true
-			case accepted >= 0 || !f.mayBeTheHost(o):
-			case o.Result == mail.Failed:
-				o.MayBeSpam = mayBeSpam(a.Envelope, o)
-				held, ok = s.rejected(c.id, a.Serial, p.Queue, p.Ref, from, o, now)
-			default:
-				held, ok = s.deferred(c, p.Queue, p.Ref, o, f, now)
+			concernsHolds := f.culprit == codes.TheAccount || accepted < 0 && f.mayBeTheHost(o)
+			if !concernsHolds || leaves && o.Result != mail.Failed {
+				continue
 			}
-			if ok {
+			if held, ok := s.holdRecipient(l, a, p, o, f, now); ok {
 				o.Result, o.Status = mail.Deferred, StatusHeld
 				fates[n].Held, fates[n].Troubled = held, false
 			}
 		}
+	}
+}
+
+// answerFor describes an outcome of one part of an attempt to package hold.
+func (s *Scheduler) answerFor(l *link, a *Attempt, p Part, o *mail.Outcome) hold.Attempt {
+	answer := hold.Attempt{
+		Entry: hold.Entry{Queue: p.Queue, Message: p.Ref.ID}, Host: s.smartHost(&l.hop, l.judged), Serial: a.Serial,
+		From: hold.KindOf(a.Envelope), Outcome: o, Created: p.Ref.Created, Failed: p.Ref.Failed, Attempts: p.Ref.Attempts,
+		HeldBefore: s.Has(p.Queue) && s.queues[p.Queue].hop.HeldBefore,
+	}
+	if e := s.queues.inFlight(p.Queue, p.Ref.ID); e != nil {
+		answer.Interval = l.by.Retry.Interval(e.Attempts + 1)
+	}
+	return answer
+}
+
+// releaseHeld retries a connector's mail for each hold whose cause an accepted message disproves.
+func (s *Scheduler) releaseHeld(accepted *hold.Attempt, now int64) {
+	connector := accepted.Host.ConnectorName
+	if s.holds.EndStreak(accepted, now) {
+		s.retryHeld(connector, now)
+	}
+	if s.holds.EndDeferrals(accepted.Host.Hop, now) {
+		s.retryHeld(connector, now)
+	}
+	for s.holds.EndBackoff(accepted, now) {
+		s.retryHeld(connector, now)
+	}
+}
+
+// holdRecipient reports a refusal to the holds, and says whether they keep the recipient.
+func (s *Scheduler) holdRecipient(l *link, a *Attempt, p Part, o *mail.Outcome, f fault, now int64) (held Held, ok bool) {
+	answer := s.answerFor(l, a, p, o)
+	answer.Culprit, answer.Reply = f.culprit, replyText(o)
+	switch {
+	case f.culprit == codes.TheAccount:
+		held, ok = s.holds.Refused(&answer, f.refusal, now), true
+		if f.refusal.All { // a few attempts are enough to notice that the cause is gone
+			for st := range l.sites {
+				s.slowDown(st, o, now)
+			}
+		}
+	case o.Result == mail.Failed:
+		o.MayBeSpam = hold.MayBeSpam(a.Envelope, o)
+		held, ok = s.holds.Rejected(&answer, now)
+	default:
+		held, ok = s.holds.Deferred(&answer, now)
+	}
+	if ok {
+		s.noteEarlierReroute(l)
+	}
+	if q := s.queues[p.Queue]; q != nil && held.ReleasedAt != 0 {
+		q.retriedAt = max(q.retriedAt, held.ReleasedAt)
+	}
+	return held, ok
+}
+
+// noteEarlierReroute must follow a refusal. Routing may have moved the link's mail already, because a probe has met the refusal first.
+func (p *policies) noteEarlierReroute(l *link) {
+	if l.leftFor != nil && len(l.queues) == 0 {
+		p.holds.Rerouted(l.leftFor, FailsOver(l.leftFor))
 	}
 }
 
@@ -81,7 +128,7 @@ func (l *link) connectionFault(o *mail.Outcome) fault {
 	switch {
 	case f.culprit == codes.TheAccount:
 	case (l.account != nil || l.toSmartHost()) && o.Status == statusCredentials && !retriesFirst:
-		f.refusal = Refusal{Cause: causeSignIn, Text: "this server cannot authenticate", All: true,
+		f.refusal = Refusal{Cause: hold.CauseSignIn, Text: "this server cannot authenticate", All: true,
 			Cure: "follow what `postroadctl doctor` says under smart-host-login"}
 	case !l.toSmartHost():
 	case !l.hop.ByHand && o.Status == mail.StatusNoHost:
@@ -94,7 +141,7 @@ func (l *link) connectionFault(o *mail.Outcome) fault {
 	switch {
 	case l.throttled(o, f):
 		f.step = stays
-	case f.refusal.locksOut():
+	case f.refusal.LocksOut():
 		f.step = nextHost
 	default:
 		f.step = nextExit
@@ -110,16 +157,18 @@ func (s *Scheduler) noteRefusal(c *conn, end *Ending, now int64) fault {
 		*end = Ending{Err: end.Verdict.Text, Refusal: end.Verdict}
 	}
 	f := l.connectionFault(end.Refusal)
-	if f.refusal.Cause == causeSignIn && end.Cure != "" { // The agent knows the credentials, and doctor's own test gets the same fix from it.
+	if f.refusal.Cause == hold.CauseSignIn && end.Cure != "" { // The agent knows the credentials, and doctor's own test gets the same fix from it.
 		f.refusal.Login, f.refusal.Cure, f.refusal.Command = true, end.Cure, end.Command
 	}
+	deferred := l.toSmartHost() && f.mayBeTheHost(end.Refusal) && len(l.conns) == 1
 	switch {
 	case f.refusal.Cause != "":
-		s.refused(c.id, "", mail.ID{}, f.refusal, end.Refusal, now)
-	case l.toSmartHost() && f.mayBeTheHost(end.Refusal) && len(l.conns) == 1:
-		s.shutOut(c.id, end.Refusal, now)
+		s.holds.ConnectionRefused(s.smartHost(&l.hop, l.judged), f.refusal, replyText(end.Refusal), now)
+		s.noteEarlierReroute(l)
+	case deferred && !c.worked:
+		s.holds.ConnectionDeferred(queuedMail{s}, s.smartHost(&l.hop, l.judged), replyText(end.Refusal), now)
 	default:
-		s.shutOut(c.id, nil, now)
+		s.holds.ConnectionEnded(&l.hop)
 	}
 	return f
 }

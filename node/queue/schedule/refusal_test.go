@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/hold"
 	"github.com/postroad/postroad/node/queue/quota"
 )
 
@@ -16,7 +17,7 @@ func TestWhichFailedConnectionsRaiseAnAlarm(t *testing.T) {
 	}
 	plan := quota.Account{MessagesPerDay: 100}
 	gatewayCases{
-		"a refused token":          func(g *gateway) { g.turnAway(noToken); g.wantAlarms(causeSignIn) },
+		"a refused token":          func(g *gateway) { g.turnAway(noToken); g.wantAlarms(hold.CauseSignIn) },
 		"a quota keeps its cause":  func(g *gateway) { g.turnAway(saysQuota); g.wantAlarms("quota") },
 		"an unknown name":          func(g *gateway) { g.turnAway(noHost); g.wantAlarms("no-host") },
 		"not a name given by hand": func(g *gateway) { g.hop.ByHand = true; g.turnAway(noHost); g.wantAlarms() },
@@ -26,12 +27,12 @@ func TestWhichFailedConnectionsRaiseAnAlarm(t *testing.T) {
 			g.turnAway(errorAtAuth)
 			g.wantAlarms()
 			g.turnAway(errorAtAuth)
-			g.wantAlarms(causeSignIn)
+			g.wantAlarms(hold.CauseSignIn)
 		},
 		"the first, with set intervals": func(g *gateway) {
 			g.hop.Options.GlitchChosen = true
 			g.turnAway(errorAtAuth)
-			g.wantAlarms(causeSignIn)
+			g.wantAlarms(hold.CauseSignIn)
 		},
 		"a provider's final reply":    func(g *gateway) { g.limit(plan); finalReply(g, saysNo); g.wantAlarms("connection") },
 		"not one about the recipient": func(g *gateway) { g.limit(plan); finalReply(g, saysNoUser); g.wantAlarms() },
@@ -50,7 +51,7 @@ func TestWhichRefusalsInARowHoldMail(t *testing.T) {
 	ours.Remote, discarded.Discarded = "", true
 	thirdIsHeld := func(want bool, outcomes ...mail.Outcome) func(*gateway) {
 		return func(g *gateway) {
-			for range sameInARow {
+			for range hold.SameInARow {
 				g.send(slices.Clone(outcomes)...)
 			}
 			g.want(g.outcomes[0].Status == StatusHeld, want)
@@ -62,7 +63,7 @@ func TestWhichRefusalsInARowHoldMail(t *testing.T) {
 		"the size":        thirdIsHeld(false, saysTooLarge),
 		"our own refusal": thirdIsHeld(false, ours),
 		"a filter's":      thirdIsHeld(false, discarded),
-		"a partly accepted message leaves no record": func(g *gateway) { g.send(saysNo, saysOK); g.want(len(g.streaks), 0) },
-		"nor does greylisting":                       func(g *gateway) { g.send(saysGreylisted); g.want(len(g.streaks), 0) },
+		"a partly accepted message leaves no record": func(g *gateway) { g.send(saysNo, saysOK); g.want(len(g.Memory(g.now).Streaks), 0) },
+		"nor does greylisting":                       func(g *gateway) { g.send(saysGreylisted); g.want(len(g.Memory(g.now).Streaks), 0) },
 	}.run(t)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/hold"
 	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/quota"
 )
@@ -32,7 +33,7 @@ func NewScheduler(all Senders) *Scheduler {
 		effects: out,
 		deadlines: deadlines{policies: policies{
 			effects: out, senders: all, by: map[mail.GUID]*sender{}, counts: quota.Counts{Heard: map[mail.GUID]int64{}},
-			spareUntil: map[string]int64{}, heardUntil: map[string]int64{}, streaks: map[string]*Streak{},
+			holds: hold.NewTable(out.announce),
 		}},
 		freezes:     freezes{frozenQueues: map[string]ondisk.Note{}},
 		connections: connections{effects: out, node: connLimit{max: all.Connections}, links: map[string]*link{}, conns: map[ConnID]*conn{}, judges: map[mail.GUID]*judged{}, traffic: map[mail.GUID]traffic{}},
@@ -101,13 +102,13 @@ func (s *Scheduler) route(q *queue, hop mail.Hop, now int64) bool {
 	q.noteBlocked(now)
 	before := s.sender(q.hop)
 	lifetime := s.policyOf(q).Expiration
-	leavesAlarm := s.rests(q.hop) && !overConnector(hop, q.hop.ConnectorName)
+	leavesBackoff := s.holds.BacksOff(&q.hop) && !hold.OverConnector(&hop, q.hop.ConnectorName)
 	newlyRefused := hop.RefusedFrom != q.hop.RefusedFrom && !hop.RefusedFrom.IsZero()
-	if leavesAlarm || newlyRefused {
+	if leavesBackoff || newlyRefused {
 		q.retryNow(now) // the long waits were meant for the smart host that the queue is leaving
 	}
 	q.hop = hop
-	s.noteFailover(hop)
+	s.holds.Rerouted(&hop, FailsOver(&hop))
 	q.followHop(now)
 	shorter := s.policyOf(q).Expiration < lifetime
 	if by := s.sender(hop); by.Retry != before.Retry || shorter {

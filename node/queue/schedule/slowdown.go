@@ -143,18 +143,18 @@ func (d *slowdown) lapse(now int64) bool {
 }
 
 // replied slows the site of a connection down, or speeds it up, according to the outcomes of a transaction. An accepted message
-// also lets the link's troubled mail follow.
+// also lets the link's troubled mail follow, and may end a hold.
 func (s *Scheduler) replied(c *conn, a *Attempt, faults []fault, now int64) {
 	accepted := firstDelivered(a.Outcomes) >= 0
 	if accepted {
 		s.recovered(c.link, now)
+		s.holds.Delivered(&c.link.hop, now)
 	}
-	if c.link.site == nil && c.link.account == nil && len(s.spareUntil) == 0 {
+	if c.link.site == nil && c.link.account == nil {
 		return
 	}
 	s.pauseAsAsked(c.link, a.Outcomes, now)
 	if accepted {
-		s.noteAccepted(c.link, now)
 		for st := range c.link.sites {
 			if st.slowdown.accepted(now) {
 				s.changeSpeed(st, true, now)

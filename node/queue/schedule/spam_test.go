@@ -1,10 +1,10 @@
 package schedule
 
 import (
-	"encoding/json"
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/hold"
 )
 
 // fromInternet gives the same answer to several messages of untrusted clients.
@@ -17,30 +17,18 @@ func (g *gateway) fromInternet(messages int, o mail.Outcome) {
 	g.envelope.Trusted = true
 }
 
-// restartWith starts the scheduler's holds again from a file.
-func (g *gateway) restartWith(change func(*Memory)) {
-	var m Memory
-	file, err := json.Marshal(g.Memory(g.now))
-	if err != nil || json.Unmarshal(file, &m) != nil {
-		g.t.Fatalf("the memory does not survive JSON: %v", err)
-	}
-	change(&m)
-	g.alarms = nil
-	g.restoreHolds(m, g.now)
-}
-
 func TestWhichStreaksSpamExplains(t *testing.T) {
-	const bounced = sameInARow - 1
+	const bounced = hold.SameInARow - 1
 	gatewayCases{
 		"three messages, of which the last is held": func(g *gateway) {
-			g.fromInternet(sameInARow, saysNo)
+			g.fromInternet(hold.SameInARow, saysNo)
 			g.wantAlarms(CauseSpam)
 			g.want(g.outcomes[0].Status, StatusHeld)
 			g.want(g.keepsMailLonger(), true)
 		},
-		"not refused recipients": func(g *gateway) { g.fromInternet(sameInARow, atRcpt(saysNo)); g.wantAlarms(CauseRefusesAll) },
+		"not refused recipients": func(g *gateway) { g.fromInternet(hold.SameInARow, atRcpt(saysNo)); g.wantAlarms(CauseRefusesAll) },
 		"not refused senders": func(g *gateway) {
-			g.fromInternet(sameInARow, atCommand(mail.CommandMail, saysNo))
+			g.fromInternet(hold.SameInARow, atCommand(mail.CommandMail, saysNo))
 			g.wantAlarms(CauseRefusesAll)
 		},
 		"not after trusted mail was refused": func(g *gateway) { g.send(saysNo); g.fromInternet(5, saysNo); g.wantAlarms(CauseRefusesAll) },
@@ -59,25 +47,25 @@ func TestWhichStreaksSpamExplains(t *testing.T) {
 			g.want(*g.Alarms(g.now)[0].Bounced, bounced)
 		},
 		"not too many messages": func(g *gateway) {
-			g.fromInternet(bounced+mostSpam, saysNo)
+			g.fromInternet(bounced+hold.MostSpam, saysNo)
 			g.wantAlarms(CauseSpam)
 			g.fromInternet(1, saysNo)
 			g.wantAlarms(CauseRefusesAll)
 		},
 		"a restart changes nothing": func(g *gateway) {
-			g.fromInternet(sameInARow, saysNo)
+			g.fromInternet(hold.SameInARow, saysNo)
 			g.restartWith(func(*Memory) {})
 			g.fromInternet(1, saysNo)
 			g.wantAlarms(CauseSpam)
 		},
 		"not a streak that an older version has saved": func(g *gateway) {
-			g.fromInternet(sameInARow, saysNo)
+			g.fromInternet(hold.SameInARow, saysNo)
 			g.restartWith(func(m *Memory) { k := m.Streaks["out"]; k.OnlySpam = false; m.Streaks["out"] = k })
 			g.fromInternet(1, saysNo)
 			g.wantAlarms(CauseRefusesAll)
 		},
 		"spam is not handed to another bridgehead": func(g *gateway) {
-			g.fromInternet(sameInARow, saysNo)
+			g.fromInternet(hold.SameInARow, saysNo)
 			g.want(g.Alarms(g.now)[0].OfServer(), false)
 		},
 	}.run(t)

@@ -63,13 +63,11 @@ func (s *Scheduler) info(q *queue, now int64) Info {
 	for st := range l.sites {
 		st.explain(&i)
 	}
-	if n := slices.IndexFunc(s.alarms, func(a *alarm) bool { return a.Login && a.stops(q) }); n >= 0 {
-		i.FailedLogin = new(s.alarms[n].info())
-	}
-	if i.Alarm = s.alarmOf(q); i.Alarm != nil && i.State != Frozen && i.State != Active {
+	i.FailedLogin = s.holds.FailedLoginOf(q.forHolds())
+	if i.Alarm = s.holds.AlarmOf(q.forHolds()); i.Alarm != nil && i.State != Frozen && i.State != Active {
 		// The alarm comes first, so nobody is to blame a missing route.
 		i.Causes = slices.DeleteFunc(i.Causes, func(c Cause) bool { return c.Wait == WaitRoute })
-		i.WaitingFor = strings.TrimSuffix(i.Alarm.waitText()+"; "+i.WaitingFor, "; ")
+		i.WaitingFor = strings.TrimSuffix(holdText(i.Alarm)+"; "+i.WaitingFor, "; ")
 	}
 	if i.LastError != "" || l.attempting(now) { // Otherwise only a limit or a schedule keeps the mail.
 		i.StandingError = q.standingError(now)
@@ -150,6 +148,9 @@ func (s *Scheduler) explain(q *queue, i *Info, now int64) {
 		}
 	}
 }
+
+// holdText describes a provider hold as a reason for waiting.
+func holdText(a *Alarm) string { return "the smart host, which refuses mail because " + a.Text }
 
 // ofSender names the virtual server whose limit it is.
 func (l *link) ofSender() string {

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/hold"
 )
 
 // report sends a bounce of this server.
@@ -41,18 +42,18 @@ func (g *gateway) retry(heldAt int64) bool {
 func (g *gateway) held() bool { return g.outcomes[0].Result == mail.Deferred }
 
 func TestTrustedAndUntrustedMailCountSeparately(t *testing.T) {
-	const bounced = sameInARow - 1
+	const bounced = hold.SameInARow - 1
 	gatewayCases{
 		"scans do not hide that all Internet mail is refused": func(g *gateway) {
-			g.refuseInternetBetweenScans(bounced + mostSpam)
+			g.refuseInternetBetweenScans(bounced + hold.MostSpam)
 			g.wantAlarms(CauseSpam)
 			g.refuseInternetBetweenScans(1)
 			g.wantAlarms(CauseRefusesAll)
-			g.want(g.Alarms(g.now)[0].Messages, mostSpam+1)
+			g.want(g.Alarms(g.now)[0].Messages, hold.MostSpam+1)
 			g.want(*g.Alarms(g.now)[0].Bounced, bounced)
 		},
 		"Internet mail does not hide that all scans are refused": func(g *gateway) {
-			for range sameInARow {
+			for range hold.SameInARow {
 				g.send(saysNo)
 				g.fromInternet(1, saysOK)
 			}
@@ -60,7 +61,7 @@ func TestTrustedAndUntrustedMailCountSeparately(t *testing.T) {
 			g.want(*g.Alarms(g.now)[0].Bounced, bounced)
 		},
 		"a quiet relay goes on bouncing mail for a blocked recipient while the bounces are accepted": func(g *gateway) {
-			for range anyInARow {
+			for range hold.AnyInARow {
 				g.send(atRcpt(saysNo))
 				g.want(g.held(), false)
 				g.report(saysOK)
@@ -68,7 +69,7 @@ func TestTrustedAndUntrustedMailCountSeparately(t *testing.T) {
 			g.wantAlarms()
 		},
 		"refused bounces among accepted Internet mail raise nothing": func(g *gateway) {
-			for range anyInARow {
+			for range hold.AnyInARow {
 				g.report(saysNo)
 				g.fromInternet(1, saysOK)
 			}
@@ -87,15 +88,15 @@ func TestTrustedAndUntrustedMailCountSeparately(t *testing.T) {
 			g.wantAlarms(CauseSpam)
 		},
 		"spam does not join the alarm for scans": func(g *gateway) {
-			for range sameInARow {
+			for range hold.SameInARow {
 				g.send(saysNo)
 				g.fromInternet(1, saysOK)
 			}
-			g.fromInternet(sameInARow, saysNo)
+			g.fromInternet(hold.SameInARow, saysNo)
 			g.wantAlarms(CauseRefusesAll, CauseSpam)
 		},
 		"only Internet mail gives held Internet mail its last attempt": func(g *gateway) {
-			g.fromInternet(sameInARow, saysNo)
+			g.fromInternet(hold.SameInARow, saysNo)
 			heldAt := g.now
 			g.send(saysOK)
 			g.want(g.retry(heldAt), true)
@@ -103,7 +104,7 @@ func TestTrustedAndUntrustedMailCountSeparately(t *testing.T) {
 			g.want(g.retry(heldAt), false)
 		},
 		"a restart keeps both counts": func(g *gateway) {
-			for range sameInARow {
+			for range hold.SameInARow {
 				g.refuseInternetBetweenScans(1)
 				g.restartWith(func(*Memory) {})
 			}
@@ -120,8 +121,8 @@ func TestTrustedAndUntrustedMailCountSeparately(t *testing.T) {
 			g.wantAlarms()
 		},
 		"a scan does not end the alarm of mail that another bridgehead has taken": func(g *gateway) {
-			g.fromInternet(sameInARow, atRcpt(saysNo))
-			g.alarms[0].HandedTo = "other"
+			g.fromInternet(hold.SameInARow, atRcpt(saysNo))
+			g.holds.HandedOver(&mail.Hop{Name: "other", ConnectorName: "out"})
 			g.remove()
 			g.send(saysOK)
 			g.wantAlarms(CauseRefusesAll)
@@ -130,7 +131,7 @@ func TestTrustedAndUntrustedMailCountSeparately(t *testing.T) {
 		},
 		"the next bridgehead does not wait another 16 hours": func(g *gateway) {
 			g.hop.HeldBefore, g.envelope.Trusted = true, false
-			g.start(Ref{Created: g.now - longestSpam})
+			g.start(Ref{Created: g.now - hold.LongestSpam})
 			g.answer(saysNo)
 			g.wantAlarms(CauseRefusesAll)
 		},
@@ -147,7 +148,7 @@ func TestAScanDoesNotBounceTheMailThatVersion090HasHeld(t *testing.T) {
 		if err := json.Unmarshal([]byte(file), &m); err != nil {
 			t.Fatal(err)
 		}
-		g.restoreHolds(m, g.now)
+		g.Remember(m, g.now)
 		g.send(saysOK)
 		g.want(g.retry(heldAt), true)
 		g.wantAlarms(cause)
@@ -179,14 +180,14 @@ func TestWhichRefusedMessagesAreHeld(t *testing.T) {
 				}
 				continue
 			}
-			if inARow[kind] < sameInARow { // mail that is held anyway says nothing about other mail
+			if inARow[kind] < hold.SameInARow { // mail that is held anyway says nothing about other mail
 				ofAll++
 			}
 			if kind != reports {
 				inARow[kind]++
 			}
 			g.send(saysNo)
-			if want := max(inARow[kind], ofAll) >= sameInARow; g.held() != want {
+			if want := max(inARow[kind], ofAll) >= hold.SameInARow; g.held() != want {
 				r.Fatalf("message %d is held: %v, want %v", step, g.held(), want)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/hold"
 )
 
 // Taken is one entry given to a connection.
@@ -231,9 +232,7 @@ func (s *Scheduler) Gone(name string, id mail.ID, now int64) {
 		s.endCanary(e.queue.link, e, now)
 		s.refresh(e.queue, now)
 	}
-	if len(s.alarms) > 0 {
-		s.unhold(name, id)
-	}
+	s.holds.Left(hold.Entry{Queue: name, Message: id})
 }
 
 // Requeued records that an entry in flight was rewritten in its queue as ref. A non-empty why becomes the queue's last error.

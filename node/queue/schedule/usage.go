@@ -1,11 +1,11 @@
 package schedule
 
 import (
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/hold"
 	"github.com/postroad/postroad/node/queue/quota"
 )
 
@@ -66,16 +66,16 @@ type Memory struct {
 	Counts []quota.Count // nil in the memory of an older version
 	// Spared maps a connector's name to the time until which its mail has a longer lifetime (Unix ms).
 	Spared  map[string]int64
-	Alarms  []SavedAlarm
-	Streaks map[string]Streak
+	Alarms  []hold.SavedHold
+	Streaks map[string]hold.Streak
 	// Mailboxes has the pauses and the last minute of the mailboxes in use. Their daily use is among the Counts.
 	Mailboxes []SavedMailbox `json:",omitempty"`
 }
 
 // Memory returns a snapshot for [Scheduler.Remember].
 func (p *policies) Memory(now int64) Memory {
-	m := Memory{Spared: maps.Clone(p.spareUntil)}
-	p.saveHolds(&m)
+	holds := p.holds.Save()
+	m := Memory{Spared: holds.ExtendedUntil, Alarms: holds.Holds, Streaks: holds.Streaks}
 	m.Counts = append(m.Counts, p.counts.Saved(now)...)
 	for _, st := range p.accounts {
 		a := st.account
@@ -91,10 +91,7 @@ func (p *policies) Memory(now int64) Memory {
 // Remember restores the memory of an earlier process. It must come before any mail is sent.
 func (s *Scheduler) Remember(m Memory, now int64) {
 	s.setAccounts(now)
-	s.restoreHolds(m, now)
-	for connector, until := range m.Spared {
-		s.spareUntil[connector] = min(until, now+heldFor.Milliseconds())
-	}
+	s.holds.Restore(hold.Saved{ExtendedUntil: m.Spared, Holds: m.Alarms, Streaks: m.Streaks}, s.senders.Default.Retry.quiet(), now)
 	for _, c := range m.Counts {
 		c.Shift(0, now)
 		s.counts.Merge(c, now)

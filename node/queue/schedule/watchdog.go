@@ -62,8 +62,7 @@ func (s *Scheduler) Watch(committing bool, now int64) []Stall {
 	}
 	s.sweepSites(now)
 	s.sweepAccounts(now)
-	s.sweepAlarms(now)
-	s.sweepHeardHolds(now)
+	s.sweepHolds(now)
 	var found []Stall
 	for _, id := range slices.Sorted(maps.Keys(s.conns)) {
 		found = append(found, s.watchConn(s.conns[id], now)...)

@@ -1,4 +1,4 @@
-package schedule
+package hold
 
 import (
 	"slices"
@@ -13,16 +13,17 @@ import (
 // report of our own counts only there, because bounces of spam are refused every day. An accepted report counts as trusted mail.
 // Otherwise a quiet relay would hold the third message for one blocked recipient, although each sender gets the bounce.
 
-// clientKind says who has brought a message.
-type clientKind uint8
+// ClientKind says who has brought a message.
+type ClientKind uint8
 
 const (
-	noClient clientKind = iota // a report or a probe
+	noClient ClientKind = iota // a report or a probe
 	trustedClient
 	untrustedClient
 )
 
-func clientKindOf(e *mail.Envelope) clientKind {
+// KindOf returns the kind of client that has brought a message.
+func KindOf(e *mail.Envelope) ClientKind {
 	switch {
 	case e.System:
 		return noClient
@@ -38,7 +39,7 @@ type ByClient struct {
 }
 
 // countsOf returns the counts that the mail of a kind of client belongs to, the narrowest first.
-func (k *Streak) countsOf(from clientKind) []*Rejections {
+func (k *Streak) countsOf(from ClientKind) []*Rejections {
 	switch from {
 	case trustedClient:
 		return []*Rejections{&k.ByClient.Trusted, &k.Rejections}

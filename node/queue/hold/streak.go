@@ -1,4 +1,4 @@
-package schedule
+package hold
 
 import (
 	"cmp"
@@ -11,29 +11,26 @@ import (
 
 // A smart host that refuses every message is itself at fault, whatever its replies say. So its permanent refusals since the
 // last accepted message are counted, and once they form a streak, mail is held instead of bounced. The next accepted message
-// ends the hold, and each held message then gets a last attempt. The same is done for each kind of client; see streak_clients.go.
+// ends the streak, and each held message then gets a last attempt. The same is done for each kind of client; see streak_clients.go.
 //
 // Transactions overlap, so they count in the order in which they began, not in the order of their replies. A held entry is
 // recognised by the stored time of its last failure.
 
 const (
-	// sameInARow messages with the same refusal start a hold. Other refusals in between do not break
+	// SameInARow messages with the same refusal start a hold. Other refusals in between do not break
 	// the streak, because a host may have another reply for the bounces of the first two.
-	sameInARow = 3
-	// anyInARow messages start a hold even if their refusals differ. It also bounds a streak's memory.
-	anyInARow = 12
+	SameInARow = 3
+	// AnyInARow messages start a hold even if their refusals differ. It also bounds a streak's memory.
+	AnyInARow = 12
 )
 
-// CauseRefusesAll is the cause of the alarm that a smart host refuses one message after another.
-const CauseRefusesAll = "refuses-all"
-
 func refusesAll() Refusal {
-	return Refusal{Cause: CauseRefusesAll, Sparing: true, Text: "several messages in a row were refused and none was accepted",
+	return Refusal{Cause: CauseRefusesAll, NeedsBackoff: true, Text: "several messages in a row were refused and none was accepted",
 		Cure: "look up the last error in the documentation of the smart host, and remove its cause; delete the held mail if it is spam"}
 }
 
 // refusesAllFrom is for a smart host that still accepts other mail.
-func refusesAllFrom(from clientKind) Refusal {
+func refusesAllFrom(from ClientKind) Refusal {
 	clients := "trusted"
 	if from == untrustedClient {
 		clients = "untrusted"
@@ -48,7 +45,7 @@ type Streak struct {
 	Rejections // of all mail
 	// ByClient is nil only in the memory of an older version; see streak_clients.go.
 	ByClient *ByClient
-	Deferred Deferrals // see alarm_deferred.go
+	Deferred Deferrals // see deferrals.go
 }
 
 // Rejections counts the permanent refusals of some mail since the smart host last accepted such mail.
@@ -85,13 +82,34 @@ type EndedHold struct {
 }
 
 // Serial returns the serial number for a new transaction.
-func (p *policies) Serial() uint64 {
-	p.serial++
-	return p.serial
+func (t *Table) Serial() uint64 {
+	t.serial++
+	return t.serial
 }
 
 // streakKey names the smart host of a hop. Some smart hosts belong to no connector.
-func streakKey(h mail.Hop) string { return cmp.Or(h.ConnectorName, h.Name) }
+func streakKey(h *mail.Hop) string { return cmp.Or(h.ConnectorName, h.Name) }
+
+// streakOf returns the record of a smart host that refuses now.
+func (t *Table) streakOf(h *mail.Hop, now int64) *Streak {
+	k := t.streaks[streakKey(h)]
+	if k == nil {
+		k = &Streak{ByClient: new(ByClient)}
+		t.streaks[streakKey(h)] = k
+	}
+	k.Last = now
+	return k
+}
+
+// HasStreak reports whether the smart host of a hop refuses one message after another, so that new mail may be held too.
+func (t *Table) HasStreak(hop *mail.Hop) bool {
+	return t.streaks[streakKey(hop)].holdsMail() && slices.ContainsFunc(t.holds, func(h *Hold) bool { return h.ofStreak(hop.ConnectorName) })
+}
+
+// ofStreak reports whether a streak of a connector has begun the hold.
+func (h *Hold) ofStreak(connector string) bool {
+	return h.alarm.Connector == connector && (h.alarm.Cause == CauseRefusesAll || h.alarm.Cause == CauseSpam)
+}
 
 func hostOf(o *mail.Outcome) string {
 	host, _, _ := strings.Cut(o.Remote, " ")
@@ -105,16 +123,12 @@ func codesOf(o *mail.Outcome) string {
 	return strconv.Itoa(o.Reply.Code) + " " + o.Status.String()
 }
 
-// rejected notes a permanent refusal by a smart host that may or may not be the fault of the message.
+// Rejected notes a permanent refusal by a smart host that may or may not be the fault of the message.
 // It says whether the entry is held instead of bounced.
-func (s *Scheduler) rejected(id ConnID, serial uint64, queue string, ref Ref, from clientKind, o *mail.Outcome, now int64) (Held, bool) {
-	c := s.conns[id]
-	if c == nil {
-		return Held{}, false
-	}
-	k := s.streakOf(c.link.hop, now)
-	r := Rejection{ref.ID, codesOf(o), hostOf(o), serial}
-	counts := k.countsOf(from)
+func (t *Table) Rejected(a *Attempt, now int64) (Held, bool) {
+	k := t.streakOf(a.Host.Hop, now)
+	r := Rejection{a.Message, codesOf(a.Outcome), hostOf(a.Outcome), a.Serial}
+	counts := k.countsOf(a.From)
 	mayEnd := counts
 	if own := counts[0]; own.holds() { // An accepted message of another kind has not ended this hold.
 		mayEnd = counts[:1]
@@ -124,22 +138,16 @@ func (s *Scheduler) rejected(id ConnID, serial uint64, queue string, ref Ref, fr
 	}
 	for _, n := range counts {
 		n.Last = now
-		n.OnlySpam = o.MayBeSpam && (n.OnlySpam || len(n.Refused) == 0)
+		n.OnlySpam = a.Outcome.MayBeSpam && (n.OnlySpam || len(n.Refused) == 0)
 	}
-	hold := func(by ...*Rejections) Held {
-		return s.refused(id, queue, ref.ID, s.explainStreak(c.link.hop, queue, ref, from, by, now), o, now)
-	}
+	hold := func(by ...*Rejections) Held { return t.Refused(a, t.explainStreak(a, by, now), now) }
 	lastAttempt := false
 	for _, n := range mayEnd {
-		if ended := n.Ended; serial <= ended.serial {
+		if ended := n.Ended; a.Serial <= ended.serial {
 			// The attempt began before the hold ended, so it does not count as the last attempt.
-			why := hold(n).Why
-			if q := s.queues[queue]; q != nil {
-				q.retriedAt = max(q.retriedAt, ended.Until)
-			}
-			return Held{Failed: ended.Until - 1, Due: now, Why: why}, true
+			return Held{Failed: ended.Until - 1, Due: now, Why: hold(n).Why, ReleasedAt: ended.Until}, true
 		}
-		lastAttempt = n.Ended.failsLastAttempt(ref, r) || lastAttempt
+		lastAttempt = n.Ended.failsLastAttempt(a.Failed, r) || lastAttempt
 	}
 	if lastAttempt {
 		return Held{}, false
@@ -147,7 +155,7 @@ func (s *Scheduler) rejected(id ConnID, serial uint64, queue string, ref Ref, fr
 	var holders []*Rejections
 	failed := now
 	for _, n := range counts {
-		if n.add(r, s.heldBefore(queue), now) {
+		if n.add(r, a.HeldBefore, now) {
 			holders = append(holders, n)
 			failed = max(failed, n.HeldFrom)
 		}
@@ -161,19 +169,15 @@ func (s *Scheduler) rejected(id ConnID, serial uint64, queue string, ref Ref, fr
 }
 
 // failsLastAttempt reports whether an entry of the hold has met one of its refusals again, and counts that bounce.
-func (h *EndedHold) failsLastAttempt(ref Ref, r Rejection) bool {
-	if ref.Failed < h.From || ref.Failed >= h.Until || !slices.Contains(h.Codes, r.Codes) {
+func (h *EndedHold) failsLastAttempt(failed int64, r Rejection) bool {
+	if failed < h.From || failed >= h.Until || !slices.Contains(h.Codes, r.Codes) {
 		return false
 	}
-	if h.lastBounced != ref.ID { // The recipients of a message are refused one after another.
-		h.lastBounced = ref.ID
+	if h.lastBounced != r.Message { // The recipients of a message are refused one after another.
+		h.lastBounced = r.Message
 		h.Bounces++
 	}
 	return true
-}
-
-func (m *entries) heldBefore(queue string) bool {
-	return m.queues[queue] != nil && m.queues[queue].hop.HeldBefore
 }
 
 // add counts a refusal, and says whether mail is held. A message that was held before starts a hold
@@ -191,11 +195,11 @@ func (k *Rejections) add(r Rejection, heldBefore bool, now int64) bool {
 		same++
 		known = known || old.Message == r.Message || k.HeldFrom != 0 && old.Host == r.Host
 	}
-	if known || len(k.Refused) == anyInARow {
+	if known || len(k.Refused) == AnyInARow {
 		return k.HeldFrom != 0
 	}
 	k.Refused = append(k.Refused, r)
-	if k.HeldFrom == 0 && (same >= sameInARow || len(k.Refused) == anyInARow) {
+	if k.HeldFrom == 0 && (same >= SameInARow || len(k.Refused) == AnyInARow) {
 		k.hold(r.Message, now)
 	}
 	return k.HeldFrom != 0
@@ -239,28 +243,26 @@ func (k *Streak) bouncedBeforeHold(cause string) *int {
 	return &most
 }
 
-// endStreak records that a smart host accepted a transaction, and retries the held mail if that ends a hold.
-func (s *Scheduler) endStreak(h mail.Hop, serial uint64, from clientKind, host string, now int64) {
-	k := s.streaks[streakKey(h)]
+// EndStreak counts an accepted attempt, and reports whether that ends a streak that holds mail. The caller must then retry the
+// connector's mail.
+func (t *Table) EndStreak(a *Attempt, now int64) (ended bool) {
+	k := t.streaks[streakKey(a.Host.Hop)]
 	if k == nil {
-		return
+		return false
 	}
+	from := a.From
 	if from == noClient { // see streak_clients.go
 		from = trustedClient
 	}
-	ended := false
 	for _, n := range k.countsOf(from) {
-		ended = n.end(serial, s.serial, host, now) || ended
+		ended = n.end(a.Serial, t.serial, hostOf(a.Outcome), now) || ended
 	}
-	if !ended {
-		return
-	}
-	for _, a := range s.alarms {
-		if a.Connector == h.ConnectorName && a.ofStreak() {
-			a.resting = false
+	for _, h := range t.holds {
+		if ended && h.ofStreak(a.Host.ConnectorName) {
+			h.resume()
 		}
 	}
-	s.retryHeld(h.ConnectorName, now)
+	return ended
 }
 
 // end clears the refusals that an accepted transaction disproves, and reports whether a hold has ended. It does not clear the
@@ -290,7 +292,7 @@ func (k *Rejections) end(serial, latest uint64, host string, now int64) bool {
 func (k *Streak) expire(now int64) bool {
 	left := false
 	for _, n := range k.counts() {
-		if now-n.Last > heldFor.Milliseconds() {
+		if now-n.Last > Lifetime.Milliseconds() {
 			*n = Rejections{}
 		} else {
 			left = true

@@ -1,26 +1,52 @@
 package schedule
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/hold"
 )
 
 // holdForAnHour lets a smart host refuse a message in a way that forbids frequent attempts.
 func (o *outbox) holdForAnHour(wholeAccount bool) Ref {
 	o.hop.Kind = mail.HopSmartHost
 	r := o.begin(Ref{})
-	o.refused(o.conn(), o.name(), r.ID, Refusal{Cause: "blocked", Sparing: true, All: wholeAccount}, &mail.Outcome{}, o.now)
+	o.block(r, wholeAccount)
 	r.Attempts, r.Failed, r.Due = 1, o.now, o.now+sixtyMinutes
 	o.Requeued(o.name(), r, "", o.now)
 	return r
 }
 
+func (o *outbox) block(r Ref, wholeAccount bool) {
+	a := o.answerTo(r)
+	a.Interval = time.Minute
+	o.holds.Refused(a, Refusal{Cause: "blocked", NeedsBackoff: true, All: wholeAccount}, o.now)
+}
+
+// answerTo describes a new transaction with a trusted client's message.
+func (o *outbox) answerTo(r Ref) *hold.Attempt {
+	a := &Attempt{Serial: o.Serial(), Envelope: &mail.Envelope{Trusted: true}}
+	return new(o.answerFor(o.conns[o.conn()].link, a, Part{Queue: o.name(), Ref: r}, &mail.Outcome{}))
+}
+
 func (o *outbox) accept(r Ref) {
 	o.pass(1)
-	o.accepted(o.conn(), o.Serial(), o.name(), r.ID, trustedClient, &mail.Outcome{}, o.now)
+	o.releaseHeld(o.answerTo(r), o.now)
+}
+
+// restartWith starts the scheduler's holds again from a file.
+func (o *outbox) restartWith(change func(*Memory)) {
+	var m Memory
+	file, err := json.Marshal(o.Memory(o.now))
+	if err != nil || json.Unmarshal(file, &m) != nil {
+		o.t.Fatalf("the memory does not survive JSON: %v", err)
+	}
+	change(&m)
+	o.holds = hold.NewTable(o.announce)
+	o.Remember(m, o.now)
 }
 
 func (o *outbox) switchConnector() {
@@ -28,13 +54,13 @@ func (o *outbox) switchConnector() {
 	o.hop.Connector, o.hop.ConnectorName = mail.GUID{5}, "other"
 }
 
-func TestMailUnderARestingAlarm(t *testing.T) {
+func TestMailUnderAHoldThatBacksOff(t *testing.T) {
 	outboxCases{
 		"any accepted message frees a blocked account, once in each interval": func(o *outbox) {
 			r := o.holdForAnHour(true)
 			o.accept(Ref{})
 			o.wantBlocks(r)
-			o.alarms[0].rest(time.Minute, o.now)
+			o.block(r, true)
 			o.pass(2)
 			r = o.add(o.deferred())
 			o.accept(Ref{})
@@ -47,7 +73,7 @@ func TestMailUnderARestingAlarm(t *testing.T) {
 			o.accept(r)
 			o.wantBlocks(r)
 		},
-		"the usual intervals apply after the rest": func(o *outbox) {
+		"the usual intervals apply after the backoff": func(o *outbox) {
 			o.holdForAnHour(true)
 			o.accept(Ref{})
 			o.pass(minute)
@@ -113,9 +139,9 @@ func TestMailUnderARestingAlarm(t *testing.T) {
 			o.Watch(false, o.now)
 			o.wantBlocks(first)
 		},
-		"an alarm that does not rest sends no probe": func(o *outbox) {
+		"a hold that does not back off sends no probe": func(o *outbox) {
 			r := o.holdForAnHour(false)
-			o.alarms[0].resting = false
+			o.restartWith(func(m *Memory) { m.Alarms[0].BackingOff = false })
 			o.pass(minute)
 			o.Watch(false, o.now)
 			o.wantBlocks(r, BlockRetry)
