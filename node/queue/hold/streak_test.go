@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/queue/hold"
 )
 
 // relay tells a table what the smart hosts of one connector answer.
