@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/fair"
 	"github.com/postroad/postroad/node/queue/quota"
 )
 
@@ -194,7 +195,7 @@ func (s *Scheduler) setAccounts(now int64) {
 		if st == nil {
 			st = &site{account: newAccount(&s.counts, now)}
 			st.timer = timer{index: -1, site: st}
-			st.limit.choosers = newChoosers()
+			st.limit.arbiter = fair.NewArbiter[*link]()
 		}
 		st.name = terms.Name
 		before := st.account.Mailboxes
@@ -282,7 +283,7 @@ func (s *Scheduler) Admit(id ConnID, who quota.Identity, recipients int, now int
 		c.flights = append(c.flights, flight{who, use})
 		s.counts.Add(&a.Account, who, use, quota.Use{}, now)
 	} else {
-		c.account.limit.choosers.owed = c.link
+		c.account.limit.arbiter.Owe(c.link)
 	}
 	if a.hindrance(now) != unhindered {
 		s.pause(c.account, now)

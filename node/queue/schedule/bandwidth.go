@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/fair"
 )
 
 // budget is a rate limiter (the generic cell rate algorithm). Its value is the time, in Unix nanoseconds, by which all
@@ -100,7 +101,7 @@ func (p *policies) setLines() {
 	p.lines = make(map[mail.GUID]*throttle, len(p.senders.Bandwidths))
 	for g, bandwidth := range p.senders.Bandwidths {
 		if p.lines[g] = before[g]; p.lines[g] == nil {
-			p.lines[g] = &throttle{limit: connLimit{choosers: newChoosers()}}
+			p.lines[g] = &throttle{limit: connLimit{arbiter: fair.NewArbiter[*link]()}}
 		}
 		p.lines[g].set(bandwidth, 0)
 	}

@@ -142,8 +142,8 @@ func (l *link) due(enough int, now int64) (n int) {
 func (l *link) smallEntries(priority int, now int64) func(yield func(*entry) bool) {
 	return func(yield func(*entry) bool) {
 		if l.limited() {
-			for sh := range l.rotas[priority].shares {
-				if e := sh.front(); e.at <= now && !l.isLarge(e) && !yield(e) {
+			for _, ln := range l.clients[priority].All {
+				if e := ln.waiting.front(); e.at <= now && !l.isLarge(e) && !yield(e) {
 					return
 				}
 			}
@@ -170,9 +170,7 @@ func (l *link) smallEntries(priority int, now int64) func(yield func(*entry) boo
 func (l *link) passLarge(priority int, now int64) *entry {
 	for e := range l.smallEntries(priority, now) {
 		if ls := e.queue.lanes; ls != nil {
-			sh := ls.of[e.Client].share
-			sh.rota.putFirst(sh)
-			sh.rota.served = true
+			ls.of[e.Client].place.ServeOutOfTurn()
 			e.queue.enterRing() // its timer may not have fired yet
 		}
 		return e

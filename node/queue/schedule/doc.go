@@ -43,8 +43,8 @@
 //
 // Each next hop has an estimate of its times. A message gets another connection if it would wait longer for the open ones
 // than opening one takes (demand.go). A connection takes a further message only while its round trip is the limit (underway.go).
-// Connections to MX hosts share the slots of the uplink (uplink.go). Clients take turns for those, and at every limit (claims.go).
-// So do the messages of one client, if one of them has copies for many domains (message_turns.go).
+// Connections to MX hosts share the slots of the uplink (uplink.go). Clients take turns for those, and at every limit (turns.go).
+// So do the messages of one client, if one of them has copies for many domains.
 //
 // # Retries
 //
@@ -80,7 +80,7 @@
 // Scheduler embeds its parts. A method that needs only one part belongs to that part, and the methods of Scheduler itself
 // are the events that change several.
 //
-//   - entries has the queues and their entries: entry.go, queue.go, take.go, action.go; lane.go and rota.go for the turns of
+//   - entries has the queues and their entries: entry.go, queue.go, take.go, action.go; lane.go, turns.go and package fair for the turns of
 //     clients. Package ondisk has the stored formats.
 //   - connections has the links, connections and limits: connection.go, rest.go, limits.go, concurrency.go, link.go,
 //     opening.go, trigger.go; estimate.go, demand.go and underway.go for the times.

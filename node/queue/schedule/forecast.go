@@ -72,7 +72,7 @@ func (s *Scheduler) Forecast(name string, ref Ref, note *ondisk.Note, now int64)
 	p.Connections = len(l.conns)
 	p.Retry = s.policyOf(q)
 	if q.lanes != nil {
-		p.Clients = 1 + l.rotas[rank(q.key.Class.Priority)].others(ref.Client, now)
+		p.Clients = 1 + l.clients[rank(q.key.Class.Priority)].Others(ref.Client, now)
 	}
 	s.forecastEnd(q, ref, note, now, &p)
 	s.blocks(q, note, &p)

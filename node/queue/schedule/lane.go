@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/fair"
 	"github.com/postroad/postroad/node/queue/quota"
 )
 
@@ -78,16 +79,14 @@ type lane struct {
 	queue   *queue
 	waiting window
 	onDisk  stretch
-	stride  int  // size of its last fill, while it is hungry
-	listed  bool // it is in lanes.hungry
-	// share is nil while the lane has no waiting entry. index is its place in the share's heap.
-	share *share
-	index int
+	stride  int               // size of its last fill, while it is hungry
+	listed  bool              // it is in lanes.hungry
+	place   fair.Place[*lane] // it has one while it has a waiting entry
 }
 
 // lanes divides a queue by client. While a queue has lanes, its cursor stays at the start.
 type lanes struct {
-	link     *link // the link in whose rotas the lanes stand
+	link     *link // the link in whose round robins the lanes take part
 	of       map[quota.Client]*lane
 	unsorted stretch
 	hungry   []*lane  // lanes that may need a fill, in turn
@@ -112,7 +111,7 @@ func (s *Scheduler) arrange(q *queue) {
 	case ls == nil:
 		s.openLanes(q)
 	case limited:
-		q.leaveRotas()
+		q.leaveRoundRobin()
 		ls.link = q.link
 		for _, e := range q.window.all() {
 			ls.of[e.Client].takePlace()
@@ -139,15 +138,15 @@ func (m *entries) openLanes(q *queue) {
 
 func (m *entries) closeLanes(q *queue) {
 	if q.lanes != nil {
-		q.leaveRotas()
+		q.leaveRoundRobin()
 		m.laneCount -= len(q.lanes.of)
 		q.lanes = nil
 	}
 }
 
-func (q *queue) leaveRotas() {
+func (q *queue) leaveRoundRobin() {
 	for _, e := range q.window.all() {
-		q.lanes.of[e.Client].leavePlace()
+		q.lanes.of[e.Client].place.Leave()
 	}
 }
 
@@ -168,11 +167,9 @@ func (m *entries) enterLane(e *entry) {
 func (m *entries) leaveLane(e *entry) {
 	ln := e.queue.lanes.of[e.Client]
 	ln.waiting.remove(e)
-	if ln.share != nil {
-		ln.share.reordered = 0
-	}
+	ln.place.Progressed()
 	if ln.waiting.len() == 0 {
-		ln.leavePlace()
+		ln.place.Leave()
 	} else {
 		ln.takePlace()
 	}

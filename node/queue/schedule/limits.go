@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/fair"
 	"github.com/postroad/postroad/node/queue/health"
 )
 
@@ -37,15 +38,15 @@ type connLimit struct {
 	unserved int
 	waitList waitList
 	paused   bool // set while a site waits between two messages; the limit then counts as full
-	// choosers is set for the limits of connectors. At the other limits, clients take turns by claims.
-	choosers *choosers
-	claims   claims
+	// arbiter is set for the limits of connectors. At the other limits, clients take turns by claims.
+	arbiter *fair.Arbiter[*link, *lane]
+	claims  fair.Claims[*link, *entry]
 }
 
 func (b *connLimit) full() bool { return b.paused || b.max > 0 && b.open >= b.max }
 
 func (b *connLimit) turn() int64 {
-	if b.choosers != nil || len(b.claims.of) > 1 {
+	if b.arbiter != nil || b.claims.CountClients() > 1 {
 		return shortTurn
 	}
 	return turn
@@ -212,7 +213,7 @@ func (c *connections) leaveOneList(l *link) {
 		b.unserved--
 	}
 	if len(b.waitList) == 0 {
-		b.claims = claims{}
+		b.claims = fair.Claims[*link, *entry]{}
 	}
 	c.waitingLinks--
 	l.waitsAt = nil

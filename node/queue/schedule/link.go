@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/fair"
 )
 
 // link is one next hop and the queues that are routed over it now.
@@ -17,14 +18,14 @@ type link struct {
 	// rings hold the queues that have mail due, one ring for each priority. The queues of a ring take turns. backlog is the
 	// number of waiting entries in these queues.
 	rings        [3]ring
-	rotas        [3]rota // on a limited link they decide in place of the rings; see rota.go
+	clients      [3]fair.RoundRobin[*lane] // on a limited link they decide in place of the rings
 	turn         int
 	problemTurns int // how often the next entry was one that had failed before; see problemShare
 	backlog      int
 	tookAt       int64    // when a connection last took a message (Unix ms)
 	deliveredAt  int64    // when its host last accepted a message (Unix ms)
 	resuming     []*entry // entries that wait for a second try; see [link.resumeDue]
-	favoured     *entry   // goes next, because its client has been given a turn; see claims.go
+	favoured     *entry   // goes next, because its client has been given a turn; see turns.go
 
 	conns map[ConnID]*conn
 	// asleep lists the connections that are waiting for an effect, and idle counts those of them that await no reply.

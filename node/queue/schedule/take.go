@@ -17,9 +17,9 @@ type Taken struct {
 	Redial     bool // see [mail.Transaction]
 }
 
-// turns is the order in which a link serves priorities: of sixteen messages, ten are high, five normal and one low. An
+// priorityTurns is the order in which a link serves priorities: of sixteen messages, ten are high, five normal and one low. An
 // unused turn goes to the highest priority that has mail. Low priority therefore waits but does not starve.
-var turns = [16]int{0, 0, 1, 0, 0, 1, 0, 0, 1, 0, 2, 0, 1, 0, 0, 1}
+var priorityTurns = [16]int{0, 0, 1, 0, 0, 1, 0, 0, 1, 0, 2, 0, 1, 0, 0, 1}
 
 // Take returns a connection's next message: one entry, and the due entries of the same message in other queues of the link.
 // It returns nil if there is nothing to send now.
@@ -46,10 +46,7 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 	if !paid {
 		s.pay(l, now)
 	}
-	for _, b := range c.countedIn {
-		b.choosers.sends(e)
-	}
-	e.endOtherShares(now)
+	c.countTurn(e, now)
 	l.backlog--
 	e.state = inFlight
 	s.uplink.reserve(c, e, now)
@@ -124,7 +121,7 @@ func (s *Scheduler) nextFor(c *conn, now int64) *entry {
 // nextInTurn returns the entry that is next by the turns of priorities, queues and clients, or nil.
 func (s *Scheduler) nextInTurn(c *conn, now int64) *entry {
 	l, onlySmall := c.link, c.onlySmall(now)
-	first := turns[l.turn%len(turns)]
+	first := priorityTurns[l.turn%len(priorityTurns)]
 	l.turn++
 	for i := -1; i < len(l.rings); i++ {
 		priority := i
@@ -148,9 +145,8 @@ func (s *Scheduler) nextInTurn(c *conn, now int64) *entry {
 		case q.lanes == nil:
 			e = l.freshFirst(q.window.front(), r, now)
 		default:
-			sh := l.rotas[priority].upNext(now)
-			e = l.freshFirst(sh.front(), sh, now)
-			sh.rota.served = true
+			ln := l.clients[priority].Serve(now)
+			e = l.freshFirst(ln.waiting.front(), ln, now)
 		}
 		if !s.uplink.admits(c, e) {
 			e = s.uplink.firstAdmitted(c, l.sendableAt(priority, now), 0)
@@ -190,6 +186,25 @@ func (r *ring) fresh(now int64) *entry {
 			return nil
 		}
 	}
+}
+
+// fresh returns the oldest entry of the lane's client that is due and has not failed yet, or nil.
+func (ln *lane) fresh(now int64) (found *entry) {
+	looks := problemLooks
+	for own := range ln.place.Lanes {
+		for _, e := range own.waiting.all()[:min(problemSearch, own.waiting.len())] {
+			if looks--; looks < 0 {
+				return found
+			}
+			if e.at > now || found != nil && older(found, e) {
+				break
+			}
+			if !e.tried() {
+				found = e
+			}
+		}
+	}
+	return found
 }
 
 // head returns an entry that is likely to be sent next, or nil.

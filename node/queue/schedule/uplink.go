@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/fair"
 	"github.com/postroad/postroad/node/queue/quota"
 )
 
@@ -34,7 +35,7 @@ type slotPool struct {
 	max     int
 	holders map[*conn]struct{}
 	held    map[quota.Client]int
-	claims  claims
+	claims  fair.Claims[*link, *entry]
 }
 
 func newSlotPool(slots int) *slotPool {
@@ -108,7 +109,7 @@ func (u *uplink) poolOf(e *entry) *slotPool {
 	if e.probesUplink {
 		return u.probes
 	}
-	scarce := u.bulky.full() || u.bulky.claims.first != nil
+	scarce := u.bulky.full() || u.bulky.claims.Len() > 0
 	if bulk(e.Size) > 0 || e.Size == 0 && scarce {
 		return u.bulky
 	}
@@ -170,7 +171,7 @@ func (u *uplink) transferred(size int64, took time.Duration, now int64) {
 		u.nextProbe = now
 		u.releaseTrickling(size, took, now)
 	}
-	if quick && p.claims.first != nil {
+	if quick && p.claims.Len() > 0 {
 		p.max = min(p.max+1, mostBulkySlots)
 	} else {
 		p.max = max(p.max-1, leastBulkySlots)

@@ -215,7 +215,7 @@ func TestUplinkProperties(t *testing.T) {
 			t.Fatalf("%d connections at once; a timer at %d and %d links are left", m.mostOpen, m.s.Next(), len(m.s.links))
 		}
 		for _, p := range u.pools() {
-			if len(p.holders)+len(p.held)+len(p.claims.filed)+len(p.claims.of) != 0 {
+			if len(p.holders)+len(p.held)+p.claims.Len()+p.claims.CountClients() != 0 {
 				t.Fatalf("a pool is left with %+v", *p)
 			}
 		}

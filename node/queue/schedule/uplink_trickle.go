@@ -50,7 +50,7 @@ func (u *uplink) releaseTrickling(size int64, took time.Duration, now int64) {
 // needsProbe reports whether bulky mail waits while all transfers together are slower than two quick ones.
 func (u *uplink) needsProbe(now int64) bool {
 	paused := now < u.nextProbe && u.nextProbe <= now+probeEvery // more is the result of a clock step
-	if paused || u.bulky.claims.first == nil || !u.bulky.full() || u.probes.full() {
+	if paused || u.bulky.claims.Len() == 0 || !u.bulky.full() || u.probes.full() {
 		return false
 	}
 	var sum int64
@@ -68,7 +68,7 @@ func (s *Scheduler) probeUplink(now int64) {
 	u.nextProbe = now + probeEvery
 	if e := u.chooseProbe(now); e != nil {
 		e.probesUplink, u.probedAt = true, now
-		u.bulky.claims.endTurn(e.Client)
+		u.bulky.claims.EndTurn(e.Client)
 		s.connect(e.queue.link, now)
 	}
 }
@@ -77,21 +77,15 @@ func (s *Scheduler) probeUplink(now int64) {
 // It may return nil.
 func (u *uplink) chooseProbe(now int64) *entry {
 	backlogToo := len(u.probes.holders) < backlogProbes || u.probedAt > now
-	for sh := range u.bulky.claims.shares {
+	for client := range u.bulky.claims.Clients {
 		var newest *entry
-		for i := range sh.claims.lines {
-			found := 0
-			for at := sh.claims.lines[i].Back(); at != nil && found < probeCandidates; at = at.Prev() {
-				e := u.probeOn(at.Value.(*filing).link, backlogToo, now)
-				if e == nil {
-					continue
-				}
-				found++
-				if newest == nil || older(newest, e) {
-					newest = e
-				}
+		u.bulky.claims.VisitLatest(client, probeCandidates, func(l *link) bool {
+			e := u.probeOn(l, backlogToo, now)
+			if e != nil && (newest == nil || older(newest, e)) {
+				newest = e
 			}
-		}
+			return e != nil
+		})
 		if newest != nil {
 			return newest
 		}

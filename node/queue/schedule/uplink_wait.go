@@ -1,6 +1,11 @@
 package schedule
 
-import "iter"
+import (
+	"iter"
+
+	"github.com/postroad/postroad/node/queue/fair"
+	"github.com/postroad/postroad/node/queue/quota"
+)
 
 // Mail that finds no slot of the uplink files a claim, and the clients get the free slots in turn.
 
@@ -53,7 +58,7 @@ func (l *link) dialling() (n int) {
 
 // crowded reports whether so many links wait that keeping their connections after use would only pile them up.
 func (u *uplink) crowded() bool {
-	return len(u.small.claims.filed)+len(u.bulky.claims.filed) > smallSlots
+	return u.small.claims.Len()+u.bulky.claims.Len() > smallSlots
 }
 
 // askUplink reports whether a connection, or a new one if c is nil, may begin a message, and returns the entry to reserve a slot for.
@@ -83,18 +88,18 @@ func (s *Scheduler) askUplink(l *link, c *conn, now int64) (e *entry, ok bool) {
 func (s *Scheduler) claimSlots(l *link, c *conn, now int64) {
 	u := &s.uplink
 	var last slot
-	var f *filing // for last, or nil if that is admitted
+	var f *fair.Ticket[*link, *entry] // for last, or nil if that is admitted
 	for e := range l.sendable(now) {
 		wanted := slot{pool: u.poolOf(e), client: e.Client}
 		if wanted != last {
 			last, f = wanted, nil
 			if !u.admits(c, e) {
-				f = wanted.pool.claims.file(claim{link: l, client: e.Client, urgent: e.urgent(), connected: c != nil && c.unused()})
+				f = wanted.pool.claims.File(fair.Claim[*link]{Link: l, Client: e.Client, Urgent: e.urgent(), Connected: c != nil && c.unused()})
 				s.timers.setSooner(&u.timer, now+uplinkTick)
 			}
 		}
 		if f != nil {
-			s.offer(&wanted.pool.claims, f, e, now)
+			s.nominate(f, e, now)
 		}
 	}
 }
@@ -108,7 +113,7 @@ func (s *Scheduler) tickUplink(now int64) {
 	s.serveUplink(missesPerTick, now)
 	s.probeUplink(now)
 	s.yieldUnused(now)
-	if u.small.claims.first != nil || u.bulky.claims.first != nil {
+	if u.small.claims.Len() > 0 || u.bulky.claims.Len() > 0 {
 		s.timers.setSooner(&u.timer, now+uplinkTick)
 	}
 }
@@ -120,38 +125,38 @@ func (s *Scheduler) serveUplink(misses int, now int64) {
 }
 
 func (s *Scheduler) servePool(p *slotPool, misses int, now int64) {
-	for sh := p.nextClient(); sh != nil && misses > 0; sh = p.nextClient() {
-		f, passes := sh.claims.next()
-		c, e := f.claim, f.entry
-		claimed := func(e *entry) bool { return e.Client == c.client && (e.Size == 0 || s.uplink.poolOf(e) == p) }
-		if c.connected && len(c.link.asleep) == 0 && c.link.backlog > 0 {
-			c.connected = false // its connection has timed out
-			p.claims.remove(f)
-			again := p.claims.file(c)
+	for client, ok := p.nextClient(); ok && misses > 0; client, ok = p.nextClient() {
+		t := p.claims.Next(client)
+		c, e := t.Claim(), t.Entry()
+		claimed := func(e *entry) bool { return e.Client == client && (e.Size == 0 || s.uplink.poolOf(e) == p) }
+		if c.Connected && len(c.Link.asleep) == 0 && c.Link.backlog > 0 {
+			c.Connected = false // its connection has timed out
+			p.claims.Remove(t.Ticket)
+			again := p.claims.File(c)
 			if e != nil {
-				s.offer(&p.claims, again, e, now)
+				s.nominate(again, e, now)
 			}
 			continue
 		}
-		p.claims.grant(f, passes, claimed, now)
+		grant(&p.claims, t, claimed, now)
 		before := len(p.holders)
-		s.connect(c.link, now)
+		s.connect(c.Link, now)
 		if len(p.holders) > before {
-			p.claims.endTurn(c.client)
-		} else if c.link.backlog > 0 {
+			p.claims.EndTurn(client)
+		} else if c.Link.backlog > 0 {
 			misses--
 		}
 	}
 }
 
-// nextClient returns the first waiting client that may have a slot, or nil.
-func (p *slotPool) nextClient() *share {
+// nextClient returns the first waiting client that may have a slot.
+func (p *slotPool) nextClient() (quota.Client, bool) {
 	if !p.exhausted() {
-		for sh := range p.claims.shares {
-			if p.admits(sh.client) {
-				return sh
+		for client := range p.claims.Clients {
+			if p.admits(client) {
+				return client, true
 			}
 		}
 	}
-	return nil
+	return 0, false
 }

@@ -43,15 +43,15 @@ func (b *connLimit) starves(supplied map[quota.Client]bool, now int64) bool {
 	if b.paused || b.yielding > 0 || !b.wanted() {
 		return false
 	}
-	for c := range b.claims.filed {
-		if !supplied[c.client] && c.link.waitsAt == b && c.link.open == 0 {
+	for c := range b.claims.All {
+		if !supplied[c.Client] && c.Link.waitsAt == b && c.Link.open == 0 {
 			return true
 		}
 	}
-	return b.choosers != nil && slices.ContainsFunc(b.waitList, func(l *link) bool {
-		for i := range l.rotas {
-			for client, sh := range l.rotas[i].of {
-				if !supplied[client] && l.open == 0 && sh.front().at <= now {
+	return b.arbiter != nil && slices.ContainsFunc(b.waitList, func(l *link) bool {
+		for i := range l.clients {
+			for client, ln := range l.clients[i].All {
+				if !supplied[client] && l.open == 0 && ln.Due() <= now {
 					return true
 				}
 			}

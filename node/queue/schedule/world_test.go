@@ -843,7 +843,7 @@ func willBeRead(q *queue, p Position, c quota.Client) bool {
 	return q.more && (within(q.lanes.unsorted) || q.lanes.of[c] != nil && within(q.lanes.of[c].onDisk))
 }
 
-// checkLanes sees that the lanes have exactly the entries of the window, and stand in the rota of the queue's link.
+// checkLanes sees that the lanes have exactly the entries of the window, and stand in the round robin of the queue's link.
 func (w *world) checkLanes(q *queue) {
 	if (q.lanes != nil) != q.link.limited() {
 		w.t.Fatalf("queue %s: its link is limited: %v, but its lanes are %v", q.name, q.link.limited(), q.lanes)
@@ -857,8 +857,12 @@ func (w *world) checkLanes(q *queue) {
 		if ln.waiting.len() == 0 && !ln.listed {
 			w.t.Fatalf("an empty lane of %s waits for no fill", q.name)
 		}
-		if ln.waiting.len() > 0 && ln.share != q.link.rotas[rank(q.key.Class.Priority)].of[c] || (ln.share == nil) != (ln.waiting.len() == 0) {
-			w.t.Fatalf("a lane of %s with %d entries has the share %v", q.name, ln.waiting.len(), ln.share)
+		placed, inTurn := len(slices.Collect(ln.place.Lanes)) > 0, false
+		for client, oldest := range q.link.clients[rank(q.key.Class.Priority)].All {
+			inTurn = inTurn || client == c && slices.Contains(slices.Collect(oldest.place.Lanes), ln)
+		}
+		if hasMail := ln.waiting.len() > 0; placed != hasMail || inTurn != hasMail {
+			w.t.Fatalf("a lane of %s with %d entries has a place: %v, and on its link: %v", q.name, ln.waiting.len(), placed, inTurn)
 		}
 	}
 	slices.SortFunc(all, compareEntries)

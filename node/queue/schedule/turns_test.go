@@ -3,6 +3,7 @@ package schedule
 import (
 	"encoding/binary"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/postroad/postroad/internal/testsize"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/fair"
 	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/quota"
 )
@@ -265,7 +267,7 @@ func (o *turnOracle) sent(queue string, r Ref) {
 	o.waiting[r.Client] = slices.Delete(own, i, i+1)
 	most := 1
 	if o.mx {
-		most = 2 // a link's own rota may overrule the choice of the link
+		most = 2 // a link's own round robin may overrule the choice of the link
 	}
 	delete(o.passed, r.Client)
 	for other, list := range o.waiting {
@@ -564,8 +566,8 @@ func TestClientsChooseOnlyLinksThatCanConnect(t *testing.T) {
 	}
 	// The first message never ends, so it keeps the only connection of the virtual server while the account has room again.
 	c.s.Tick(c.now + minute)
-	if choices := c.s.accounts[0].limit.choosers.round / 2; choices > 0 {
-		t.Errorf("the clients choose %d times, although no link can connect", choices)
+	if a := c.s.accounts[0].limit.arbiter; !reflect.DeepEqual(a, fair.NewArbiter[*link]()) {
+		t.Errorf("the clients have chosen, although no link can connect: %+v", a)
 	}
 }
 
