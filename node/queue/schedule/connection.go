@@ -31,7 +31,6 @@ type conn struct {
 	// A leaving connection gets no more messages and will close. It is also yielding if it closes to make room for another link.
 	leaving, yielding bool
 	countedIn         []*connLimit // the limits in which it counts, the narrowest first
-	slot              slot
 	client            quota.Client // the last client for which it has reserved a slot
 	awaitedUplink     bool         // it was open and had to wait for a slot
 	began             int64        // when it asked for its first message (Unix ms)

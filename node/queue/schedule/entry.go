@@ -35,7 +35,7 @@ type entry struct {
 	orphanedSince int64        // when the watchdog first saw it in flight without a connection (Unix ms)
 	onDisk        *Ref         // what a fill found on disk while it was reserved
 	collected     bool         // it is in flight, and waits for a report; see round.go
-	probesUplink  bool         // it may pass a full pool; see uplink_trickle.go
+	probesUplink  bool         // it may pass a full pool; see [uplinkSlots.chooseProbe]
 	sibling       int32        // its index in entries.multi plus one, or 0
 	tour          *tour        // nil until it fails outside the cluster
 	withheld      *withholding // nil unless it waits for the retry budget

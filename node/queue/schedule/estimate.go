@@ -4,13 +4,14 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/uplink"
 )
 
 const (
 	// jitter is the delay that a busy processor adds to any exchange. Shorter times are not told apart.
 	jitter = 30 * time.Millisecond
 	// smallMessage is the size up to which a message's octets count as part of the host's work.
-	smallMessage = 64 << 10
+	smallMessage = uplink.SmallMessage
 	// largeTransfer is the time from which a transfer would hold up other mail.
 	largeTransfer = time.Second
 	// firstPerMegabyte assumes 1 Mbit/s until a line has been measured. Too low a guess costs only a connection.

@@ -106,7 +106,7 @@ type connections struct {
 	judges       map[mail.GUID]*judged // by connector
 	traffic      map[mail.GUID]traffic // by node
 	node         connLimit             // the limit for all connections to other hosts
-	uplink       uplink
+	uplink       uplinkSlots
 	arrivals     uint64 // links that ever joined a wait list
 	waitingLinks int    // links on a wait list now
 }
@@ -291,7 +291,7 @@ func (cs *connections) removeConn(c *conn) {
 	l := c.link
 	delete(cs.conns, c.id)
 	delete(l.conns, c.id)
-	c.releaseSlot()
+	cs.uplink.Release(c)
 	if c.leaving {
 		l.leaving--
 	}

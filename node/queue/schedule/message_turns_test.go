@@ -9,6 +9,7 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/quota"
+	"github.com/postroad/postroad/node/queue/uplink"
 )
 
 // invoiceSize is that of a mail with a PDF, which competes with the newsletter for the bulky slots.
@@ -143,7 +144,7 @@ func TestAnInvoiceWaitsForMessagesAndNotForCopies(t *testing.T) {
 		ahead := countBegun(m.begun[before:slices.Index(m.begun, invoice)], func(c *mailCopy) bool { return c.client == newsletterApp })
 		// The invoice needs one round to connect and one to send, and a round has two turns for each message. While it connects,
 		// and while a copy to its own domain is under way, all slots may change hands.
-		if most := 2*2*(messages+1) + 3*leastBulkySlots; ahead > most {
+		if most := 2*2*(messages+1) + 3*uplink.LeastBulkySlots; ahead > most {
 			t.Fatalf("%d copies of %d messages begin before the invoice, and at most %d may", ahead, messages, most)
 		}
 	})
@@ -180,7 +181,7 @@ func TestAClientGainsNothingBySplittingItsMail(t *testing.T) {
 			}
 			m.sendToAll(alarmApp, domains(400, 400), newsletterSize)
 			m.pass(2 * minute)
-			later := m.begun[2*leastBulkySlots:] // the first client had the uplink to itself
+			later := m.begun[2*uplink.LeastBulkySlots:] // the first client had the uplink to itself
 			own := countBegun(later, func(c *mailCopy) bool { return c.client == newsletterApp })
 			if own*100 < len(later)*45 || own*100 > len(later)*55 {
 				t.Errorf("at %s, %d messages: the client has %d of %d transfers", limit, parts, own, len(later))
@@ -216,7 +217,7 @@ func TestAnInvoiceDoesNotPassHigherPriority(t *testing.T) {
 		m.priority = 0
 		invoice := m.send(newsletterApp, "customer", invoiceSize)
 		m.timeOf(invoice)
-		if ahead := slices.Index(m.begun, invoice); ahead < len(urgent)-leastBulkySlots {
+		if ahead := slices.Index(m.begun, invoice); ahead < len(urgent)-uplink.LeastBulkySlots {
 			t.Errorf("at %s, the invoice begins after %d of %d urgent copies", name, ahead, len(urgent))
 		}
 	}

@@ -40,9 +40,9 @@ func (s *Scheduler) Idle(id ConnID, now int64) Rest {
 		idle = idle && c.worked // if it made room, the next connection would only wait in its place
 	}
 	if len(c.underway) == 0 {
-		c.releaseSlot()
+		s.uplink.Release(c)
 	}
-	surplus := idle && l.needsSlots() && s.uplink.crowded()
+	surplus := idle && l.needsSlots() && s.uplink.Crowded()
 	drained := !due && (surplus || l.forcedAndDrained(now))
 	if drained || idle && s.mustYield(c, true, now) || c.pausedLong(now) {
 		return RestClose

@@ -9,6 +9,7 @@ import (
 	"github.com/postroad/postroad/node/queue/hold"
 	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/quota"
+	"github.com/postroad/postroad/node/queue/uplink"
 )
 
 // Scheduler decides which message goes over which connection and when. It is
@@ -39,7 +40,7 @@ func NewScheduler(all Senders) *Scheduler {
 		connections: connections{effects: out, node: connLimit{max: all.Connections}, links: map[string]*link{}, conns: map[ConnID]*conn{}, judges: map[mail.GUID]*judged{}, traffic: map[mail.GUID]traffic{}},
 		entries:     entries{effects: out, queues: queues{}, limits: all.Default.Limits, least: leastWindow, multi: map[mail.ID][]*entry{}},
 	}
-	s.uplink = newUplink()
+	s.uplink = newUplink(uplink.SmallSlots)
 	s.setLines()
 	return s
 }

@@ -447,15 +447,6 @@ func TestAClientsMailboxesShareOneTurn(t *testing.T) {
 	}
 }
 
-func TestAClientsMailboxesShareOneReservedSlot(t *testing.T) {
-	const client quota.Client = 2
-	p := newSlotPool(1)
-	new(conn).holdSlot(p, client.Through(1), 0)
-	if p.admits(client.Through(2)) || !p.admits(client+1) {
-		t.Errorf("with the slots %v, the reserve is open to the wrong clients", p.held)
-	}
-}
-
 func TestTurnsNeedLittleMemory(t *testing.T) {
 	waiting := testsize.Of(100_000, 30_000)
 	for _, row := range []struct{ clients, mostHeld int }{{1, 1100}, {3000, 20_000}} {

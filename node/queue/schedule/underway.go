@@ -62,7 +62,7 @@ func (s *Scheduler) land(e *entry, now int64) {
 	c.underway = slices.Delete(c.underway, i, i+1)
 	c.movedAt = now
 	if len(c.underway) == 0 {
-		c.releaseSlot()
+		s.uplink.Release(c)
 		s.serveUplink(missesPerSlot, now) // waiting links come before the connection's next message
 	}
 	s.grantTokens(c.link.budget(), now)

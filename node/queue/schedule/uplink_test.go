@@ -9,6 +9,7 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/quota"
+	"github.com/postroad/postroad/node/queue/uplink"
 )
 
 func TestUplinkIsFilledAndNotChoked(t *testing.T) {
@@ -190,7 +191,7 @@ func TestUplinkProperties(t *testing.T) {
 		limit := rapid.SampledFrom([]int{1, 3, 10, 1000}).Draw(t, "limit")
 		m := newMailing(t, Senders{Connections: limit})
 		u := &m.s.uplink
-		u.small.max = rapid.IntRange(1, 5).Draw(t, "small slots")
+		*u = newUplink(rapid.IntRange(1, 5).Draw(t, "small slots"))
 		delay := rapid.SampledFrom([]int64{0, 0, 500, 4000})
 		for i := range 40 {
 			m.hosts[fmt.Sprint(i)] = mxHost{greeting: delay.Draw(t, "greeting"), rcpt: delay.Draw(t, "rcpt"), dot: delay.Draw(t, "dot")}
@@ -214,9 +215,9 @@ func TestUplinkProperties(t *testing.T) {
 		if m.mostOpen > limit || m.s.Next() != 0 || len(m.s.links) != 0 {
 			t.Fatalf("%d connections at once; a timer at %d and %d links are left", m.mostOpen, m.s.Next(), len(m.s.links))
 		}
-		for _, p := range u.pools() {
-			if len(p.holders)+len(p.held)+p.claims.Len()+p.claims.CountClients() != 0 {
-				t.Fatalf("a pool is left with %+v", *p)
+		for p := range uplink.Pools {
+			if claims := u.Claims(p); u.Used(p)+claims.Len()+claims.CountClients() != 0 {
+				t.Fatalf("pool %d is left with %d slots and the claims %+v", p, u.Used(p), claims)
 			}
 		}
 	})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/postroad/postroad/node/queue/fair"
 	"github.com/postroad/postroad/node/queue/quota"
+	"github.com/postroad/postroad/node/queue/uplink"
 )
 
 // Mail that finds no slot of the uplink files a claim, and the clients get the free slots in turn.
@@ -15,12 +16,14 @@ const (
 	// A link may be unable to use its turn, for example because of another limit. These bound such turns for each freed slot and each
 	// tick. Otherwise all links would move between two full limits whenever either has room.
 	missesPerSlot, missesPerTick = 4, 64
+	// probeCandidates bounds the comparison to the latest claims of each rank, because every quick transfer may start a probe.
+	probeCandidates = 64
 
 	uplinkText = "the uplink is busy with mail to other domains"
 )
 
 // firstAdmitted returns the first entry that may begin on a connection, after skipping so many of them, or nil.
-func (u *uplink) firstAdmitted(c *conn, among iter.Seq[*entry], skip int) *entry {
+func (u *uplinkSlots) firstAdmitted(c *conn, among iter.Seq[*entry], skip int) *entry {
 	for e := range among {
 		if u.admits(c, e) {
 			if skip--; skip < 0 {
@@ -32,7 +35,7 @@ func (u *uplink) firstAdmitted(c *conn, among iter.Seq[*entry], skip int) *entry
 }
 
 // blocks reports whether a link sends nothing because all its due mail waits for a slot.
-func (u *uplink) blocks(l *link, now int64) bool {
+func (u *uplinkSlots) blocks(l *link, now int64) bool {
 	return u.restricts(l) && l.backlog > 0 && !l.inUse() && u.firstAdmitted(nil, l.sendable(now), 0) == nil
 }
 
@@ -54,11 +57,6 @@ func (l *link) dialling() (n int) {
 		}
 	}
 	return n
-}
-
-// crowded reports whether so many links wait that keeping their connections after use would only pile them up.
-func (u *uplink) crowded() bool {
-	return u.small.claims.Len()+u.bulky.claims.Len() > smallSlots
 }
 
 // askUplink reports whether a connection, or a new one if c is nil, may begin a message, and returns the entry to reserve a slot for.
@@ -87,19 +85,18 @@ func (s *Scheduler) askUplink(l *link, c *conn, now int64) (e *entry, ok bool) {
 
 func (s *Scheduler) claimSlots(l *link, c *conn, now int64) {
 	u := &s.uplink
-	var last slot
-	var f *fair.Ticket[*link, *entry] // for last, or nil if that is admitted
+	lastPool, lastClient := uplink.None, quota.Client(0)
+	var t *fair.Ticket[*link, *entry] // for those two, or nil if they are admitted
 	for e := range l.sendable(now) {
-		wanted := slot{pool: u.poolOf(e), client: e.Client}
-		if wanted != last {
-			last, f = wanted, nil
+		if p := u.PoolFor(e.forUplink()); p != lastPool || e.Client != lastClient {
+			lastPool, lastClient, t = p, e.Client, nil
 			if !u.admits(c, e) {
-				f = wanted.pool.claims.File(fair.Claim[*link]{Link: l, Client: e.Client, Urgent: e.urgent(), Connected: c != nil && c.unused()})
+				t = u.Claims(p).File(fair.Claim[*link]{Link: l, Client: e.Client, Urgent: e.urgent(), Connected: c != nil && c.unused()})
 				s.timers.setSooner(&u.timer, now+uplinkTick)
 			}
 		}
-		if f != nil {
-			s.nominate(f, e, now)
+		if t != nil {
+			s.nominate(t, e, now)
 		}
 	}
 }
@@ -109,54 +106,80 @@ func (c *conn) unused() bool { return !c.worked && len(c.underway) == 0 }
 
 func (s *Scheduler) tickUplink(now int64) {
 	u := &s.uplink
-	u.expire(now)
+	u.Expire(now)
 	s.serveUplink(missesPerTick, now)
-	s.probeUplink(now)
+	if e := u.chooseProbe(now); e != nil {
+		e.probesUplink = true
+		u.Probing(e.Client, now)
+		s.connect(e.queue.link, now)
+	}
 	s.yieldUnused(now)
-	if u.small.claims.Len() > 0 || u.bulky.claims.Len() > 0 {
+	if u.Waiting() > 0 {
 		s.timers.setSooner(&u.timer, now+uplinkTick)
 	}
 }
 
 // serveUplink hands out the free slots.
 func (s *Scheduler) serveUplink(misses int, now int64) {
-	s.servePool(s.uplink.small, misses, now)
-	s.servePool(s.uplink.bulky, misses, now)
+	s.servePool(uplink.Small, misses, now)
+	s.servePool(uplink.Bulky, misses, now)
 }
 
-func (s *Scheduler) servePool(p *slotPool, misses int, now int64) {
-	for client, ok := p.nextClient(); ok && misses > 0; client, ok = p.nextClient() {
-		t := p.claims.Next(client)
+func (s *Scheduler) servePool(p uplink.Pool, misses int, now int64) {
+	u, claims := &s.uplink, s.uplink.Claims(p)
+	for t, ok := u.NextTurn(p); ok && misses > 0; t, ok = u.NextTurn(p) {
 		c, e := t.Claim(), t.Entry()
-		claimed := func(e *entry) bool { return e.Client == client && (e.Size == 0 || s.uplink.poolOf(e) == p) }
+		claimed := func(e *entry) bool { return e.Client == c.Client && (e.Size == 0 || u.PoolFor(e.forUplink()) == p) }
 		if c.Connected && len(c.Link.asleep) == 0 && c.Link.backlog > 0 {
 			c.Connected = false // its connection has timed out
-			p.claims.Remove(t.Ticket)
-			again := p.claims.File(c)
+			claims.Remove(t.Ticket)
+			again := claims.File(c)
 			if e != nil {
 				s.nominate(again, e, now)
 			}
 			continue
 		}
-		grant(&p.claims, t, claimed, now)
-		before := len(p.holders)
+		grant(claims, t, claimed, now)
+		before := u.Used(p)
 		s.connect(c.Link, now)
-		if len(p.holders) > before {
-			p.claims.EndTurn(client)
+		if u.Used(p) > before {
+			claims.EndTurn(c.Client)
 		} else if c.Link.backlog > 0 {
 			misses--
 		}
 	}
 }
 
-// nextClient returns the first waiting client that may have a slot.
-func (p *slotPool) nextClient() (quota.Client, bool) {
-	if !p.exhausted() {
-		for client := range p.claims.Clients {
-			if p.admits(client) {
-				return client, true
+// chooseProbe returns the entry that is to test whether the uplink is really full, or nil. It prefers the newest mail of the next
+// client, which is the least likely to belong to a batch that trickles.
+func (u *uplinkSlots) chooseProbe(now int64) (newest *entry) {
+	if !u.SeekProbe(now) {
+		return nil
+	}
+	claims := u.Claims(uplink.Bulky)
+	for client := range claims.Clients {
+		claims.VisitLatest(client, probeCandidates, func(l *link) bool {
+			e := u.probeOn(l, now)
+			if e != nil && (newest == nil || older(newest, e)) {
+				newest = e
 			}
+			return e != nil
+		})
+		if newest != nil {
+			break
 		}
 	}
-	return 0, false
+	return newest
+}
+
+func (u *uplinkSlots) probeOn(l *link, now int64) *entry {
+	if !l.serving(now) || !u.blocks(l, now) {
+		return nil
+	}
+	for e := range l.sendable(now) {
+		if u.MayProbe(e.forUplink(), e.at, now) {
+			return e
+		}
+	}
+	return nil
 }
