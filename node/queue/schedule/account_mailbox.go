@@ -451,17 +451,6 @@ func (m *mailbox) waitCause(now int64) Cause {
 	return Cause{Text: m.waitText(m.until, now)}
 }
 
-// mailboxObstacles describes the first few mailboxes for which new mail would wait noticeably.
-func (a *account) mailboxObstacles(now int64) (texts []string) {
-	const most = 5
-	for _, m := range a.sortedMailboxes() {
-		if m.until > now+lingerFor && len(texts) < most {
-			texts = append(texts, m.waitCause(now).Text+", if it is sent from that mailbox")
-		}
-	}
-	return texts
-}
-
 // SavedMailbox is the state of a mailbox that survives a restart.
 type SavedMailbox struct {
 	Account, Address        string

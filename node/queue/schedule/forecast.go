@@ -57,15 +57,14 @@ func (s *Scheduler) Forecast(name string, ref Ref, note *ondisk.Note, now int64)
 	if q == nil {
 		return p, false
 	}
-	at := s.ready(q, ref, now)
-	if e := q.refs[ref.ID]; e != nil {
+	m := s.subjectOf(q, ref, note, now)
+	if e := m.entry; e != nil {
 		p.InMemory = true
-		if p.InFlight = e.state == inFlight; p.InFlight {
+		if p.InFlight = m.inFlight; p.InFlight {
 			p.Progress = s.progressOf(e, now)
 		}
 		if e.state == waiting {
-			at = e.ownAt
-			p.Ahead = slices.Index(e.line().all(), e)
+			p.Ahead = slices.Index(e.peers().all(), e)
 		}
 	}
 	l := q.link
@@ -75,9 +74,25 @@ func (s *Scheduler) Forecast(name string, ref Ref, note *ondisk.Note, now int64)
 		p.Clients = 1 + l.clients[rank(q.key.Class.Priority)].Others(ref.Client, now)
 	}
 	s.forecastEnd(q, ref, note, now, &p)
-	s.blocks(q, note, &p)
-	s.forecastWaits(q, ref, at, now, &p)
+	p.Blocks, p.Leaves = s.forecastWaits(m, ref.Attempts, now)
 	return p, true
+}
+
+// subjectOf returns the subject that stands for one entry.
+func (s *Scheduler) subjectOf(q *queue, ref Ref, note *ondisk.Note, now int64) *subject {
+	m := s.subjectIn(q)
+	m.entry, m.client, m.due, m.returned = q.refs[ref.ID], ref.Client, s.ready(q, ref, now), ref.Returned()
+	if note != nil {
+		m.note = *note
+	}
+	if e := m.entry; e != nil {
+		m.inFlight, m.withheld = e.state == inFlight, e.withheld != nil
+		if e.state == waiting {
+			m.due = e.ownAt
+		}
+	}
+	m.ready = m.due <= now && !m.inFlight && !m.withheld
+	return m
 }
 
 // LinkLoads remembers how many entries each link has in memory. A message may be in thousands of queues of one link, which
@@ -99,8 +114,8 @@ func (s *Scheduler) Beside(name string, counted LinkLoads) int {
 	return max(counted[q.link]-len(q.refs), 0)
 }
 
-// line returns the entries among which a waiting entry keeps its order.
-func (e *entry) line() *window {
+// peers returns the entries among which a waiting entry keeps its order.
+func (e *entry) peers() *window {
 	if ls := e.queue.lanes; ls != nil {
 		return &ls.of[e.Client].waiting
 	}
@@ -122,124 +137,110 @@ func (d *deadlines) forecastEnd(q *queue, ref Ref, note *ondisk.Note, now int64,
 	}
 }
 
-// blocks adds the freezes and rule holds that apply to a queue.
-func (f *freezes) blocks(q *queue, note *ondisk.Note, p *Forecast) {
-	var n ondisk.Note
-	if note != nil {
-		n = *note
+// A forecast lists all of the forecastReasons that apply, and then the first of the limitReasons.
+var (
+	forecastReasons = []reason{
+		byRule, byFrozenMessage, byFrozenQueue, byFreezePattern, byOutboundStop, byFutureRelease, byNoticedMail, byNoRoute,
+		byLinkBackoff, byReturn, byRetry, byRetryBudget, byConnectionBudget,
 	}
-	switch rule := ondisk.RuleOf(q.key.Hold); {
-	case rule != "":
-		c := Cause{Wait: WaitRule, Name: rule, Reason: n.Reason, Text: "held by rule " + rule}
-		if c.Reason != "" {
-			c.Text += ": " + c.Reason
+	limitReasons = []reason{byClientLimit, bySiteLimit, byConnectionLimit}
+)
+
+// forecastWaits returns the blocks of an entry, and when the last of them ends. That is 0 if any has no known end.
+func (s *Scheduler) forecastWaits(m *subject, attempts int, now int64) (blocks []Block, leaves int64) {
+	leaves, known := max(m.due, now), !s.closed
+	add := func(o obstacle) {
+		if o.reason == 0 {
+			return
 		}
-		c.Text += "; `message thaw` releases it"
-		b := c.Block(BlockRule, clockStands)
-		b.Until = f.rules[q.key.Hold]
-		p.Blocks = append(p.Blocks, b)
-	case q.key.Hold != "":
-		p.Blocks = append(p.Blocks, FrozenMessage(n))
+		b := blockOf(m, o, attempts, now)
+		blocks = append(blocks, b)
+		endless := b.Until == 0 && b.Kind != BlockDeferred || o.reason == byRule && s.stoppedWhole(m.queue)
+		if endless {
+			known = false
+		} else {
+			leaves = max(leaves, b.Until)
+		}
 	}
-	if n, one := f.frozenQueues[q.name]; one {
-		p.Blocks = append(p.Blocks, FrozenQueue(ondisk.QueueID(q.name), n))
+	for o := range s.obstacles(m, now, forecastReasons...) {
+		add(o)
 	}
-	if st := q.pattern; st != nil {
-		p.Blocks = append(p.Blocks, queueBlock(st.Pattern.wait(), st.Note, st.Pattern.Flags()))
+	add(s.firstObstacle(m, now, limitReasons...))
+	add(m.link.opening(now).closureAt(leaves)) // The connector's schedule applies to the earliest time that the other blocks allow.
+	if o := s.firstObstacle(m, now, byAttempt); len(blocks) == 0 && o.detail != "" {
+		blocks = append(blocks, blockOf(m, o, attempts, now))
 	}
-	if n := f.outbound; n != nil && remote(q.hop) {
-		c := CauseOf(*n, WaitOutbound, "outbound mail of the server is "+n.Text()+"; `node outbound enable` releases it")
-		p.Blocks = append(p.Blocks, c.Block(BlockOutbound, ""))
+	if !known {
+		return blocks, 0
 	}
+	return blocks, leaves
 }
 
-// forecastWaits adds all other blocks, and fills in p.Leaves.
-func (s *Scheduler) forecastWaits(q *queue, ref Ref, at, now int64, p *Forecast) {
-	l, hop := q.link, q.hop
-	if s.frozen(q) {
-		// A frozen queue is parked on a special link, so use the link of its real next hop.
-		l = &link{hop: hop, by: s.sender(hop)}
-		if known := s.links[hop.Key()]; known != nil {
-			l = known
-		}
-	}
-	open := len(p.Blocks) == 0 || p.Blocks[0].Until != 0 && len(p.Blocks) == 1
-	from := max(at, now)
-	if len(p.Blocks) == 1 {
-		from = max(from, p.Blocks[0].Until)
-	}
-	if q.key.Held {
+// blockOf words an obstacle of an entry that has had so many attempts.
+func blockOf(m *subject, o obstacle, attempts int, now int64) Block {
+	q, l := m.queue, m.link
+	switch o.reason {
+	case byFutureRelease, byNoticedMail:
 		text := "its sender asked for a later time"
-		if HoldsNotices(q.key) {
+		if o.reason == byNoticedMail {
 			text = "it waits for " + NoticeWaitText
 		}
 		if q.key.Via != "" {
 			text += "; redirected to " + q.key.Via
 		}
-		p.Blocks = append(p.Blocks, Block{Kind: BlockDeferred, Text: text, Until: at})
-	}
-	if hop.Kind == mail.HopUnreachable {
-		b := Cause{Wait: WaitRoute, Text: "no route to the destination"}.Block(BlockUnreachable, "")
-		if hop.Reason != "" {
-			b.Text += ": " + hop.Reason
+		return Block{Kind: BlockDeferred, Text: text, Until: o.until}
+	case byNoRoute:
+		return Cause{Wait: WaitRoute, Text: "no route to the destination"}.Block(BlockUnreachable, afterColon(o.detail))
+	case byLinkBackoff:
+		return Block{Kind: BlockLink, Text: withLastError(l.phase()+" of the next hop", o.detail), Until: o.until}
+	case byReturn:
+		return Block{Kind: BlockRetry, Text: "it came back: " + returnText, Until: o.until}
+	case byRetry:
+		if attempts == 0 {
+			return Block{Kind: BlockRetry, Text: "this message is postponed", Until: o.until}
 		}
-		p.Blocks = append(p.Blocks, b)
-		open = false
-	}
-	if l.nextTry > now && l.verdict == nil {
-		p.Blocks = append(p.Blocks, Block{Kind: BlockLink, Text: withLastError(l.phase()+" of the next hop", l.lastErr), Until: l.nextTry})
-		from = max(from, l.nextTry)
-	}
-	if at > now && !q.key.Held {
-		text := "this message is postponed"
-		switch {
-		case ref.Returned():
-			text = "it came back: " + returnText
-		case ref.Attempts > 0:
-			text = fmt.Sprintf("this message was deferred, attempts: %d", ref.Attempts)
-		}
-		p.Blocks = append(p.Blocks, Block{Kind: BlockRetry, Text: text, Until: at})
-	}
-	if e := q.refs[ref.ID]; e != nil && e.withheld != nil {
-		p.Blocks = append(p.Blocks, Block{Kind: BlockRetry, Text: "an earlier retry waits for " + budgetText, Until: e.at})
-		from = max(from, e.at)
-	} else if at <= now && !p.InFlight && l.nextTry <= now && l.awaitsToken(now) {
-		p.Blocks = append(p.Blocks, Block{Kind: BlockLink, Text: withLastError(budgetText, l.lastErr)})
-		open = false
-	}
-	if c, waits := q.restraintCause(ref.Client, now); waits && !p.InFlight {
-		p.Blocks = append(p.Blocks, c.Block(BlockSite, ""))
-		open = false
-	} else if st := l.awaitedSite(); st != nil && len(l.conns) == l.idle {
-		p.Blocks = append(p.Blocks, st.waitCause(now).Block(BlockSite, ""))
-		open = false
-	} else if s.waitsForRoom(l, now) {
-		p.Blocks = append(p.Blocks, Block{Kind: BlockConnection, Text: s.limitText(l)})
-		open = false
-	}
-	// The connector's schedule applies to the earliest time that the other blocks allow.
-	o := l.opening(now)
-	at, ok := o.Chance(from)
-	switch {
-	case ok && at == from:
-	case ok:
-		p.Blocks = append(p.Blocks, Block{Kind: BlockSchedule, Text: o.what, Until: at})
-	case o.remote:
-		c := Cause{Wait: WaitRequest, Text: "the other side has to ask for it (ETRN, ATRN or TURN), or `queue retry`"}
-		p.Blocks = append(p.Blocks, c.Block(BlockRemote, ""))
-	default:
-		p.Blocks = append(p.Blocks, o.neverOpen().Block(BlockSchedule, ""))
-	}
-	if err := q.currentError(); err != "" && len(p.Blocks) == 0 && l.attempting(now) {
+		return Block{Kind: BlockRetry, Text: fmt.Sprintf("this message was deferred, attempts: %d", attempts), Until: o.until}
+	case byRetryBudget:
+		return Block{Kind: BlockRetry, Text: "an earlier retry waits for " + budgetText, Until: o.until}
+	case byConnectionBudget:
+		return Block{Kind: BlockLink, Text: withLastError(budgetText, o.detail)}
+	case byClientLimit, bySiteLimit:
+		return o.limits[0].Block(BlockSite, "")
+	case byConnectionLimit:
+		return Block{Kind: BlockConnection, Text: o.detail}
+	case bySchedule:
+		return Block{Kind: BlockSchedule, Text: l.opening(now).what, Until: o.until}
+	case byRequest:
+		return Cause{Wait: WaitRequest, Text: "the other side has to ask for it (ETRN, ATRN or TURN), or `queue retry`"}.Block(BlockRemote, "")
+	case byNeverOpen:
+		return l.opening(now).neverOpen().Block(BlockSchedule, "")
+	case byAttempt:
 		activity := ""
-		if !p.InFlight { // otherwise Progress has it
+		if !m.inFlight { // otherwise Progress has it
 			activity = q.heldUp(now).By
 		}
-		p.Blocks = append(p.Blocks, Block{Kind: BlockLink, Text: withLastError(activity, err)})
+		return Block{Kind: BlockLink, Text: withLastError(activity, o.detail)}
 	}
-	from = at
-	open = open && ok
-	if open && !s.closed {
-		p.Leaves = from
+	return freezeBlock(q, o)
+}
+
+// freezeBlock words one of the freezeReasons.
+func freezeBlock(q *queue, o obstacle) Block {
+	switch o.reason {
+	case byRule:
+		text := "held by rule " + o.detail + afterColon(o.note.Reason) + "; `message thaw` releases it"
+		b := Cause{Wait: WaitRule, Name: o.detail, Reason: o.note.Reason, Text: text}.Block(BlockRule, clockStands)
+		b.Until = o.until
+		return b
+	case byFrozenMessage:
+		return FrozenMessage(o.note)
+	case byFrozenQueue:
+		return FrozenQueue(ondisk.QueueID(q.name), o.note)
+	case byFreezePattern:
+		return queueBlock(q.pattern.Pattern.wait(), o.note, q.pattern.Pattern.Flags())
+	case byOutboundStop:
+		text := "outbound mail of the server is " + o.note.Text() + "; `node outbound enable` releases it"
+		return CauseOf(o.note, WaitOutbound, text).Block(BlockOutbound, "")
 	}
+	return Block{}
 }

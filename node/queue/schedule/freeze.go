@@ -90,24 +90,8 @@ func (f *freezes) stoppedWhole(q *queue) bool {
 	return frozen || q.pattern != nil || f.outbound != nil && remote(q.hop)
 }
 
-// stop reports whether a queue or its messages are stopped, and returns the note if the queue itself is.
-func (f *freezes) stop(q *queue) (ondisk.Note, bool) {
-	if n, ok := f.frozenQueues[q.name]; ok {
-		return n, true
-	}
-	if q.pattern != nil {
-		return q.pattern.Note, true
-	}
-	if f.outbound != nil && remote(q.hop) {
-		return *f.outbound, true
-	}
-	return ondisk.Note{}, q.key.Hold != ""
-}
-
-func (f *freezes) frozen(q *queue) bool {
-	_, is := f.stop(q)
-	return is
-}
+// frozen reports whether a queue or its messages are stopped.
+func (f *freezes) frozen(q *queue) bool { return q.key.Hold != "" || f.stoppedWhole(q) }
 
 // gate returns the queue's next hop, or a HopFrozen if the queue is stopped.
 func (f *freezes) gate(q *queue) mail.Hop {
@@ -115,40 +99,6 @@ func (f *freezes) gate(q *queue) mail.Hop {
 		return mail.Hop{Kind: mail.HopFrozen, Name: "frozen"}
 	}
 	return q.hop
-}
-
-// explainFrozen fills in who stopped a queue and what lets it go.
-func (f *freezes) explainFrozen(q *queue, i *Info) {
-	i.State = Frozen
-	note, _ := f.stop(q)
-	i.Frozen = note
-	goesOn := "; messages still expire"
-	if q.key.Hold != "" {
-		goesOn = "; messages are also frozen one by one, and do not expire meanwhile"
-	}
-	_, one := f.frozenQueues[q.name]
-	i.Whole = one
-	if q.pattern != nil {
-		i.Pattern = q.pattern.Pattern.String()
-	}
-	const clocksStand = "; messages do not expire meanwhile"
-	switch rule := ondisk.RuleOf(q.key.Hold); {
-	case rule != "" && !f.stoppedWhole(q):
-		c := Cause{Wait: WaitRule, Name: rule, Text: "the end of rule " + rule, Until: f.rules[q.key.Hold]}
-		if c.Until != 0 {
-			i.NextAttempt = mail.TimeOf(c.Until)
-			c.Text += " at " + TimeText(c.Until)
-		}
-		i.WaitFor(c, clocksStand)
-	case !f.stoppedWhole(q):
-		i.WaitFor(Cause{Wait: WaitMessage, Text: "`message thaw`"}, clocksStand)
-	case one:
-		i.WaitFor(CauseOf(note, WaitQueue, "`queue thaw`: "+note.Text()), goesOn)
-	case q.pattern != nil:
-		i.WaitFor(freezeOf(q.pattern.Pattern.wait(), note, q.pattern.Pattern.Flags()), goesOn)
-	default:
-		i.WaitFor(CauseOf(note, WaitOutbound, "`node outbound enable`: "+note.Text()), goesOn)
-	}
 }
 
 // QueuePattern selects queues; all fields that are set must match. All but Kind are

@@ -182,6 +182,14 @@ func (c *connections) limitText(l *link) string {
 	return fmt.Sprintf("all %d%s are in use", l.waitsAt.max, whose)
 }
 
+// ofSender names the virtual server whose limit it is.
+func (l *link) ofSender() string {
+	if l.hop.VirtualServerName == "" {
+		return ""
+	}
+	return " of virtual server " + l.hop.VirtualServerName
+}
+
 // joinWaitList makes a link wait for a limit, unless it does so already.
 func (c *connections) joinWaitList(l *link, b *connLimit) {
 	if l.waitsAt == b {

@@ -209,10 +209,7 @@ func (s *Scheduler) reportOverdue(q *queue, now int64) {
 		if now >= end {
 			kind = EffectExpire
 		}
-		why := s.delayReason(q, e.Returned(), now)
-		if e.waitsForShare(now) && working {
-			why = DelayReason{Status: statusCongested, Text: e.restraintText(now), Tried: why.Tried}
-		}
+		why := s.delayReason(e, working, now)
 		s.effect(Effect{Kind: kind, Queue: q.name, Ref: e.Ref, Hop: q.hop, Delay: why, Begun: s.created(e), End: end})
 	}
 }

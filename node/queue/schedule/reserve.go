@@ -206,34 +206,6 @@ func (a *account) shareWaitText(r *restraint, now int64) string {
 		r.who, a.Name, unit, limit, limit-unreserved(limit), TimeText(r.until))
 }
 
-// explainShares adds the restraints on a queue's mail to the reasons why it waits.
-func (q *queue) explainShares(i *Info, now int64) {
-	if q.account == nil || q.lanes == nil || i.State == Active {
-		return
-	}
-	const most = 5
-	var causes []Cause
-	for _, client := range slices.Sorted(maps.Keys(q.lanes.of)) {
-		if c, waits := q.restraintCause(client, now); waits && !slices.Contains(causes, c) {
-			causes = append(causes, c)
-		}
-		if len(causes) == most {
-			break
-		}
-	}
-	for _, c := range causes {
-		if i.WaitingFor != "" {
-			i.WaitingFor += "; "
-		} else if c.Wait == WaitClientShare {
-			i.Restrained = c.Name
-		}
-		i.WaitingFor += c.Text
-		if c.Wait != WaitOther {
-			i.Causes = append(i.Causes, c)
-		}
-	}
-}
-
 // restraintCause says whether the mail of a lane waits for its client's share or for its mailbox, whichever ends later.
 func (q *queue) restraintCause(client quota.Client, now int64) (c Cause, waits bool) {
 	r, m := q.restraintOn(client), q.mailboxOf(client)
@@ -244,12 +216,4 @@ func (q *queue) restraintCause(client quota.Client, now int64) (c Cause, waits b
 		return m.waitCause(now), true
 	}
 	return c, false
-}
-
-// restraintText tells the sender why an entry [entry.waitsForShare].
-func (e *entry) restraintText(now int64) string {
-	if c, _ := e.queue.restraintCause(e.Client, now); c.Wait != WaitClientShare {
-		return "it waits for " + c.Text
-	}
-	return "its client has used up its share of the provider's daily limit"
 }

@@ -3,6 +3,7 @@ package schedule
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -52,19 +53,20 @@ func (s *Scheduler) info(q *queue, now int64) Info {
 	i.sooner = q.sooner()
 	i.HeldUp = q.heldUp(now)
 	i.Spam = s.spamIn(q, now)
-	s.explain(q, &i, now)
+	front := s.frontOf(q)
+	i.explain(front, s.firstObstacle(front, now, listedReasons...), now)
 	if i.OneByOne && q.key.WasReadBy(l.hop.Connector) && l.mayBeGateway() {
 		i.WaitingFor += "; " + readText
 	}
 	if i.State == Retry && q.hop.Rules != "" {
 		i.WaitingFor += "; the mail is protected by " + q.hop.Rules.AsRules()
 	}
-	q.explainShares(&i, now)
+	s.explainClientLimits(q, &i, now)
 	for st := range l.sites {
 		st.explain(&i)
 	}
 	i.FailedLogin = s.holds.FailedLoginOf(q.forHolds())
-	if i.Alarm = s.holds.AlarmOf(q.forHolds()); i.Alarm != nil && i.State != Frozen && i.State != Active {
+	if i.Alarm = s.firstObstacle(front, now, byProviderHold).alarm; i.Alarm != nil && i.State != Frozen && i.State != Active {
 		// The alarm comes first, so nobody is to blame a missing route.
 		i.Causes = slices.DeleteFunc(i.Causes, func(c Cause) bool { return c.Wait == WaitRoute })
 		i.WaitingFor = strings.TrimSuffix(holdText(i.Alarm)+"; "+i.WaitingFor, "; ")
@@ -78,73 +80,144 @@ func (s *Scheduler) info(q *queue, now int64) Info {
 	return i
 }
 
-// Operators are told what a queue will do next (explain), and senders are told what went wrong (delayReason). The two
-// functions therefore check the same facts in a different order. Forecast lists all that delays a single message.
+// listedReasons are in the order of what a queue does next. Only the first that applies is shown. The limits of clients and a provider's
+// hold are added to it.
+var listedReasons = slices.Concat([]reason{byShutdown}, freezeReasons, []reason{
+	byNoRoute, byNoticedMail, byFutureRelease, byRequest, byNeverOpen, bySchedule, byLinkBackoff, byReport, byReturn,
+	byConnectionBudget, byRetryBudget, byRetry, byClientLimitAlone, bySiteLimit, byConnectionLimit, byAttempt,
+})
+
+// frontOf returns the subject that stands for a whole queue.
+func (s *Scheduler) frontOf(q *queue) *subject {
+	m := s.subjectIn(q)
+	m.ready, m.withheld = q.inRing, q.withheld > 0 && !q.inRing
+	if q.window.len() > 0 {
+		m.entry = q.window.front()
+		m.due, m.returned = m.entry.ownAt, m.entry.Returned()
+	}
+	return m
+}
 
 // explain fills in the state, the next attempt and what the queue waits for.
-func (s *Scheduler) explain(q *queue, i *Info, now int64) {
-	l := q.link
-	head := int64(0)
-	if q.window.len() > 0 {
-		head = q.window.front().ownAt
-	}
-	switch {
-	case s.closed:
+func (i *Info) explain(m *subject, o obstacle, now int64) {
+	q, l := m.queue, m.link
+	switch o.reason {
+	case byShutdown:
 		i.WaitingFor = "the server is stopping"
-	case s.frozen(q):
-		s.explainFrozen(q, i)
-	case q.hop.Kind == mail.HopUnreachable:
-		i.WaitFor(Cause{Wait: WaitRoute, Text: "a route to the destination"}, "")
-		if q.hop.Reason != "" {
-			i.WaitingFor += ": " + q.hop.Reason
-		}
-	case HoldsNotices(q.key):
+	case byFrozenQueue, byFreezePattern, byOutboundStop, byRule, byFrozenMessage:
+		i.explainFrozen(q, o)
+	case byNoRoute:
+		i.WaitFor(Cause{Wait: WaitRoute, Text: "a route to the destination"}, afterColon(o.detail))
+	case byNoticedMail:
 		i.State, i.WaitingFor, i.LastError = Scheduled, NoticeWaitText, ""
-	case q.key.Held:
+	case byFutureRelease:
 		i.State = Scheduled
-		i.NextAttempt = mail.TimeOf(head)
+		i.NextAttempt = mail.TimeOf(o.until)
 		i.WaitingFor = "the time that its sender asked for"
-		if head != 0 {
-			i.WaitingFor += "; the first at " + TimeText(head)
+		if o.until != 0 {
+			i.WaitingFor += "; the first at " + TimeText(o.until)
 		}
-	case l.closed(now):
-		l.explainClosed(i, head, now)
-	case l.nextTry > now && l.verdict == nil:
-		i.WaitingFor = fmt.Sprintf("%s at %s: %s", l.phase(), TimeText(l.nextTry), l.lastErr)
-		i.retry(max(head, l.nextTry))
-	case q.collected > 0 && q.collected == len(q.refs):
+	case byRequest, byNeverOpen, bySchedule:
+		i.explainClosed(m, o)
+	case byLinkBackoff:
+		i.WaitingFor = fmt.Sprintf("%s at %s: %s", l.phase(), TimeText(o.until), o.detail)
+		i.retry(max(m.due, o.until))
+	case byReport:
 		i.WaitingFor, i.LastError = collectedText, "" // no error keeps this mail here
-	case head > now && q.window.front().Returned():
-		i.WaitingFor = fmt.Sprintf("mail that came back, at %s: %s", TimeText(head), returnText)
-		i.retry(head)
-	case l.awaitsToken(now) && q.inRing:
-		i.WaitingFor = withLastError(fmt.Sprintf("%s, which allows a connection at %s", budgetText, TimeText(l.reconnectAt(now))), i.LastError)
-		i.retry(l.reconnectAt(now))
-	case q.withheld > 0 && !q.inRing:
+	case byReturn:
+		i.WaitingFor = fmt.Sprintf("mail that came back, at %s: %s", TimeText(o.until), returnText)
+		i.retry(o.until)
+	case byConnectionBudget:
+		i.WaitingFor = withLastError(fmt.Sprintf("%s, which allows a connection at %s", budgetText, TimeText(o.until)), i.LastError)
+		i.retry(o.until)
+	case byRetryBudget:
 		i.OneByOne = true
-		i.WaitingFor = fmt.Sprintf("%s, as %s allows: %s", phrase.RetryOfMessages, budgetText, cmp.Or(q.lastErr, q.failure))
-		i.retry(min(q.window.front().at, max(l.budget().timer.at, now)))
-	case head > now:
-		// Only messages that the next hop deferred one by one are left.
+		i.WaitingFor = fmt.Sprintf("%s, as %s allows: %s", phrase.RetryOfMessages, budgetText, o.detail)
+		i.retry(min(o.until, max(l.budget().timer.at, now)))
+	case byRetry: // Only messages that the next hop deferred one by one are left.
 		i.OneByOne = true
-		i.WaitingFor = fmt.Sprintf("%s at %s", phrase.RetryOfMessages, TimeText(head))
-		if q.lastErr != "" {
-			i.WaitingFor += ": " + q.lastErr
-		}
-		i.retry(head)
-	case q.window.len() > 0 && q.window.front().waitsForShare(now):
-		i.NextAttempt = mail.TimeOf(q.window.front().at) // explainShares has the words
-	case l.awaitedSite() != nil && len(l.conns) == l.idle:
-		i.WaitFor(l.awaitedSite().waitCause(now), "")
-	case s.waitsForRoom(l, now):
-		i.WaitingFor = "a free connection: " + s.limitText(l)
-	case l.attempting(now):
+		i.WaitingFor = fmt.Sprintf("%s at %s%s", phrase.RetryOfMessages, TimeText(o.until), afterColon(o.detail))
+		i.retry(o.until)
+	case byClientLimitAlone:
+		i.NextAttempt = mail.TimeOf(o.until) // explainClientLimits has the words
+	case bySiteLimit:
+		i.WaitFor(o.limits[0], "")
+	case byConnectionLimit:
+		i.WaitingFor = "a free connection: " + o.detail
+	case byAttempt:
 		if len(l.conns) > 0 {
 			i.State = Active
 			i.WaitingFor = cmp.Or(l.stallText(), l.bandwidthText(now), i.HeldUp.By)
 		}
-		if err := q.currentError(); err != "" {
-			i.WaitingFor, i.LastError = withLastError(i.WaitingFor, err), err
+		if o.detail != "" {
+			i.WaitingFor, i.LastError = withLastError(i.WaitingFor, o.detail), o.detail
+		}
+	}
+}
+
+// afterColon appends a detail to a sentence, unless it is empty.
+func afterColon(detail string) string {
+	if detail == "" {
+		return ""
+	}
+	return ": " + detail
+}
+
+// explainFrozen fills in who stopped a queue and what lets it go.
+func (i *Info) explainFrozen(q *queue, o obstacle) {
+	i.State, i.Frozen, i.Whole = Frozen, o.note, o.reason == byFrozenQueue
+	if q.pattern != nil {
+		i.Pattern = q.pattern.Pattern.String()
+	}
+	const clocksStand = "; messages do not expire meanwhile"
+	goesOn := "; messages still expire"
+	if q.key.Hold != "" {
+		goesOn = "; messages are also frozen one by one, and do not expire meanwhile"
+	}
+	switch o.reason {
+	case byRule:
+		c := Cause{Wait: WaitRule, Name: o.detail, Text: "the end of rule " + o.detail, Until: o.until}
+		if c.Until != 0 {
+			i.NextAttempt = mail.TimeOf(c.Until)
+			c.Text += " at " + TimeText(c.Until)
+		}
+		i.WaitFor(c, clocksStand)
+	case byFrozenMessage:
+		i.WaitFor(Cause{Wait: WaitMessage, Text: "`message thaw`"}, clocksStand)
+	case byFrozenQueue:
+		i.WaitFor(CauseOf(o.note, WaitQueue, "`queue thaw`: "+o.note.Text()), goesOn)
+	case byFreezePattern:
+		i.WaitFor(freezeOf(q.pattern.Pattern.wait(), o.note, q.pattern.Pattern.Flags()), goesOn)
+	case byOutboundStop:
+		i.WaitFor(CauseOf(o.note, WaitOutbound, "`node outbound enable`: "+o.note.Text()), goesOn)
+	}
+}
+
+// explainClientLimits adds the limits of the first few clients or mailboxes to the reasons why a queue waits.
+func (s *Scheduler) explainClientLimits(q *queue, i *Info, now int64) {
+	if q.account == nil || q.lanes == nil || i.State == Active {
+		return
+	}
+	const most = 5
+	var causes []Cause
+	m := s.subjectIn(q)
+	for _, m.client = range slices.Sorted(maps.Keys(q.lanes.of)) {
+		if o := s.firstObstacle(m, now, byClientLimit); o.reason != 0 && !slices.Contains(causes, o.limits[0]) {
+			causes = append(causes, o.limits[0])
+		}
+		if len(causes) == most {
+			break
+		}
+	}
+	for _, c := range causes {
+		if i.WaitingFor != "" {
+			i.WaitingFor += "; "
+		} else if c.Wait == WaitClientShare {
+			i.Restrained = c.Name
+		}
+		i.WaitingFor += c.Text
+		if c.Wait != WaitOther {
+			i.Causes = append(i.Causes, c)
 		}
 	}
 }
@@ -152,121 +225,41 @@ func (s *Scheduler) explain(q *queue, i *Info, now int64) {
 // holdText describes a provider hold as a reason for waiting.
 func holdText(a *Alarm) string { return "the smart host, which refuses mail because " + a.Text }
 
-// ofSender names the virtual server whose limit it is.
-func (l *link) ofSender() string {
-	if l.hop.VirtualServerName == "" {
-		return ""
-	}
-	return " of virtual server " + l.hop.VirtualServerName
-}
-
 // retry sets the state Retry, and the next attempt to due or to the connector's next opening after it.
 func (i *Info) retry(due int64) {
 	i.State = Retry
-	at, ok := i.Opening.Chance(due)
-	if ok {
-		i.NextAttempt = mail.TimeOf(at)
-	}
-	switch {
-	case ok && at == due:
-	case ok:
-		i.WaitingFor += fmt.Sprintf("; %s is closed then and opens at %s", i.Opening.what, TimeText(at))
-	case i.Opening.remote:
+	switch o := i.Opening.closureAt(due); o.reason {
+	case bySchedule:
+		i.NextAttempt = mail.TimeOf(o.until)
+		i.WaitingFor += fmt.Sprintf("; %s is closed then and opens at %s", i.Opening.what, TimeText(o.until))
+	case byRequest:
 		i.WaitingFor += "; it has to be asked for again then"
-	default:
+	case byNeverOpen:
 		i.WaitingFor += fmt.Sprintf("; %s is never open", i.Opening.what)
+	default:
+		i.NextAttempt = mail.TimeOf(due)
 	}
 }
 
-// explainClosed says when a link opens that its connector keeps closed, and when mail is due
-// if that is later.
-func (l *link) explainClosed(i *Info, head, now int64) {
-	o := &l.hop.Options
-	if o.Remote {
+// explainClosed says when a link opens that its connector keeps closed, and when mail is due if that is later.
+func (i *Info) explainClosed(m *subject, o obstacle) {
+	if o.reason == byRequest {
 		i.State = Remote
 		i.WaitFor(Cause{Wait: WaitRequest, Text: "the other side to ask for its mail (ETRN, ATRN or TURN), or `queue retry`"}, "")
 		return
 	}
 	i.State = Scheduled
-	opens, ok := o.Timetable.Next(time.UnixMilli(now), true)
-	if !ok {
+	if o.reason == byNeverOpen {
 		i.WaitFor(i.Opening.neverOpen(), "")
 		return
 	}
-	at, _ := i.Opening.Chance(max(head, l.nextTry))
+	at, _ := i.Opening.Chance(max(m.due, m.link.nextTry))
 	i.NextAttempt = mail.TimeOf(at)
-	i.WaitingFor = i.Opening.what + ", which opens at " + TimeText(opens.UnixMilli())
+	i.WaitingFor = i.Opening.what + ", which opens at " + TimeText(o.until)
 	switch {
-	case l.nextTry > opens.UnixMilli():
-		i.WaitingFor += fmt.Sprintf("; %s at %s", l.phase(), TimeText(at))
-	case head > opens.UnixMilli():
+	case m.link.nextTry > o.until:
+		i.WaitingFor += fmt.Sprintf("; %s at %s", m.link.phase(), TimeText(at))
+	case m.due > o.until:
 		i.WaitingFor += "; retry of deferred messages at " + TimeText(at)
 	}
-}
-
-// statusCongested is RFC 3463 X.4.5, mail system congestion.
-var statusCongested = mail.Status{Class: 4, Subject: 4, Detail: 5}
-
-// StoppedText is all that senders are told of a freeze. Only administrators see its author and its reason.
-const StoppedText = "stopped by an administrator"
-
-// DelayReason tells the sender, in a delay notice or bounce, why the mail is late.
-type DelayReason struct {
-	Status mail.Status
-	Text   string
-	Tried  int64        // when its next hop was last tried, Unix ms; 0: never, or not known
-	Note   *ondisk.Note // set if the queue is frozen
-}
-
-// returnText says why mail waits that came back, see [ReturnDelay].
-const returnText = "other nodes send it back"
-
-func (s *Scheduler) delayReason(q *queue, returned bool, now int64) DelayReason {
-	l := q.link
-	if note, frozen := s.stop(q); frozen {
-		return DelayReason{Status: mail.StatusNotAccepting, Text: StoppedText, Note: &note}
-	}
-	t := DelayReason{Status: statusCongested, Tried: l.lastTry}
-	switch {
-	case q.hop.Kind == mail.HopUnreachable:
-		t.Status = mail.StatusNoAnswer
-		t.Text = q.hop.Reason
-		if !q.hop.Status.IsZero() {
-			t.Status = q.hop.Status
-			t.Status.Class = 4 // the message has not failed yet
-		}
-	case l.lastErr != "":
-		t.Status = mail.StatusNoAnswer
-		t.Text = l.lastErr
-	case returned:
-		t.Status = mail.StatusHopCount
-		t.Text = returnText
-	case q.key.Held:
-		t.Status = mail.StatusNotAccepting
-		t.Text = "held until the time that its sender asked for"
-	case l.closed(now):
-		t.Status = mail.StatusNotAccepting
-		t.Text = l.closedText(now)
-	case l.awaitedSite() != nil:
-		t.Text = "it waits for " + l.awaitedSite().waitText(now)
-	case l.waitsAt != nil || s.waitsForRoom(l, now):
-		t.Text = "no connection is free: " + s.limitText(l)
-	case q.lastErr != "":
-		t.Text = "earlier messages were deferred: " + q.lastErr
-	default:
-		t.Text = "its turn has not come: other mail wants the same next hop"
-	}
-	return t
-}
-
-// closedText says to senders why a link is closed.
-func (l *link) closedText(now int64) string {
-	if l.hop.Options.Remote {
-		return "the other side has not asked for its mail, which waits for that"
-	}
-	opens, ok := l.hop.Options.Timetable.Next(time.UnixMilli(now), true)
-	if !ok {
-		return l.opening(now).what + " is never open"
-	}
-	return l.opening(now).what + " is closed until " + TimeText(opens.UnixMilli())
 }
