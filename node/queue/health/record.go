@@ -22,12 +22,12 @@ const (
 	unprobedFor = 5 * minute
 )
 
-// Cure says what shows that a suspended address works again. A later one makes the address a worse last resort.
-type Cure uint8
+// Recovery says what shows that a suspended address works again. A later one makes the address a worse last resort.
+type Recovery uint8
 
-// Cures.
+// Kinds of recovery.
 const (
-	ByMessage Cure = iota + 1
+	ByMessage Recovery = iota + 1
 	ByConnection
 	ByLogin // which is tried seldom, because failures may lock the account
 )
@@ -36,7 +36,7 @@ const (
 // while its verdict is avoided.
 type Record struct {
 	Verdict
-	Cure Cure
+	Recovery Recovery
 	// FailedAt is the time of the latest failure, or 0 if the address has answered since. MovedAt is when mail or a probe last made progress.
 	FailedAt, MovedAt int64
 	// TookAt is when it last accepted a message, and TookBegan when the latest accepted transaction began.
@@ -55,7 +55,7 @@ func (r *Record) Failing() bool { return r.dueAt != 0 && r.Cause != mail.OnTrial
 
 // Restore makes the address healthy.
 func (r *Record) Restore() {
-	r.Verdict, r.Cure, r.failed = Verdict{}, 0, nil
+	r.Verdict, r.Recovery, r.failed = Verdict{}, 0, nil
 	r.FailedAt, r.failingSince, r.dueAt = 0, 0, 0
 }
 
@@ -76,7 +76,7 @@ func (r *Record) Opened() {
 	switch {
 	case r.Cause == mail.Sound:
 		r.failingSince, r.dueAt = 0, 0
-	case r.Cure != ByMessage && r.packetsNeeded() == 0:
+	case r.Recovery != ByMessage && r.packetsNeeded() == 0:
 		r.Restore()
 	}
 }
@@ -86,16 +86,16 @@ func (r *Record) Deferred(reason, domain string, limit int, began, now int64) {
 	if r.TookBegan > began || domain != "" && slices.Contains(r.failed, domain) {
 		return
 	}
-	if r.failed = append(r.failed, domain); len(r.failed) >= limit || r.Cure == ByMessage {
+	if r.failed = append(r.failed, domain); len(r.failed) >= limit || r.Recovery == ByMessage {
 		r.Suspend(Verdict{mail.Deferring, reason}, ByMessage, now, now)
 	}
 }
 
 // Refused records that connections have failed since a time. The restart of a host suspends nothing.
-func (r *Record) Refused(v Verdict, cure Cure, since, now int64) {
+func (r *Record) Refused(v Verdict, recovery Recovery, since, now int64) {
 	r.failingSince = cmp.Or(r.failingSince, since)
 	if r.Cause != mail.Sound || now-r.failingSince >= failingFor {
-		r.Suspend(v, cure, since, now)
+		r.Suspend(v, recovery, since, now)
 		return
 	}
 	r.Reason, r.FailedAt = v.Reason, now
@@ -103,12 +103,12 @@ func (r *Record) Refused(v Verdict, cure Cure, since, now int64) {
 }
 
 // Suspend records a failure that began at the time since. The first verdict stays, unless the new one concerns all bridgeheads.
-func (r *Record) Suspend(v Verdict, cure Cure, since, now int64) {
+func (r *Record) Suspend(v Verdict, recovery Recovery, since, now int64) {
 	if !r.Avoided() || v.Cause == mail.Hanging || v.Cause == mail.Forbidden {
 		r.Verdict = v
 	}
-	if r.Cure != ByMessage || cure == ByLogin {
-		r.Cure = cure
+	if r.Recovery != ByMessage || recovery == ByLogin {
+		r.Recovery = recovery
 	}
 	r.failingSince, r.FailedAt, r.failed = cmp.Or(r.failingSince, since), now, nil
 	r.packets().clean = count{}
@@ -120,7 +120,7 @@ func (r *Record) Postpone(now int64) {
 	pause := min(now-r.failingSince+second+probeLag, longestPause)
 	if r.Cause == mail.Forbidden {
 		pause = min(now-r.failingSince+minute, longestForbiddenPause)
-	} else if r.Cure == ByLogin {
+	} else if r.Recovery == ByLogin {
 		pause = loginPause
 	}
 	r.triedAt, r.dueAt = now, now+pause
@@ -176,7 +176,7 @@ func (r *Record) Passed(l mail.Line, now int64) {
 	case !r.packets().weigh(l, &r.Verdict):
 	case r.line.clean.sent < r.packetsNeeded():
 		r.dueAt = now + second
-	case r.Cure == ByMessage:
+	case r.Recovery == ByMessage:
 		r.Verdict, r.dueAt, r.line = Verdict{mail.OnTrial, beingProbed}, now+longestTrial, nil
 	default:
 		r.line = nil

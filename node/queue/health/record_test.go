@@ -16,8 +16,8 @@ func TestWhatSuspendsAndRestoresAnAddress(t *testing.T) {
 			}
 		}
 	}
-	suspended := func(cause mail.Degradation, cure Cure) event {
-		return func(r *Record, now int64) { r.Suspend(Verdict{Cause: cause}, cure, now, now) }
+	suspended := func(cause mail.Degradation, recovery Recovery) event {
+		return func(r *Record, now int64) { r.Suspend(Verdict{Cause: cause}, recovery, now, now) }
 	}
 	probe := func(l mail.Line) event { return func(r *Record, now int64) { r.Passed(l, now) } }
 	var (
@@ -65,10 +65,10 @@ func TestWhatSuspendsAndRestoresAnAddress(t *testing.T) {
 
 func TestPausesBetweenProbes(t *testing.T) {
 	for _, c := range []struct {
-		cause mail.Degradation
-		cure  Cure
-		least int64
-		want  string
+		cause    mail.Degradation
+		recovery Recovery
+		least    int64
+		want     string
 	}{
 		{mail.Refusing, ByConnection, 0, "[1 2 5 10 20 40 60 60]"},
 		{mail.Refusing, ByConnection, 30 * second, "[30 31 60 60 60 60 60 60]"},
@@ -78,7 +78,7 @@ func TestPausesBetweenProbes(t *testing.T) {
 		var r Record
 		var pauses []int64
 		for now := epoch; len(pauses) < 8; now = r.Next(c.least) {
-			r.Suspend(Verdict{Cause: c.cause}, c.cure, now, now)
+			r.Suspend(Verdict{Cause: c.cause}, c.recovery, now, now)
 			pauses = append(pauses, (r.Next(c.least)-now)/second)
 		}
 		if got := fmt.Sprint(pauses); got != c.want {

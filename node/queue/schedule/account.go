@@ -31,9 +31,9 @@ type account struct {
 	minute quota.Uses // this server's attempts
 	others map[mail.GUID]*peerUsage
 	// flying has the transactions without an answer, and flyingOf has them by client.
-	flying     quota.Use
-	flyingOf   map[quota.Identity]quota.Use
-	restraints map[quota.Client]*restraint
+	flying       quota.Use
+	flyingOf     map[quota.Identity]quota.Use
+	clientLimits map[quota.Client]*clientLimit
 	// sharers is the number of running bridgeheads, and rank is this server's place among them.
 	sharers, rank int
 	next          int // recipients of the transaction that is waiting for the limit
@@ -50,7 +50,7 @@ type account struct {
 func newAccount(counts *quota.Counts, now int64) *account {
 	return &account{
 		began: now, next: 1, counts: counts, others: map[mail.GUID]*peerUsage{}, flyingOf: map[quota.Identity]quota.Use{},
-		restraints: map[quota.Client]*restraint{},
+		clientLimits: map[quota.Client]*clientLimit{},
 	}
 }
 
@@ -243,7 +243,7 @@ func (s *Scheduler) applyAccount(st *site, now int64) {
 	if a.hindrance(now) != unhindered {
 		s.pause(st, now)
 	}
-	s.reviewRestraints(st, now)
+	s.reviewClientLimits(st, now)
 	s.reviewMailboxes(st, now, st.account.sortedMailboxes()...)
 	s.serveWaitLists([]*connLimit{&st.limit}, now)
 }
@@ -266,11 +266,11 @@ func (s *Scheduler) Admit(id ConnID, who quota.Identity, recipients int, now int
 		if n := len(c.underway); n > 0 {
 			c.underway[n-1].entry.Client = who.Client() // a fill may not have read the envelope, and the entry must not come again
 		}
-		a.restrain(who, recipients)
-		s.reviewRestraints(c.account, now)
+		a.limitClient(who, recipients)
+		s.reviewClientLimits(c.account, now)
 		return 0
 	}
-	if r := a.restraints[who.Client()]; r != nil {
+	if r := a.clientLimits[who.Client()]; r != nil {
 		r.next = 1
 	}
 	n := 0
@@ -302,7 +302,7 @@ func (s *Scheduler) Spent(id ConnID, who quota.Identity, recipients, accepted in
 		c.flights = slices.Delete(c.flights, i, i+1)
 	}
 	s.book(c, f, quota.Use{Messages: min(accepted, 1), Recipients: accepted}, now)
-	s.reviewRestraints(c.account, now)
+	s.reviewClientLimits(c.account, now)
 }
 
 // pauseAsAsked stops all mail of a link's account for as long as any of the outcomes asks.
@@ -383,7 +383,7 @@ func (p *policies) stepAccounts(by, now int64) {
 func (a *account) step(by, now int64) {
 	a.began += by
 	a.notBefore += by
-	for _, r := range a.restraints {
+	for _, r := range a.clientLimits {
 		r.until += by
 	}
 	a.minute.Shift(by, now)

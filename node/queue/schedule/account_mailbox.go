@@ -13,7 +13,7 @@ import (
 )
 
 // Microsoft Graph sends from each permitted sender's own mailbox, and limits each mailbox separately. A mailbox is therefore an
-// account within the account. It does not pause the link. Like a restraint (reserve.go), it moves its own waiting entries to the
+// account within the account. It does not pause the link. Like a client limit (reserve.go), it moves its own waiting entries to the
 // time at which it has room, and they have lanes of their own.
 //
 // Only the header tells a message's mailbox. Fills read it. New mail first waits in its client's plain lane, which no mailbox holds
@@ -80,7 +80,7 @@ func (a *account) mailbox(address string, now int64) *mailbox {
 func (a *account) dropIdleMailboxes(wanted map[*mailbox]string, now int64) {
 	maps.DeleteFunc(a.mailboxes, func(_ quota.Mailbox, m *mailbox) bool {
 		_, has := wanted[m]
-		recent := m.minute.Since(now-minute).Plus(m.flying).Messages + len(m.restraints)
+		recent := m.minute.Since(now-minute).Plus(m.flying).Messages + len(m.clientLimits)
 		return !has && recent == 0 && max(m.until, m.unusableUntil) <= now && m.address != a.Mailboxes.Own
 	})
 }
@@ -117,7 +117,7 @@ func (m *mailbox) takeTurn(now int64) {
 // admits reports whether a connection may send a client's message from the mailbox now. reviewMailboxes must follow.
 func (m *mailbox) admits(c *conn, who quota.Identity, recipients int, now int64) bool {
 	if m.shareHindrance(who, recipients, now) != unhindered {
-		m.restrain(who, recipients)
+		m.limitClient(who, recipients)
 		return false
 	}
 	m.next = recipients
@@ -125,7 +125,7 @@ func (m *mailbox) admits(c *conn, who quota.Identity, recipients int, now int64)
 		return false
 	}
 	m.next = 1
-	if r := m.restraints[who.Client()]; r != nil {
+	if r := m.clientLimits[who.Client()]; r != nil {
 		r.next = 1
 	}
 	return true
@@ -149,7 +149,7 @@ func (s *Scheduler) reviewMailboxes(st *site, now int64, list ...*mailbox) {
 		if m.until = max(m.free(now), m.spacing.free(), m.refusedUntil); m.until <= now {
 			m.until = min(was, now)
 		}
-		if m.updateRestraints(now) || m.until != was {
+		if m.updateClientLimits(now) || m.until != was {
 			changed[m] = true
 		}
 	}
@@ -174,7 +174,7 @@ func (s *Scheduler) moveLanes(st *site, moves func(*queue, quota.Client) bool, n
 	}
 	list := found.sorted()
 	for _, q := range list {
-		q.followRestraints()
+		q.followClientLimits()
 	}
 	for _, q := range list {
 		s.refresh(q, now)
@@ -275,7 +275,7 @@ func (s *Scheduler) LeaveForMailbox(who quota.Identity, author string, taken []T
 			continue
 		}
 		e.Client = client
-		if t.Ref.Client == client || e.queue.lanes == nil || e.tour != nil {
+		if t.Ref.Client == client || e.queue.lanes == nil || e.failover != nil {
 			s.Return(t.Queue, t.Ref.ID, false, now)
 			continue
 		}

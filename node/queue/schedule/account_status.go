@@ -40,7 +40,7 @@ type ClientStatus struct {
 	Needs time.Duration
 	// Reached says that the client has reached its share of a daily limit, with or without a reserve.
 	Reached   bool
-	HeldUntil int64 // the end of its restraint (Unix ms); 0 if its mail is not held
+	HeldUntil int64 // the end of its client limit (Unix ms); 0 if its mail is not held
 }
 
 // Backlogs has the waiting mail by the key of its account and by client.
@@ -115,7 +115,7 @@ func (a *account) clientStatus(waiting map[quota.Identity]quota.Use, now int64) 
 	for i := range all {
 		c := &all[i]
 		next := quota.Use{Messages: 1, Recipients: 1}
-		if r := a.restraints[c.Identity.Client()]; r != nil && r.until > now {
+		if r := a.clientLimits[c.Identity.Client()]; r != nil && r.until > now {
 			c.HeldUntil = r.until
 			next = a.atWorst(quota.Use{}, quota.Use{}, r.next)
 		}

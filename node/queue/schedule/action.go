@@ -110,11 +110,11 @@ func (s *Scheduler) Moved(from, to string, next Ref, rest *Ref, now int64) {
 			if rest == nil {
 				s.followHeld(from, q, next)
 			}
-			if failedOver = e.tour != nil && e.conn != 0; failedOver {
-				q.refs[next.ID].tour = e.tour
+			if failedOver = e.failover != nil && e.conn != 0; failedOver {
+				q.refs[next.ID].failover = e.failover
 				q.missed = append(q.missed, slices.DeleteFunc(slices.Clone(e.queue.missed), func(g mail.GUID) bool { return slices.Contains(q.missed, g) })...)
-				q.lastErr, q.atRecipient = cmp.Or(e.tour.lastErr, q.lastErr), e.queue.atRecipient
-				q.noteFailure(e.tour.lastErr, now)
+				q.lastErr, q.atRecipient = cmp.Or(e.failover.lastErr, q.lastErr), e.queue.atRecipient
+				q.noteFailure(e.failover.lastErr, now)
 			}
 		}
 		e.queue.leave(e.Ref)

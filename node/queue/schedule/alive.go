@@ -46,13 +46,13 @@ func (cs *connections) Receives(node mail.GUID, now int64) {
 // Moves reports whether a long transfer to the node of a hop has moved so recently that it has not stalled.
 func (cs *connections) Moves(h mail.Hop, now int64) bool {
 	at := cs.traffic[h.Server].out
-	return h.Kind == mail.HopNode && at != 0 && span(now-at) < cs.estimates.of(h).lineLimit()
+	return h.Kind == mail.HopNode && at != 0 && span(now-at) < cs.estimates.of(h).ackLimit()
 }
 
 // crowding is the time that a transfer from the node of a hop may add to each round trip.
 func (cs *connections) crowding(h mail.Hop, now int64) time.Duration {
 	at := cs.traffic[h.Server].in
-	if h.Kind != mail.HopNode || at == 0 || span(now-at) >= cs.estimates.of(h).lineLimit()+time.Second {
+	if h.Kind != mail.HopNode || at == 0 || span(now-at) >= cs.estimates.of(h).ackLimit()+time.Second {
 		return 0
 	}
 	return fullBuffer
@@ -82,7 +82,7 @@ func (cs *connections) Reached(node mail.GUID, now int64) {
 		if c.broken || l.hop.Kind != mail.HopNode || l.hop.Server != node || inVain {
 			continue
 		}
-		if what, since, limit := cs.waitOf(c, now); what == forLine && now >= since+limit && (!c.isBulky() || c.underway[0].progress.Resumable) {
+		if what, since, limit := cs.waitOf(c, now); what == forAck && now >= since+limit && (!c.isBulky() || c.underway[0].progress.Resumable) {
 			c.replaced = true
 			l.replacedAt, l.replacedAfter = now, max(l.replacedAfter, c.underway[0].progress.Acked)
 			cs.breakOff(c, "the transfer has stalled, and a new connection gets through")
@@ -101,7 +101,7 @@ func (c *conn) isBulky() bool { return len(c.underway) > 0 && bulk(c.underway[0]
 
 // waitsOut reports whether a stalled transfer should outlast the outage of its line, because its message has no other way.
 func (c *conn) waitsOut(what wait, now int64) bool {
-	if what != forLine || !c.isBulky() {
+	if what != forAck || !c.isBulky() {
 		return false
 	}
 	to := c.underway[0].entry.queue.link

@@ -128,8 +128,8 @@ func (s *Scheduler) decide(c *conn, a *Attempt, p Part, e *entry, faults []fault
 			o.Result, o.Status = mail.Deferred, StatusHeld
 		}
 		fate.bound = fate.bound || o.Result == mail.Deferred && faults[i].step == stays && !faults[i].ofMessage()
-		if o.Result == mail.Delivered && e.tour != nil && !e.tour.hasOnlyTried(c.at) {
-			o.Text += e.tour.remark
+		if o.Result == mail.Delivered && e.failover != nil && !e.failover.hasOnlyTried(c.at) {
+			o.Text += e.failover.remark
 		}
 		if pending := o.Result == mail.Deferred && !o.Quarantine; pending && (furthest < 0 || faults[i].step > faults[furthest].step || o.Unanswered) {
 			furthest = i
@@ -141,7 +141,7 @@ func (s *Scheduler) decide(c *conn, a *Attempt, p Part, e *entry, faults []fault
 	switch {
 	case furthest < 0:
 		if !goesOn {
-			e.tour = nil
+			e.failover = nil
 		}
 		return
 	case !c.hasAddress() && !ToBackup(&l.hop), lost && faults[furthest].step == stays:
@@ -156,7 +156,7 @@ func (s *Scheduler) decide(c *conn, a *Attempt, p Part, e *entry, faults []fault
 		l.budget().noteFailover(e)
 	}
 	fate.decided = true
-	if stored := fate.unanswered && fate.MovesTo != nil; lost && e.tour.resumeAt != 0 && !stored {
+	if stored := fate.unanswered && fate.MovesTo != nil; lost && e.failover.resumeAt != 0 && !stored {
 		fate.Returned, e.queue.lastErr = true, o.Text
 		e.broken++
 	}

@@ -10,7 +10,7 @@ type backoff struct {
 	earlyTries int
 	// mayHurry says that new mail brings the next try forward, and hurried that it has.
 	mayHurry, hurried bool
-	ailment           ailment
+	earlyRetries      earlyRetries
 }
 
 // fail records a failed connection whose cause allows so many early attempts, and reports whether the failure counts. An early
@@ -58,7 +58,7 @@ func (b *backoff) shift(by int64) {
 			*at += by
 		}
 	}
-	if b.ailment.tookAt != 0 {
-		b.ailment.tookAt += min(by, 0) // like the failures of entries, with which it is compared
+	if b.earlyRetries.tookAt != 0 {
+		b.earlyRetries.tookAt += min(by, 0) // like the failures of entries, with which it is compared
 	}
 }

@@ -91,7 +91,7 @@ func (s *Scheduler) nextConnector(l *link, e *entry, returns int, now int64) *qu
 	q, own := e.queue, ownExit(&l.hop)
 	cameBack := q.key.Destination.Connector == own && (e.Failed == 0 || e.Returned())
 	switch {
-	case l.judged == nil || l.hop.Options.Joins || s.frozen(q) || l.keepsRead(e), e.tour != nil && e.tour.rejected && !q.retriesBackup:
+	case l.judged == nil || l.hop.Options.Joins || s.frozen(q) || l.keepsRead(e), e.failover != nil && e.failover.rejected && !q.retriesBackup:
 		return nil
 	case slices.Contains(q.key.Visited, own):
 		if cameBack || s.retriesOf(q).isEarly(e.Ref, now) {
@@ -138,7 +138,7 @@ func (s *Scheduler) chooseWhereToWait(l *link, e *entry, returns int, fate *Fate
 		fate.MovesTo = &to
 	}
 	if goesBack {
-		fate.AtOnce = e.tour.remark == "" && !fate.unanswered && to.Name() != q.name // the wait was meant for the backup
+		fate.AtOnce = e.failover.remark == "" && !fate.unanswered && to.Name() != q.name // the wait was meant for the backup
 		fate.Remark = "this was a backup connector, so the message returns to its primary connector"
 	}
 }

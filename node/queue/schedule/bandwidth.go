@@ -69,8 +69,8 @@ func (l *link) throttles(yield func(*throttle) bool) {
 	if l.site != nil && !yield(&l.site.throttle) {
 		return
 	}
-	if l.line != nil {
-		yield(l.line)
+	if l.shaper != nil {
+		yield(l.shaper)
 	}
 }
 
@@ -89,21 +89,21 @@ func (l *link) bandwidthText(now int64) string {
 	switch l.saturated(now) {
 	case nil:
 		return ""
-	case l.line:
+	case l.shaper:
 		return "the bandwidth of connector " + l.hop.ConnectorName
 	}
 	return "the bandwidth of site " + l.site.name
 }
 
-// setLines gives each connector with a bandwidth its throttle.
-func (p *policies) setLines() {
-	before := p.lines
-	p.lines = make(map[mail.GUID]*throttle, len(p.senders.Bandwidths))
+// setShapers gives each connector with a bandwidth its throttle.
+func (p *policies) setShapers() {
+	before := p.shapers
+	p.shapers = make(map[mail.GUID]*throttle, len(p.senders.Bandwidths))
 	for g, bandwidth := range p.senders.Bandwidths {
-		if p.lines[g] = before[g]; p.lines[g] == nil {
-			p.lines[g] = &throttle{limit: connLimit{arbiter: fair.NewArbiter[*link]()}}
+		if p.shapers[g] = before[g]; p.shapers[g] == nil {
+			p.shapers[g] = &throttle{limit: connLimit{arbiter: fair.NewArbiter[*link]()}}
 		}
-		p.lines[g].set(bandwidth, 0)
+		p.shapers[g].set(bandwidth, 0)
 	}
 }
 
@@ -117,7 +117,7 @@ func (cs *connections) Paced(id ConnID) bool {
 	return c != nil && c.link.paced()
 }
 
-func (l *link) paced() bool { return l.line != nil || l.site != nil && l.site.bandwidth > 0 }
+func (l *link) paced() bool { return l.shaper != nil || l.site != nil && l.site.bandwidth > 0 }
 
 // Pace returns how many of n bytes a connection may write, and when (Unix ms). After Close there is no limit, so that a
 // stopping node finishes its deliveries as fast as it can.
@@ -149,7 +149,7 @@ func (s *Scheduler) Pace(id ConnID, n int, now int64) (octets int, at int64) {
 
 // stepThrottles shifts all rate limits and pauses after a clock step.
 func (p *policies) stepThrottles(by, now int64) {
-	for _, t := range p.lines {
+	for _, t := range p.shapers {
 		t.octets += budgetAt(by)
 	}
 	p.stepAccounts(by, now)

@@ -109,7 +109,7 @@ func (st *site) waitCause(now int64) Cause {
 	return c
 }
 
-// shareCause returns the cause for the mail of a restrained client.
-func (a *account) shareCause(r *restraint, now int64) Cause {
+// shareCause returns the cause for the mail of a limited client.
+func (a *account) shareCause(r *clientLimit, now int64) Cause {
 	return Cause{Wait: WaitClientShare, Text: a.shareWaitText(r, now), Name: r.who.String(), Until: r.until}
 }

@@ -183,7 +183,7 @@ func (s *Scheduler) stepQueue(q *queue, by, now int64) {
 		}
 		s.watch(e)
 	}
-	q.followRestraints()
+	q.followClientLimits()
 	s.refresh(q, now)
 }
 

@@ -65,9 +65,9 @@ type conn struct {
 	lookup     bool  // it is only a DNS lookup; see EffectLookUp
 	paid       bool  // its next message is already counted in its site's rate
 	pacedUntil int64 // when Pace last let it write (Unix ms)
-	// site, account and line are those that its link had when it was dialled.
+	// site, account and shaper are those that its link had when it was dialled.
 	site, account *site
-	line          *throttle
+	shaper        *throttle
 	flights       []flight
 	call          call // its transaction's use of a mailbox
 }

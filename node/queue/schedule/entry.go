@@ -23,7 +23,7 @@ type entry struct {
 	state entryState
 	// at is when the entry may be sent (Unix ms). It can differ from Due, because not every change is written to disk.
 	at            int64
-	ownAt         int64  // the same without a restraint on its client (reserve.go) and without the retry budget
+	ownAt         int64  // the same without a limit on its client (reserve.go) and without the retry budget
 	quietUntil    int64  // no delay notice or expiration before (Unix ms)
 	sparedUntil   int64  // it does not expire by age before this time (Unix ms); see late.go
 	lastTurn      bool   // sparedUntil only lets it wait for one more attempt
@@ -37,7 +37,7 @@ type entry struct {
 	collected     bool         // it is in flight, and waits for a report; see round.go
 	probesUplink  bool         // it may pass a full pool; see [uplinkSlots.chooseProbe]
 	sibling       int32        // its index in entries.multi plus one, or 0
-	tour          *tour        // nil until it fails outside the cluster
+	failover      *failover    // nil until it fails outside the cluster
 	withheld      *withholding // nil unless it waits for the retry budget
 	readBy        mail.GUID    // the connector whose gateway has last read it; see read_mail.go
 	// actions wait here while the entry is in flight or being written.

@@ -100,7 +100,7 @@ func (e *estimate) learn(t *mail.Transfer, size int64, first bool) {
 // noteDelay learns how long a full line can keep a packet. A round trip that losses have inflated does not count.
 func (e *estimate) noteDelay(l mail.Line) {
 	if l.Sent > 0 && l.Lost == 0 {
-		e.delay = max(min(l.Delay, leastLineLimit), e.delay-e.delay/8)
+		e.delay = max(min(l.Delay, leastAckLimit), e.delay-e.delay/8)
 	}
 }
 

@@ -89,9 +89,9 @@ func (c *conn) judgeAddress(a *Attempt, e *entry, faults []fault, now int64) {
 	if o.Command == mail.CommandRcpt && !Broken(*o) {
 		domain = mail.DomainKey(a.Targets[i].Address.Domain)
 	}
-	again := e.tour != nil && slices.ContainsFunc(e.tour.tried, func(t address) bool { return t.Record == c.at.Record })
+	again := e.failover != nil && slices.ContainsFunc(e.failover.tried, func(t address) bool { return t.Record == c.at.Record })
 	c.at.FailedAt = now
-	if e.isNew() && (e.tour == nil || len(e.tour.tried) == 0) {
+	if e.isNew() && (e.failover == nil || len(e.failover.tried) == 0) {
 		l.addresses.failures++
 		l.judged.noteFailure(c, o, f, domain, now)
 	}

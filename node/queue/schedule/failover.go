@@ -14,8 +14,8 @@ import (
 // transactionsPerHost bounds an attempt at one smart host or MX set, like Postfix's smtp_mx_session_limit.
 const transactionsPerHost = 2
 
-// tour is what a message that has failed remembers of its exits. It is not stored, and a message without it counts as a retry.
-type tour struct {
+// failover is what a message that has failed remembers of its exits. It is not stored, and a message without it counts as a retry.
+type failover struct {
 	first     bool // this is its first attempt
 	mayResend bool // it has not been sent again after a lost reply
 	rejected  bool // a backup has refused its content, so it waits for its own connector
@@ -24,31 +24,31 @@ type tour struct {
 	troubled bool
 	lastErr  string // for the queue to which it moves
 	resumeAt int64  // when the attempt goes on in the same queue (Unix ms), or 0
-	visit
+	atConnector
 }
 
-// visit is the part of an attempt at one connector.
-type visit struct {
+// atConnector is the part of an attempt at one connector.
+type atConnector struct {
 	connector mail.GUID
 	tried     []address // one for each transaction
 	skipped   []string  // addresses and hosts
 	early     bool      // an early retry has one transaction for each host
 }
 
-func (t *tour) skip(addressOrHost string) {
+func (t *failover) skip(addressOrHost string) {
 	if t != nil && len(t.tried) > 0 {
 		t.skipped = append(t.skipped, addressOrHost)
 	}
 }
 
-func (t *tour) hasOnlyTried(a address) bool {
+func (t *failover) hasOnlyTried(a address) bool {
 	return len(t.tried) == 1 && t.tried[0].Record == a.Record
 }
 
 // isNew reports whether an entry is in its first attempt.
 func (e *entry) isNew() bool {
-	if e.tour != nil {
-		return e.tour.first
+	if e.failover != nil {
+		return e.failover.first
 	}
 	return e.Attempts == 0 && !e.hasComeBack()
 }
@@ -59,10 +59,10 @@ func (e *entry) hasComeBack() bool {
 }
 
 // isUnderWay reports whether an entry is between two transactions of one attempt at a connector.
-func (e *entry) isUnderWay() bool { return e.tour != nil && len(e.tour.tried) > 0 }
+func (e *entry) isUnderWay() bool { return e.failover != nil && len(e.failover.tried) > 0 }
 
 // mayTry reports whether an attempt may go on at an address. The smart hosts behind MX hosts are only for a domain that does not answer.
-func (l *link) mayTry(t *tour, a address) bool {
+func (l *link) mayTry(t *failover, a address) bool {
 	if t == nil || len(t.tried) == 0 || t.connector != l.hop.Connector {
 		return true
 	}
@@ -80,16 +80,16 @@ func (l *link) mayTry(t *tour, a address) bool {
 	return hasTransaction && !skipped && (!a.Avoided() || l.judged == nil)
 }
 
-func (l *link) hasNextAddress(t *tour) bool {
+func (l *link) hasNextAddress(t *failover) bool {
 	return slices.ContainsFunc(l.addresses.resolved, func(a address) bool { return l.mayTry(t, a) })
 }
 
-// tourAt returns the tour of an entry with one more transaction on a connection.
-func (s *Scheduler) tourAt(c *conn, e *entry, now int64) *tour {
+// failoverAt returns the failover state of an entry with one more transaction on a connection.
+func (s *Scheduler) failoverAt(c *conn, e *entry, now int64) *failover {
 	// Mail comes to the backup of a healthy connector only after a failure, which may have been a lost reply.
-	t := *cmp.Or(e.tour, &tour{first: e.isNew(), mayResend: e.isNew() && !c.link.hop.AroundIsWell})
+	t := *cmp.Or(e.failover, &failover{first: e.isNew(), mayResend: e.isNew() && !c.link.hop.AroundIsWell})
 	if t.connector != c.link.hop.Connector || len(t.tried) == 0 {
-		t.visit = visit{connector: c.link.hop.Connector, early: s.retriesOf(e.queue).isEarly(e.Ref, now)}
+		t.atConnector = atConnector{connector: c.link.hop.Connector, early: s.retriesOf(e.queue).isEarly(e.Ref, now)}
 	}
 	t.tried = append(slices.Clip(t.tried), c.at)
 	return &t
@@ -98,8 +98,8 @@ func (s *Scheduler) tourAt(c *conn, e *entry, now int64) *tour {
 // failOver decides where a part of a transaction goes whose recipients have not all been settled. o and f belong to the recipient
 // with the furthest step, and the other pending ones go along.
 func (s *Scheduler) failOver(c *conn, e *entry, o *mail.Outcome, f fault, returns int, fate *Fate, now int64) {
-	l, t := c.link, s.tourAt(c, e, now)
-	e.tour, t.lastErr, fate.unanswered = t, o.Text, o.Unanswered
+	l, t := c.link, s.failoverAt(c, e, now)
+	e.failover, t.lastErr, fate.unanswered = t, o.Text, o.Unanswered
 	t.rejected = t.rejected || fate.rejected
 	recognised := !l.outside() && len(t.tried) == 1 // a node knows a repeated transfer
 	atOnce := !o.Unanswered || t.mayResend && !o.TimedOut || recognised
@@ -129,7 +129,7 @@ func (s *Scheduler) failOver(c *conn, e *entry, o *mail.Outcome, f fault, return
 		}
 	case backup != nil:
 		fate.MovesTo, fate.AtOnce, fate.Remark = &backup.key, atOnce, "the message fails over to connector "+backup.hop.Exit
-		t.visit = visit{}
+		t.atConnector = atConnector{}
 	case f.step == nextHost && o.Unanswered && atOnce:
 		t.skipped, t.resumeAt, fate.follows = nil, now, true
 		if !l.retriesEarly() {
@@ -149,7 +149,7 @@ func (s *Scheduler) failOver(c *conn, e *entry, o *mail.Outcome, f fault, return
 
 // storeLostReply makes sure that neither a restart nor a new route costs a message a further copy.
 func (fate *Fate) storeLostReply(l *link, e *entry) {
-	key, goesOn := cmp.Or(fate.MovesTo, &e.queue.key), e.tour.resumeAt != 0
+	key, goesOn := cmp.Or(fate.MovesTo, &e.queue.key), e.failover.resumeAt != 0
 	waits := fate.unanswered && !fate.AtOnce && (l.judged != nil || ToBackup(&l.hop))
 	switch {
 	case goesOn && fate.unanswered:
@@ -182,7 +182,7 @@ func (c *conn) quickRetry() int64 {
 
 // endAttempt lets an entry wait for its retry, because it has no further exit.
 func (s *Scheduler) endAttempt(l *link, e *entry, f fault, returns int, fate *Fate, now int64) {
-	t, q := e.tour, e.queue
+	t, q := e.failover, e.queue
 	s.chooseWhereToWait(l, e, returns, fate, now)
 	if atOwnExit := fate.MovesTo != nil || !ToBackup(&l.hop); atOwnExit && t.remark != "" && f.step != stays {
 		fate.Troubled = (t.troubled || fate.Troubled && !f.declined) && !fate.unanswered
@@ -201,12 +201,12 @@ func (s *Scheduler) endAttempt(l *link, e *entry, f fault, returns int, fate *Fa
 	if j := s.judges[ownExit(&l.hop)]; j != nil && t.first {
 		j.deferring.Backup, j.deferring.LaterHost = "", ""
 	}
-	*t = tour{mayResend: t.mayResend, rejected: t.rejected, lastErr: t.lastErr}
+	*t = failover{mayResend: t.mayResend, rejected: t.rejected, lastErr: t.lastErr}
 }
 
 // resume gives an entry that is back in its queue the time at which its attempt goes on.
 func (e *entry) resume(now int64) {
-	t := e.tour
+	t := e.failover
 	if t == nil || t.resumeAt == 0 {
 		return
 	}

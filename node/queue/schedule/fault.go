@@ -101,8 +101,8 @@ func (l *link) throttled(o *mail.Outcome, f fault) bool {
 	return f.culprit == codes.OurRate || greylisted || bySiteRule || ofAccount
 }
 
-// cure returns what ends the suspension for a failed connection.
-func (f fault) cure(o *mail.Outcome) health.Cure {
+// recovery returns what ends the suspension for a failed connection.
+func (f fault) recovery(o *mail.Outcome) health.Recovery {
 	if o.Status == statusCredentials || f.culprit == codes.TheAccount {
 		return health.ByLogin
 	}
@@ -191,5 +191,5 @@ func Overflows(o mail.Outcome) bool {
 
 // mayHurry reports whether new mail may cost the host another connection soon after this failed one. o may be nil.
 func (f fault) mayHurry(o *mail.Outcome) bool {
-	return f.step == nextExit && f.cure(o) == health.ByConnection
+	return f.step == nextExit && f.recovery(o) == health.ByConnection
 }

@@ -59,10 +59,10 @@ func (h *hosts) verdict() (v health.Verdict) {
 }
 
 // suspendHost suspends all addresses of one name.
-func (h *hosts) suspendHost(at address, v health.Verdict, cure health.Cure, since, now int64) {
+func (h *hosts) suspendHost(at address, v health.Verdict, recovery health.Recovery, since, now int64) {
 	for _, a := range append([]address{at}, h.resolved...) {
 		if a.host() == at.host() {
-			a.Suspend(v, cure, since, now)
+			a.Suspend(v, recovery, since, now)
 		}
 	}
 	at.FailedAt++ // so the others come first as a last resort
@@ -87,8 +87,8 @@ func (s *Scheduler) Resolved(id ConnID, list []mail.HostAddress, now int64) bool
 		} else {
 			a.Record = s.records.of(l.hop.ConnectorName + " " + a.host() + " " + a.Address)
 			for _, old := range l.addresses.resolved { // a lockout concerns the whole name
-				if old.host() == a.host() && (old.Cure == health.ByLogin || old.Cause == mail.Forbidden) {
-					a.Suspend(old.Verdict, old.Cure, old.FailedAt, old.FailedAt)
+				if old.host() == a.host() && (old.Recovery == health.ByLogin || old.Cause == mail.Forbidden) {
+					a.Suspend(old.Verdict, old.Recovery, old.FailedAt, old.FailedAt)
 				}
 			}
 		}
@@ -113,7 +113,7 @@ func (s *Scheduler) NextAddress(id ConnID, failure *mail.Outcome, now int64) int
 	}
 	l, e, first := c.link, c.dialsFor(), !slices.Contains(c.passed, true)
 	if len(c.underway) > 0 && !first {
-		e.tour.skip(c.at.Address)
+		e.failover.skip(c.at.Address)
 	}
 	if failure != nil {
 		c.failedToOpen(failure, l.connectionFault(failure), now)
@@ -121,7 +121,7 @@ func (s *Scheduler) NextAddress(id ConnID, failure *mail.Outcome, now int64) int
 	// Probes test a suspended smart host, so mail does only if it has no other.
 	lastResort, best := l.judged == nil || l.addresses.verdict().Avoided(), -1
 	for i, a := range c.addresses {
-		spared := a.Avoided() && !first && (!lastResort || a.Cure == health.ByLogin)
+		spared := a.Avoided() && !first && (!lastResort || a.Recovery == health.ByLogin)
 		if !c.passed[i] && !spared && (best < 0 || c.compare(e, a, c.addresses[best], now) < 0) {
 			best = i
 		}
@@ -151,7 +151,7 @@ func (c *conn) dialsFor() *entry {
 func (c *conn) failedToOpen(o *mail.Outcome, f fault, now int64) {
 	l := c.link
 	v, since := health.Verdict{Cause: mail.Refusing, Reason: reasonOf(o)}, max(c.dialledAt, c.movedAt)
-	if o.Reply != nil || span(now-since) < leastLineLimit { // only a timeout shows by itself that the failure lasts
+	if o.Reply != nil || span(now-since) < leastAckLimit { // only a timeout shows by itself that the failure lasts
 		since = now
 	}
 	// A connection of another link may date from other credentials or TLS settings.
@@ -165,7 +165,7 @@ func (c *conn) failedToOpen(o *mail.Outcome, f fault, now int64) {
 	case f.step == nextHost:
 		l.addresses.suspendHost(c.at, v, health.ByLogin, now, now)
 	case !l.demandsMore(o):
-		c.at.Refused(v, f.cure(o), since, now)
+		c.at.Refused(v, f.recovery(o), since, now)
 	}
 }
 
@@ -199,12 +199,12 @@ func (l *link) siblings(yield func(*conn) bool) {
 }
 
 // standing is 0 for an address that should get mail, and higher the worse it is as a last resort.
-func (c *conn) standing(a address) health.Cure {
+func (c *conn) standing(a address) health.Recovery {
 	if a.Listed != "" && !c.link.configured() { // a smart host behind the MX hosts is only for those that do not answer
-		return max(a.Cure, health.ByMessage)
+		return max(a.Recovery, health.ByMessage)
 	}
 	if a.Cause != mail.OnTrial {
-		return a.Cure
+		return a.Recovery
 	}
 	for o := range c.link.siblings {
 		if o != c && o.at.Record == a.Record && len(o.underway) > 0 && o.underway[0].takenAt > a.FailedAt { // one message at a time tests it
@@ -218,7 +218,7 @@ func (c *conn) standing(a address) health.Cure {
 func (c *conn) compare(e *entry, a, b address, now int64) int {
 	place := func(a address) []int64 {
 		var barred, spared, failedAt int64
-		if e != nil && !c.link.mayTry(e.tour, a) {
+		if e != nil && !c.link.mayTry(e.failover, a) {
 			barred = 1
 		}
 		if a.isSpared(e, now) {
@@ -240,10 +240,10 @@ func (c *conn) needsRedial(e *entry, now int64) bool {
 	if c.addresses == nil {
 		return false
 	}
-	barred, unwell := !l.mayTry(e.tour, c.at), c.standing(c.at) > 0
+	barred, unwell := !l.mayTry(e.failover, c.at), c.standing(c.at) > 0
 	return slices.ContainsFunc(l.addresses.resolved, func(a address) bool {
 		better := (unwell || a.rank < c.at.rank) && !a.Failing() && c.standing(a) == 0 && !a.isSpared(e, now)
-		return (barred || better) && a.Record != c.at.Record && l.mayTry(e.tour, a)
+		return (barred || better) && a.Record != c.at.Record && l.mayTry(e.failover, a)
 	})
 }
 
@@ -256,7 +256,7 @@ func (c *conn) hasHealthyAddress(now int64) bool {
 	e := c.dialsFor()
 	anyWillDo := e == nil || c.at.Cause != mail.Mute || span(now-c.movedAt) >= muteLimit
 	for i, a := range c.addresses {
-		if untried := !c.passed[i] || a.FailedAt == 0 && c.opened; untried && !a.Avoided() && (anyWillDo || c.link.mayTry(e.tour, a)) {
+		if untried := !c.passed[i] || a.FailedAt == 0 && c.opened; untried && !a.Avoided() && (anyWillDo || c.link.mayTry(e.failover, a)) {
 			return true
 		}
 	}
@@ -269,7 +269,7 @@ func (c *conn) backup() mail.Backup {
 	case c.at.rank == 0:
 		return mail.NoBackup
 	case slices.ContainsFunc(c.addresses, func(a address) bool {
-		return a.rank < c.at.rank && (a.Cure <= health.ByMessage || a.Cause == mail.Lossy)
+		return a.rank < c.at.rank && (a.Recovery <= health.ByMessage || a.Cause == mail.Lossy)
 	}):
 		return mail.BackupOfFailing
 	}

@@ -175,7 +175,7 @@ func (s *Scheduler) Tried(connector mail.GUID, r *mail.TrialResult, now int64) {
 	}
 	// Mail without another way need not wait for its next retry if an address has been restored, or has become its last resort.
 	changed := j.outside() && j.told.Avoided() != j.verdict().Avoided()
-	opens := changed && slices.ContainsFunc(j.all(), func(a address) bool { return a.Cure <= health.ByMessage })
+	opens := changed && slices.ContainsFunc(j.all(), func(a address) bool { return a.Recovery <= health.ByMessage })
 	at := now
 	if r.Failure != nil {
 		at += firstRetry // link state may find it a better one
@@ -206,10 +206,10 @@ func (s *Scheduler) Probed(h mail.Hop, failure *mail.Outcome, now int64) {
 	j.dropped = j.dropped && failure != nil
 	for _, a := range j.all() {
 		switch {
-		case a.Cure <= health.ByMessage:
+		case a.Recovery <= health.ByMessage:
 		case failure == nil: // another address may have answered, and a failed probe here asks link state for its next
 			a.Hurry(max(now, a.FailedAt+redialPause))
-		case a.Cure == health.ByLogin:
+		case a.Recovery == health.ByLogin:
 			a.Postpone(now)
 		}
 	}

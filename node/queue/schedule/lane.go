@@ -93,11 +93,11 @@ type lanes struct {
 	after    Position // where the running fill began
 }
 
-// arrange gives a queue lanes and the restraints of its account if its link is limited, and removes them if not.
+// arrange gives a queue lanes and the client limits of its account if its link is limited, and removes them if not.
 func (s *Scheduler) arrange(q *queue) {
 	if q.account != q.link.account {
 		q.account = q.link.account
-		q.followRestraints()
+		q.followClientLimits()
 	}
 	ls := q.lanes
 	limited := q.link.limited()
@@ -299,7 +299,7 @@ func (s *Scheduler) fillLanes(q *queue, refs []Ref, end bool, changed map[mail.I
 			s.leaveLane(e)
 			e.Client, e.Size = r.Client, r.Size
 			s.enterLane(e)
-			if e.at != e.restrained(e.ownAt) {
+			if e.at != e.withinLimits(e.ownAt) {
 				e.reset(e.ownAt)
 			}
 		case e.Client == 0:

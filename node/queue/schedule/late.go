@@ -74,7 +74,7 @@ func (d *deadlines) spareDue(e *entry, now int64) bool {
 	c := d.policyOf(e.queue)
 	from, opens := l.opening(now).Chance(now)
 	cameLate := e.sparedUntil != 0 || e.Failed == 0 && d.late(e, e.Due)
-	// The surplus of a restrained client gets no delay notices, because they would use up the reserve.
+	// The surplus of a limited client gets no delay notices, because they would use up the reserve.
 	spared := now >= d.end(e) || e.surplus()
 	if e.ownAt > now || !spared || !d.mayWait(e, now) || !opens {
 		return false

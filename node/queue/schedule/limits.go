@@ -172,7 +172,7 @@ func (c *connections) limitText(l *link) string {
 	}
 	whose := " to " + l.hop.Domain + l.ofSender()
 	switch {
-	case l.line != nil && l.waitsAt == &l.line.limit:
+	case l.shaper != nil && l.waitsAt == &l.shaper.limit:
 		whose = " that the bandwidth of connector " + l.hop.ConnectorName + " allows"
 	case l.waitsAt == &c.node:
 		whose = " of this server"

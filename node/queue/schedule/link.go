@@ -77,7 +77,7 @@ type link struct {
 	hostsAt int64     // time of the lookup (Unix ms)
 	site    *site     // nil if no site rule matches the hosts
 	account *site     // the connector's account, if it has limits. See account.go
-	line    *throttle // the connector's bandwidth, if it has one
+	shaper  *throttle // the connector's bandwidth, if it has one
 }
 
 // link finds or makes the link that a queue's messages go over.
@@ -102,7 +102,7 @@ func (s *Scheduler) link(q *queue) *link {
 	l.concurrency = newConcurrency(l.perLink())
 	l.estimate = s.estimates.of(hop)
 	s.joinJudge(l)
-	l.line = s.lines[hop.Connector]
+	l.shaper = s.shapers[hop.Connector]
 	l.account = s.accountFor(hop)
 	s.links[key] = l
 	return l
@@ -251,7 +251,7 @@ func (s *Scheduler) dialAsNeeded(l *link, now int64) {
 func (s *Scheduler) dial(l *link, e *entry, now int64) {
 	lookup := l.needsLookup()
 	s.nextID++
-	c := &conn{id: s.nextID, link: l, dialledAt: now, alive: now, lookup: lookup, site: l.site, account: l.account, line: l.line}
+	c := &conn{id: s.nextID, link: l, dialledAt: now, alive: now, lookup: lookup, site: l.site, account: l.account, shaper: l.shaper}
 	c.timer = timer{index: -1, conn: c}
 	s.addConn(c)
 	if lookup {

@@ -127,7 +127,7 @@ type retries struct {
 
 func (c RetryPolicy) retries(q *queue) retries {
 	return retries{intervals: [4]time.Duration{c.First, c.Second, c.Third, c.Subsequent}, retriedAt: q.retriedAt, recheckAt: q.recheckAt,
-		tookAt: q.link.ailment.tookAt, hasBackup: q.hasFailedOver()}
+		tookAt: q.link.earlyRetries.tookAt, hasBackup: q.hasFailedOver()}
 }
 
 // ready returns when a message may be sent (Unix ms). It applies the current retry intervals, whereas r.Due reflects those
@@ -282,7 +282,7 @@ type policies struct {
 	*effects
 	senders Senders
 	by      map[mail.GUID]*sender
-	lines   map[mail.GUID]*throttle // by connector
+	shapers map[mail.GUID]*throttle // by connector
 
 	accounts  []*site
 	accountOf map[mail.GUID]*site // by connector
@@ -346,8 +346,8 @@ func (s *Scheduler) SetSenders(all Senders, now int64) {
 // allLimits lists the limits in a fixed order: equal inputs must have equal effects.
 func (s *Scheduler) allLimits() []*connLimit {
 	all := []*connLimit{&s.node}
-	for _, g := range sortedGUIDs(s.lines) {
-		all = append(all, &s.lines[g].limit)
+	for _, g := range sortedGUIDs(s.shapers) {
+		all = append(all, &s.shapers[g].limit)
 	}
 	for _, st := range append(s.allSites(), s.accounts...) {
 		all = append(all, &st.limit)

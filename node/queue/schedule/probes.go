@@ -39,7 +39,7 @@ func (s *Scheduler) probeHosts(j *judged, now int64) {
 		if p.startedAt != 0 || !due.Tick(j.LeastPause, now) {
 			continue
 		}
-		if due.Cure == health.ByLogin && !j.told.Avoided() && j.failures == 0 {
+		if due.Recovery == health.ByLogin && !j.told.Avoided() && j.failures == 0 {
 			due.Restore() // mail tests it, so that an idle relay causes no failed logins
 			continue
 		}
@@ -74,7 +74,7 @@ func (s *Scheduler) meetDemand(j *judged, now int64) {
 			a.Passed(mail.Line{}, now)
 			s.publish(j)
 			s.restored(j.hop.Connector, now)
-		case a.Cure != health.ByLogin && a.Cause != mail.Forbidden:
+		case a.Recovery != health.ByLogin && a.Cause != mail.Forbidden:
 			a.Hurry(now)
 		}
 	}
@@ -115,7 +115,7 @@ func (s *Scheduler) hostProbed(j *judged, r *mail.TrialResult, found *health.Ver
 				s.restored(j.hop.Connector, now)
 			}
 		default:
-			a.Suspend(*found, f.cure(r.Failure), now, min(cmp.Or(p.startedAt, now), now))
+			a.Suspend(*found, f.recovery(r.Failure), now, min(cmp.Or(p.startedAt, now), now))
 		}
 	}
 }

@@ -15,7 +15,7 @@ type queue struct {
 	hop     mail.Hop
 	link    *link
 	pattern *FreezePattern // the freeze pattern that stops it; nil: none does
-	account *site          // the account whose restraints its entries follow; arrange takes it from the link
+	account *site          // the account whose client limits its entries follow; arrange takes it from the link
 
 	refs   map[mail.ID]*entry // all entries in memory, whatever their state
 	window window             // the entries that are waiting
@@ -316,7 +316,7 @@ func (s *Scheduler) remove(q *queue, now int64) {
 	s.timers.set(&q.timer, 0)
 	delete(s.queues, q.name)
 	delete(q.link.queues, q)
-	delete(q.link.ailment.queues, q)
+	delete(q.link.earlyRetries.queues, q)
 	s.forget(q.link, now)
 }
 

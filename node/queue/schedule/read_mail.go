@@ -40,7 +40,7 @@ func (s *Scheduler) endsAt(exit mail.GUID, to *queue) bool {
 // storeRead makes sure that neither a restart nor a later failure of another kind takes an entry past its gateway.
 func (s *Scheduler) storeRead(l *link, e *entry, fate *Fate) {
 	key, reader := cmp.Or(fate.MovesTo, &e.queue.key), e.readBy
-	goesOnInMemory := e.tour.resumeAt != 0 && key.Name() == e.queue.name
+	goesOnInMemory := e.failover.resumeAt != 0 && key.Name() == e.queue.name
 	if reader.IsZero() || goesOnInMemory || key.WasReadBy(reader) {
 		return
 	}

@@ -192,11 +192,11 @@ func (s *Scheduler) check(r reason, m *subject, now int64) (o obstacle, applies 
 		}
 
 	case byClientLimit:
-		c, waits := q.restraintCause(m.client, now)
+		c, waits := q.clientLimitCause(m.client, now)
 		return obstacle{limits: []Cause{c}}, waits && !m.inFlight
 	case byClientLimitAlone:
 		if m.entry != nil && m.entry.waitsForShare(now) {
-			c, _ := q.restraintCause(m.entry.Client, now)
+			c, _ := q.clientLimitCause(m.entry.Client, now)
 			return obstacle{until: m.entry.at, limits: []Cause{c}}, true
 		}
 	case bySiteLimit, behindSiteLimit:

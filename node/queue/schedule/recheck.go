@@ -33,8 +33,8 @@ func (l *link) retriesEarly() bool { return l.by.Retry.Early && !l.hop.Options.G
 // configured reports whether an administrator has named the hosts of a link.
 func (l *link) configured() bool { return l.hop.Kind != mail.HopMX }
 
-// ailment is the state of a link whose host defers mail for a trouble of its own.
-type ailment struct {
+// earlyRetries is the state of a link whose host defers mail for a trouble of its own.
+type earlyRetries struct {
 	queues   map[*queue]struct{} // those with such mail since the host last took a message
 	tookAt   int64               // when it last took one (Unix ms)
 	canary   *entry
@@ -109,7 +109,7 @@ func (s *Scheduler) noteDeferral(q *queue, r Ref, now int64) {
 		return
 	}
 	q.trouble.add(r.Failed, forget)
-	a := &q.link.ailment
+	a := &q.link.earlyRetries
 	if a.queues == nil {
 		a.queues = map[*queue]struct{}{}
 	}
@@ -117,14 +117,14 @@ func (s *Scheduler) noteDeferral(q *queue, r Ref, now int64) {
 	s.planCanary(q.link, now)
 }
 
-func (a *ailment) sortedQueues() []*queue {
+func (a *earlyRetries) sortedQueues() []*queue {
 	return slices.SortedFunc(maps.Keys(a.queues), func(x, y *queue) int { return strings.Compare(x.name, y.name) })
 }
 
 // planCanary brings the attempt of one troubled entry forward, unless the link has a canary already. The entries take turns,
 // because the trouble may be that of one message after all.
 func (s *Scheduler) planCanary(l *link, now int64) {
-	a := &l.ailment
+	a := &l.earlyRetries
 	t := a.canary
 	planned := t != nil && t.queue.refs[t.ID] == t && t.queue.link == l
 	if planned || !l.configured() {
@@ -152,21 +152,21 @@ func (s *Scheduler) planCanary(l *link, now int64) {
 
 // endCanary must follow when an entry that was in flight has been rewritten or removed.
 func (s *Scheduler) endCanary(l *link, e *entry, now int64) {
-	if l.ailment.canary == e {
-		l.ailment.canary = nil
+	if l.earlyRetries.canary == e {
+		l.earlyRetries.canary = nil
 		s.planCanary(l, now)
 	}
 }
 
 // recovered records that the host of a link has taken a message, and lets its troubled mail follow.
 func (s *Scheduler) recovered(l *link, now int64) {
-	a := &l.ailment
+	a := &l.earlyRetries
 	if len(a.queues) == 0 {
 		a.tookAt = now
 		return
 	}
 	queues := a.sortedQueues()
-	*a = ailment{tookAt: now}
+	*a = earlyRetries{tookAt: now}
 	for _, q := range queues {
 		for _, e := range slices.Clone(q.window.all()) {
 			if at := s.ready(q, e.Ref, now); e.Troubled && at < e.ownAt {
@@ -190,18 +190,18 @@ func (q *queue) followHop(now int64) {
 	q.lastHop = q.hop.Name
 }
 
-// carryAilment must follow when a queue has moved from the link old. Its troubled mail becomes due, because routing has newer
+// carryEarlyRetries must follow when a queue has moved from the link old. Its troubled mail becomes due, because routing has newer
 // information than the deferrals.
-func (s *Scheduler) carryAilment(q *queue, old *link, now int64) {
-	if _, ails := old.ailment.queues[q]; !ails {
+func (s *Scheduler) carryEarlyRetries(q *queue, old *link, now int64) {
+	if _, troubled := old.earlyRetries.queues[q]; !troubled {
 		return
 	}
-	delete(old.ailment.queues, q)
+	delete(old.earlyRetries.queues, q)
 	s.planCanary(old, now)
-	if q.link.ailment.queues == nil {
-		q.link.ailment.queues = map[*queue]struct{}{}
+	if q.link.earlyRetries.queues == nil {
+		q.link.earlyRetries.queues = map[*queue]struct{}{}
 	}
-	q.link.ailment.queues[q] = struct{}{}
+	q.link.earlyRetries.queues[q] = struct{}{}
 	for _, e := range slices.Clone(q.window.all()) {
 		if e.Troubled && e.at > now {
 			e.reset(now)

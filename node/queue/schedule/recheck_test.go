@@ -37,7 +37,7 @@ func TestWhichDeferredMailIsRetriedEarly(t *testing.T) {
 			retry := func() Ref { g.now++; return g.requeue(g.resend(saysError)) } // new mail would have a second try of its own
 			greylisted, first, second := g.park(saysGreylisted), retry(), retry()
 			g.want([]bool{g.dueSoon(greylisted), g.dueSoon(first), g.dueSoon(second)}, "[false true false]")
-			g.want(g.link().ailment.canaries, 1)
+			g.want(g.link().earlyRetries.canaries, 1)
 			g.now++
 			g.send(saysOK)
 			g.want([]bool{g.dueSoon(greylisted), g.dueSoon(first), g.dueSoon(second)}, "[false true true]")
@@ -86,7 +86,7 @@ func TestWhichDeferredMailIsRetriedEarly(t *testing.T) {
 			g.key.Part = 1
 			g.park(saysError)
 			g.RouteQueue(first, backupHop, g.now)
-			g.want(g.link().ailment.canary.ID, oldest.ID)
+			g.want(g.link().earlyRetries.canary.ID, oldest.ID)
 		},
 		"not at an MX host": func(g *gateway) {
 			g.hop.Kind = mail.HopMX

@@ -126,13 +126,13 @@ func (b *retryBudget) refusesLogins(now int64) bool {
 
 // noteFailover lets the next connection of an entry pass the budget, because it leads to another address.
 func (b *retryBudget) noteFailover(e *entry) {
-	b.failingOver = append(slices.DeleteFunc(b.failingOver, (*entry).hasLeftTour), e)
+	b.failingOver = append(slices.DeleteFunc(b.failingOver, (*entry).hasEndedAttempt), e)
 }
 
-func (e *entry) hasLeftTour() bool { return e.queue.refs[e.ID] != e || !e.isUnderWay() }
+func (e *entry) hasEndedAttempt() bool { return e.queue.refs[e.ID] != e || !e.isUnderWay() }
 
 func (e *entry) failsOverOn(l *link) bool {
-	return e.state == waiting && e.queue.link == l && !e.hasLeftTour()
+	return e.state == waiting && e.queue.link == l && !e.hasEndedAttempt()
 }
 
 // nextFailingOver returns such an entry for which no connection has been dialled yet, or nil.

@@ -14,12 +14,12 @@ import (
 // gets more than nine tenths. Its share ends where the reserve begins, so a whole tenth is left even if others have sent mail
 // before it. The rule needs an exact count only of the sum, which all bridgeheads share whatever their version.
 //
-// Admit enforces the rule. A restraint then moves all waiting entries of the client to the time at which the share has room,
+// Admit enforces the rule. A client limit then moves all waiting entries of the client to the time at which the share has room,
 // so that no connection asks for them. Its lanes keep the rest on disk, and leave room in the window for other clients.
-// Nothing is written to the spool, and the restraints are worked out from the counts again after a restart.
+// Nothing is written to the spool, and the client limits are worked out from the counts again after a restart.
 
-// restraint holds back the mail of one client. It is kept for a day after its end, because the backlog is still leaving then.
-type restraint struct {
+// clientLimit holds back the mail of one client. It is kept for a day after its end, because the backlog is still leaving then.
+type clientLimit struct {
 	at    *account // or the account of a mailbox
 	who   quota.Identity
 	until int64 // Unix ms
@@ -83,53 +83,53 @@ func (a *account) fly(who quota.Identity, u quota.Use) {
 	}
 }
 
-// restrain records that a client's next transaction does not fit its share. reviewRestraints must follow.
-func (a *account) restrain(who quota.Identity, recipients int) {
-	if a.restraints[who.Client()] == nil {
-		a.restraints[who.Client()] = &restraint{at: a}
+// limitClient records that a client's next transaction does not fit its share. reviewClientLimits must follow.
+func (a *account) limitClient(who quota.Identity, recipients int) {
+	if a.clientLimits[who.Client()] == nil {
+		a.clientLimits[who.Client()] = &clientLimit{at: a}
 	}
-	r := a.restraints[who.Client()]
+	r := a.clientLimits[who.Client()]
 	r.who, r.next = who, recipients
 }
 
-// findRestraints restrains each client that has no room left in its share.
-func (a *account) findRestraints(now int64) {
+// findClientLimits limits each client that has no room left in its share.
+func (a *account) findClientLimits(now int64) {
 	if all := a.allAtWorst(1, now); a.beyondShare(all, all) == unhindered {
 		return
 	}
 	for _, who := range slices.Sorted(maps.Keys(a.counts.Clients(&a.Account))) {
-		if a.restraints[who.Client()] == nil && a.shareHindrance(who, 1, now) != unhindered {
-			a.restrain(who, 1)
+		if a.clientLimits[who.Client()] == nil && a.shareHindrance(who, 1, now) != unhindered {
+			a.limitClient(who, 1)
 		}
 	}
 }
 
-// reviewRestraints must follow each change of an account's limits or use. It moves the mail of restrained clients to the
+// reviewClientLimits must follow each change of an account's limits or use. It moves the mail of limited clients to the
 // time at which their share has room.
-func (s *Scheduler) reviewRestraints(st *site, now int64) {
-	if !st.account.updateRestraints(now) {
+func (s *Scheduler) reviewClientLimits(st *site, now int64) {
+	if !st.account.updateClientLimits(now) {
 		return
 	}
 	for _, q := range s.queues.sorted() {
 		if q.account == st {
-			q.followRestraints()
+			q.followClientLimits()
 			s.refresh(q, now)
 		}
 	}
 }
 
-func (a *account) updateRestraints(now int64) (changed bool) {
+func (a *account) updateClientLimits(now int64) (changed bool) {
 	if a.Reserve {
-		a.findRestraints(now)
+		a.findClientLimits(now)
 	}
-	for client, r := range a.restraints {
+	for client, r := range a.clientLimits {
 		was := r.until
 		fits := func(ms int) bool { return a.shareHindrance(r.who, r.next, now+int64(ms)) == unhindered }
 		switch {
 		case !fits(0):
 			r.until = now + int64(sort.Search(int(day+1), fits))
 		case !a.Reserve || r.until+day < now:
-			delete(a.restraints, client)
+			delete(a.clientLimits, client)
 			changed = true
 		default:
 			r.until = min(r.until, now)
@@ -139,65 +139,65 @@ func (a *account) updateRestraints(now int64) (changed bool) {
 	return changed
 }
 
-// restraintOn returns the restraint of a client in a queue, even if it has ended. The result is nil if there is none.
-func (q *queue) restraintOn(client quota.Client) *restraint {
+// clientLimitOn returns the limit on a client in a queue, even if it has ended. The result is nil if there is none.
+func (q *queue) clientLimitOn(client quota.Client) *clientLimit {
 	if q.account == nil {
 		return nil
 	}
-	r := q.account.account.restraints[client.Whole()]
+	r := q.account.account.clientLimits[client.Whole()]
 	if m := q.mailboxOf(client); m != nil {
-		if own := m.restraints[client.Whole()]; own != nil && (r == nil || own.until > r.until) {
+		if own := m.clientLimits[client.Whole()]; own != nil && (r == nil || own.until > r.until) {
 			return own
 		}
 	}
 	return r
 }
 
-// setTime sets when an entry that is not in the window is due. A restraint may let it leave only later.
-func (e *entry) setTime(at int64) { e.ownAt, e.at = at, e.restrained(at) }
+// setTime sets when an entry that is not in the window is due. A client limit may let it leave only later.
+func (e *entry) setTime(at int64) { e.ownAt, e.at = at, e.withinLimits(at) }
 
-func (e *entry) restrained(at int64) int64 {
+func (e *entry) withinLimits(at int64) int64 {
 	if e.withheld != nil {
 		at = max(at, e.withheld.until)
 	}
 	if m := e.queue.mailboxOf(e.Client); m != nil {
 		at = max(at, m.until)
 	}
-	if r := e.queue.restraintOn(e.Client); r != nil {
+	if r := e.queue.clientLimitOn(e.Client); r != nil {
 		return max(at, r.until)
 	}
 	return at
 }
 
-// followRestraints must follow a change of the restraints that apply to a queue.
-func (q *queue) followRestraints() {
+// followClientLimits must follow a change of the client limits that apply to a queue.
+func (q *queue) followClientLimits() {
 	for _, e := range slices.Clone(q.window.all()) {
-		if e.at != e.restrained(e.ownAt) {
+		if e.at != e.withinLimits(e.ownAt) {
 			e.reset(e.ownAt)
 		}
 	}
 }
 
-// surplus reports whether an entry was never tried, and belongs to the backlog of a restrained client.
-func (e *entry) surplus() bool { return e.Failed == 0 && e.queue.restraintOn(e.Client) != nil }
+// surplus reports whether an entry was never tried, and belongs to the backlog of a limited client.
+func (e *entry) surplus() bool { return e.Failed == 0 && e.queue.clientLimitOn(e.Client) != nil }
 
-// waitsForShare reports whether a waiting entry is due, and only its restraint or its mailbox holds it back.
+// waitsForShare reports whether a waiting entry is due, and only its client limit or its mailbox holds it back.
 func (e *entry) waitsForShare(now int64) bool {
 	return e.ownAt <= now && now < e.at && e.withheld == nil
 }
 
-// holding returns the restraints that hold mail back now, in a fixed order.
-func (a *account) holding(now int64) (all []*restraint) {
-	for _, client := range slices.Sorted(maps.Keys(a.restraints)) {
-		if r := a.restraints[client]; r.until > now {
+// holding returns the client limits that hold mail back now, in a fixed order.
+func (a *account) holding(now int64) (all []*clientLimit) {
+	for _, client := range slices.Sorted(maps.Keys(a.clientLimits)) {
+		if r := a.clientLimits[client]; r.until > now {
 			all = append(all, r)
 		}
 	}
 	return all
 }
 
-// shareWaitText says what the mail of a restrained client waits for, and until when.
-func (a *account) shareWaitText(r *restraint, now int64) string {
+// shareWaitText says what the mail of a limited client waits for, and until when.
+func (a *account) shareWaitText(r *clientLimit, now int64) string {
 	unit, limit := "messages", a.MessagesPerDay
 	if limit == 0 || a.shareHindrance(r.who, r.next, now) == recipientsUsedUp {
 		unit, limit = "recipients", a.RecipientsPerDay
@@ -206,9 +206,9 @@ func (a *account) shareWaitText(r *restraint, now int64) string {
 		r.who, a.Name, unit, limit, limit-unreserved(limit), TimeText(r.until))
 }
 
-// restraintCause says whether the mail of a lane waits for its client's share or for its mailbox, whichever ends later.
-func (q *queue) restraintCause(client quota.Client, now int64) (c Cause, waits bool) {
-	r, m := q.restraintOn(client), q.mailboxOf(client)
+// clientLimitCause says whether the mail of a lane waits for its client's share or for its mailbox, whichever ends later.
+func (q *queue) clientLimitCause(client quota.Client, now int64) (c Cause, waits bool) {
+	r, m := q.clientLimitOn(client), q.mailboxOf(client)
 	switch {
 	case r != nil && r.until > now && (m == nil || r.until >= m.until):
 		return r.at.shareCause(r, now), true

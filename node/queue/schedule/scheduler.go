@@ -41,7 +41,7 @@ func NewScheduler(all Senders) *Scheduler {
 		entries:     entries{effects: out, queues: queues{}, limits: all.Default.Limits, least: leastWindow, multi: map[mail.ID][]*entry{}},
 	}
 	s.uplink = newUplink(uplink.SmallSlots)
-	s.setLines()
+	s.setShapers()
 	return s
 }
 
@@ -137,7 +137,7 @@ func (s *Scheduler) route(q *queue, hop mail.Hop, now int64) bool {
 	q.link.backoff.skip()
 	s.timers.set(&q.link.timer, 0)
 	q.releaseWithheld()
-	s.carryAilment(q, old, now)
+	s.carryEarlyRetries(q, old, now)
 	s.spareRerouted(q, shorter, now)
 	s.refresh(q, now)
 	s.forget(old, now)

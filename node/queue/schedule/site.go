@@ -103,7 +103,7 @@ func (c *conn) paused() bool { return c.link.paused() && !c.paid && !c.handedOve
 // miscounted reports whether a connection was opened under other rules, and so is not counted in a limit that now applies to its link.
 func (c *conn) miscounted() bool {
 	l := c.link
-	return !c.handedOver && (c.site != l.site || c.account != l.account || c.line != l.line || l.needsLookup())
+	return !c.handedOver && (c.site != l.site || c.account != l.account || c.shaper != l.shaper || l.needsLookup())
 }
 
 // siteOf finds or makes the site of a link; nil: no rule is for its hosts.
@@ -234,7 +234,7 @@ func (p *policies) allSites() (all []*site) {
 
 // setThrottles applies new site rules and bandwidths. A site whose rule still exists keeps its usage and its slowdown.
 func (s *Scheduler) setThrottles(now int64) {
-	s.setLines()
+	s.setShapers()
 	s.setAccounts(now)
 	for _, st := range s.allSites() {
 		if i := slices.IndexFunc(st.by.Sites, func(r SiteRule) bool { return r.MX == st.rule.MX }); i >= 0 {
@@ -246,11 +246,11 @@ func (s *Scheduler) setThrottles(now int64) {
 	}
 	for _, k := range slices.Sorted(maps.Keys(s.links)) {
 		l := s.links[k]
-		if st, account, line := s.siteOf(l, now), s.accountFor(l.hop), s.lines[l.hop.Connector]; st != l.site || account != l.account || line != l.line {
+		if st, account, shaper := s.siteOf(l, now), s.accountFor(l.hop), s.shapers[l.hop.Connector]; st != l.site || account != l.account || shaper != l.shaper {
 			s.leaveWaitList(l)
 			l.site = st
 			l.account = account
-			l.line = line
+			l.shaper = shaper
 		}
 		for _, c := range slices.Clone(l.asleep) {
 			if c.miscounted() {

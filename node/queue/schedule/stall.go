@@ -14,7 +14,7 @@ import (
 
 const (
 	// These limits hold for the quickest lines and hosts.
-	leastLineLimit  = 3500 * time.Millisecond
+	leastAckLimit   = 3500 * time.Millisecond
 	leastReplyLimit = 4500 * time.Millisecond
 	// warnedLimit applies after another bridgehead or address has had the full time.
 	warnedLimit = 2500 * time.Millisecond
@@ -56,16 +56,16 @@ func (e *estimate) openingLimit(h mail.Hop, warned bool) time.Duration {
 	case warned:
 		return warnedLimit + own
 	case e.opening.known:
-		return leastLineLimit + own
+		return leastAckLimit + own
 	case h.Kind == mail.HopNode:
 		return firstNodeLimit
 	}
 	return firstHostLimit
 }
 
-// lineLimit is how long packets may stay unacknowledged.
-func (e *estimate) lineLimit() time.Duration {
-	return leastLineLimit + 4*max(e.roundTrip.Duration, e.delay)
+// ackLimit is how long packets may stay unacknowledged.
+func (e *estimate) ackLimit() time.Duration {
+	return leastAckLimit + 4*max(e.roundTrip.Duration, e.delay)
 }
 
 // replyLimit is how long the host may take for a reply once it has all of a message of this size.
@@ -84,7 +84,7 @@ const (
 	forNothing    wait = iota // or for this server itself
 	forConnection             // to open
 	forGreeting               // or another reply of the opening dialog, from a host outside the cluster that has all our packets
-	forLine                   // to acknowledge packets
+	forAck                    // to acknowledge packets
 	forHost                   // to read, or to reply to a command
 	forEnd                    // the reply to the end of a message
 )
@@ -104,7 +104,7 @@ func (c *conn) waits() (what wait, since, limit int64) {
 	case p.Connecting:
 		return c.openingWait(since)
 	case p.Unacked:
-		return forLine, since, known.lineLimit().Milliseconds()
+		return forAck, since, known.ackLimit().Milliseconds()
 	case p.Message.IsZero() && hop.Kind != mail.HopNode: // a milter has it
 		return forNothing, since, 0
 	case p.Ended && hop.Kind != mail.HopNode:
@@ -237,7 +237,7 @@ func (c *conn) blame(j *judged, what wait, since, now int64) {
 	if what == forConnection {
 		j.lastErr = cmp.Or(j.lastErr, what.verdict().Reason)
 	}
-	j.Stalled(min(what, forLine).verdict(), c.link.estimate.lineLimit().Milliseconds(), now)
+	j.Stalled(min(what, forAck).verdict(), c.link.estimate.ackLimit().Milliseconds(), now)
 	if j.Verdict().Avoided() {
 		c.blamed = since
 	}
@@ -268,9 +268,9 @@ func (c *conn) givesUp(now int64) bool {
 		}
 		return now-since >= limit
 	}
-	limit = known.lineLimit().Milliseconds()
+	limit = known.ackLimit().Milliseconds()
 	if t.progress.Awaits != "" && what == forHost { // no content is wasted, and none can arrive twice
-		limit += (leastGrace - leastLineLimit).Milliseconds()
+		limit += (leastGrace - leastAckLimit).Milliseconds()
 	}
 	return now-since >= limit || t.entry.Size <= smallMessage && now-t.takenAt >= limit
 }

@@ -13,12 +13,12 @@ import (
 func (cs *connections) addressStalled(c *conn, what wait, since, now int64) {
 	l, h := c.link, c.link.addresses
 	isNew := c.opened && c.underway[0].entry.isNew() || !c.opened && l.hasNewMail(now)
-	ofLine := what == forConnection || what == forLine
+	ofNetwork := what == forConnection || what == forAck
 	passed := c.at.TookAt > since || c.opened && c.at.TookBegan > c.underway[0].takenAt // by other mail
 	blamed := (isNew || what == forEnd && c.at.Cause == mail.OnTrial) && !passed
-	if ofLine { // a full uplink would suspend one MX host after the other
+	if ofNetwork { // a full uplink would suspend one MX host after the other
 		moves := slices.ContainsFunc(append(h.unresolved[:], h.resolved...), func(a address) bool {
-			return (a.Record == c.at.Record || c.addresses == nil) && span(now-a.MovedAt) < l.estimate.lineLimit()
+			return (a.Record == c.at.Record || c.addresses == nil) && span(now-a.MovedAt) < l.estimate.ackLimit()
 		})
 		blamed = l.configured() && !moves
 	} else if what == forGreeting {
@@ -29,7 +29,7 @@ func (cs *connections) addressStalled(c *conn, what wait, since, now int64) {
 		c.suspend(what, since, now)
 		cs.publish(l.judged)
 	}
-	if c.told != since && what == forLine && l.judged != nil && l.judged.told.Avoided() {
+	if c.told != since && what == forAck && l.judged != nil && l.judged.told.Avoided() {
 		cs.effect(Effect{Kind: EffectSilent, Hop: l.hop})
 	}
 	c.told = since
@@ -56,16 +56,16 @@ func (c *conn) hasBetterLastResort() bool {
 func (cs *connections) leaveAddress(c *conn) {
 	c.replaced = true
 	if c.dialsFor() != nil {
-		c.dialsFor().tour.skip(c.at.Address)
+		c.dialsFor().failover.skip(c.at.Address)
 	}
 	cs.breakOff(c, hasAnotherRoute)
 }
 
 // suspend holds a stall against the address of a connection.
 func (c *conn) suspend(what wait, since, now int64) {
-	h, v, cure := c.link.addresses, what.verdict(), health.ByConnection
+	h, v, recovery := c.link.addresses, what.verdict(), health.ByConnection
 	if what >= forHost {
-		cure = health.ByMessage
+		recovery = health.ByMessage
 	}
 	if j := c.link.judged; j != nil && what == forConnection {
 		j.lastErr = cmp.Or(j.lastErr, v.Reason)
@@ -78,9 +78,9 @@ func (c *conn) suspend(what wait, since, now int64) {
 	if !c.at.Avoided() {
 		h.timeouts++
 	}
-	c.at.Suspend(v, cure, since, now)
+	c.at.Suspend(v, recovery, since, now)
 	if h.timeouts >= mostTimeouts {
-		h.suspendHost(c.at, v, cure, since, now)
+		h.suspendHost(c.at, v, recovery, since, now)
 	}
 }
 
@@ -88,7 +88,7 @@ func (w wait) verdict() health.Verdict {
 	return [...]health.Verdict{
 		forConnection: {Cause: mail.Silent, Reason: "connection timed out"},
 		forGreeting:   {Cause: mail.Mute, Reason: "does not greet in time"},
-		forLine:       {Cause: mail.Silent, Reason: "mail makes no progress"},
+		forAck:        {Cause: mail.Silent, Reason: "mail makes no progress"},
 		forHost:       {Cause: mail.Mute, Reason: "does not answer in time"},
 		forEnd:        {Cause: mail.Hanging, Reason: "no reply to the end of a message"},
 	}[w]
@@ -98,7 +98,7 @@ func (w wait) verdict() health.Verdict {
 func (s *Scheduler) leavesMuteHost(c *conn, now int64) bool {
 	e := c.underway[0].entry
 	if what, since, _ := c.waits(); c.hasAddress() && what == forHost && c.told == since && e.isNew() {
-		c.timedOut = c.link.hasNextAddress(s.tourAt(c, e, now)) || s.nextConnector(c.link, e, 0, now) != nil
+		c.timedOut = c.link.hasNextAddress(s.failoverAt(c, e, now)) || s.nextConnector(c.link, e, 0, now) != nil
 	}
 	return c.timedOut
 }

@@ -167,7 +167,7 @@ func TestWhenATransferLeavesADegradedLink(t *testing.T) {
 		}
 		g.start(Ref{Size: c.size})
 		if !c.healthy {
-			j, v := g.link().judged, forLine.verdict()
+			j, v := g.link().judged, forAck.verdict()
 			j.Stalled(v, 0, g.now)
 			j.unresolved[0].Suspend(v, health.ByConnection, g.now, g.now)
 		}

@@ -266,7 +266,7 @@ func (s *Scheduler) Requeued(name string, ref Ref, why string, now int64) {
 	ref.Client, ref.Size = e.Client, e.Size
 	if attempted {
 		e.broken, e.suspectAfter = 0, 0
-		ref.followed = e.followed || e.Troubled && e.Failed <= q.link.ailment.tookAt
+		ref.followed = e.followed || e.Troubled && e.Failed <= q.link.earlyRetries.tookAt
 	} else {
 		ref.Troubled, ref.followed = e.Troubled, e.followed
 	}
@@ -276,7 +276,7 @@ func (s *Scheduler) Requeued(name string, ref Ref, why string, now int64) {
 	e.Ref = ref
 	s.admit(e, now)
 	e.resume(now)
-	if attempted || e.tour == nil || len(e.tour.tried) == 0 {
+	if attempted || e.failover == nil || len(e.failover.tried) == 0 {
 		s.endCanary(q.link, e, now)
 	}
 	if attempted && ref.Failed != 0 {

@@ -11,7 +11,7 @@ import (
 // a link or an entry. nextInTurn (take.go) asks the round robin of a link, and serveWaitLists (limits.go) asks at a limit.
 
 // limited reports whether the link's connector has limits or a bandwidth. Its queues then have lanes.
-func (l *link) limited() bool { return l.account != nil || l.line != nil }
+func (l *link) limited() bool { return l.account != nil || l.shaper != nil }
 
 // RoundRobins implements [fair.Link].
 func (l *link) RoundRobins() []fair.RoundRobin[*lane] { return l.clients[:] }

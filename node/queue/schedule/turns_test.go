@@ -376,7 +376,7 @@ func TestAClientsOtherMailDoesNotStarveItsMessageOnABusyLink(t *testing.T) {
 	}
 }
 
-// In these batches, the rotas of two links overrule a choice for the same client in the same round.
+// In these batches, the round robins of two links overrule a choice for the same client in the same round.
 func TestAClientGetsOneExtraTurnInARound(t *testing.T) {
 	c := newLimitedConnector(t, kindsOfLimit()["minute"], true, Limits{Window: 4})
 	o := &turnOracle{t, map[quota.Client][]Taken{}, true, map[quota.Client]map[quota.Client]int{}}

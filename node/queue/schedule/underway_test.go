@@ -95,7 +95,7 @@ func TestOnlyTheStalledTransferIsBroken(t *testing.T) {
 	stalled := mail.TransferProgress{Message: first.ID, Unacked: true}
 	o.Progressed(conn, stalled, o.now)
 	o.pass(minute)
-	o.judgeOf(o.hop).Stalled(forLine.verdict(), 0, o.now)
+	o.judgeOf(o.hop).Stalled(forAck.verdict(), 0, o.now)
 	o.hop = worldHop(2)
 	o.reroute()
 	o.want(o.Progressed(conn, mail.TransferProgress{Message: second.ID}, o.now), false)

@@ -189,7 +189,7 @@ func TestDoubtedHostThatAnswers(t *testing.T) {
 			}
 		}
 	}
-	if want := minute + leastLineLimit.Milliseconds(); len(breaks) != 1 || breaks[0] != want {
+	if want := minute + leastAckLimit.Milliseconds(); len(breaks) != 1 || breaks[0] != want {
 		t.Errorf("broken at %v, want once at %d", breaks, want)
 	}
 }
