@@ -1,7 +1,6 @@
 package schedule
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -71,6 +70,23 @@ func (cs *connections) crowdedOut(l *link, end Ending, f fault, now int64) bool 
 	return f.culprit == codes.TheHost && end.Refusal.Reply == nil && cs.Moves(l.hop, now)
 }
 
+// replacement records that a link's stalled connections were broken in favour of new ones. The zero value is none.
+type replacement struct {
+	at    int64 // Unix ms; 0 again once mail has got further
+	after int64 // how many octets they had carried
+}
+
+func (r *replacement) begin(acked, now int64) { r.at, r.after = now, max(r.after, acked) }
+
+func (r *replacement) progressed(acked int64) {
+	if acked > r.after+smallMessage {
+		r.at = 0
+	}
+}
+
+// wasInVain reports whether the new connections of an earlier replacement have got no further.
+func (r *replacement) wasInVain(now int64) bool { return r.at != 0 && r.at != now }
+
 // Reached records that a probe has opened a connection to a node. A transfer to that node which has stalled then has a better way,
 // because TCP waits ever longer after an outage, and for good if a router has forgotten the connection. A long transfer that would
 // have to begin anew is left alone, and so is a link on which the last new connection got no further.
@@ -78,13 +94,12 @@ func (cs *connections) Reached(node mail.GUID, now int64) {
 	for _, id := range slices.Sorted(maps.Keys(cs.conns)) {
 		c := cs.conns[id]
 		l := c.link
-		inVain := l.replacedAt != 0 && l.replacedAt != now
-		if c.broken || l.hop.Kind != mail.HopNode || l.hop.Server != node || inVain {
+		if c.broken || l.hop.Kind != mail.HopNode || l.hop.Server != node || l.replacement.wasInVain(now) {
 			continue
 		}
 		if what, since, limit := cs.waitOf(c, now); what == forAck && now >= since+limit && (!c.isBulky() || c.underway[0].progress.Resumable) {
 			c.replaced = true
-			l.replacedAt, l.replacedAfter = now, max(l.replacedAfter, c.underway[0].progress.Acked)
+			l.replacement.begin(c.underway[0].progress.Acked, now)
 			cs.breakOff(c, "the transfer has stalled, and a new connection gets through")
 		}
 	}
@@ -95,9 +110,6 @@ func (cs *connections) waitOf(c *conn, now int64) (what wait, since, limit int64
 	what, since, limit = c.waits()
 	return what, since, limit + 4*cs.crowding(c.link.hop, now).Milliseconds()
 }
-
-// isBulky reports whether the oldest message of a connection has octets that count.
-func (c *conn) isBulky() bool { return len(c.underway) > 0 && bulk(c.underway[0].entry.Size) > 0 }
 
 // waitsOut reports whether a stalled transfer should outlast the outage of its line, because its message has no other way.
 func (c *conn) waitsOut(what wait, now int64) bool {
@@ -133,11 +145,6 @@ func (cs *connections) Measured(id ConnID, roundTrip time.Duration, now int64) {
 // Waiting records that the host of a connection that is being opened has acknowledged all packets, and has owed a reply for so long.
 func (cs *connections) Waiting(id ConnID, owed time.Duration, now int64) {
 	if c := cs.conns[id]; c != nil {
-		// The start identifies a wait, so the jitter of the reports must not move it.
-		c.ackedAt = now
-		if span(now-c.askedAt)-owed > 5*jitter {
-			c.askedAt = now - owed.Milliseconds()
-		}
-		c.connectedAt = cmp.Or(c.connectedAt, c.askedAt)
+		c.awaitReply(owed, now)
 	}
 }

@@ -10,7 +10,6 @@ type backoff struct {
 	earlyTries int
 	// mayHurry says that new mail brings the next try forward, and hurried that it has.
 	mayHurry, hurried bool
-	earlyRetries      earlyRetries
 }
 
 // fail records a failed connection whose cause allows so many early attempts, and reports whether the failure counts. An early
@@ -53,12 +52,5 @@ func (b *backoff) succeed() { b.failures, b.earlyTries, b.earlyAt, b.hurried = 0
 
 // shift moves the times when the clock steps.
 func (b *backoff) shift(by int64) {
-	for _, at := range []*int64{&b.nextTry, &b.failedAt, &b.earlyAt} {
-		if *at != 0 {
-			*at += by
-		}
-	}
-	if b.earlyRetries.tookAt != 0 {
-		b.earlyRetries.tookAt += min(by, 0) // like the failures of entries, with which it is compared
-	}
+	shiftTimes(by, &b.nextTry, &b.failedAt, &b.earlyAt)
 }

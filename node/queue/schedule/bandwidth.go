@@ -61,24 +61,43 @@ func lesser(a, b int) int {
 	return min(a, b)
 }
 
-// throttles yields the throttles of a link's account, site and connector.
-func (l *link) throttles(yield func(*throttle) bool) {
-	if l.account != nil && !yield(&l.account.throttle) {
-		return
-	}
-	if l.site != nil && !yield(&l.site.throttle) {
-		return
-	}
-	if l.shaper != nil {
-		yield(l.shaper)
+// throttling has the limits that a link shares with others. Each may be nil.
+type throttling struct {
+	site    *site     // if a site rule matches its hosts; see site.go
+	account *site     // its connector's account, if that has limits; see account.go
+	shaper  *throttle // its connector's bandwidth
+}
+
+// limited reports whether the link's connector has limits or a bandwidth. Its queues then have lanes.
+func (t *throttling) limited() bool { return t.account != nil || t.shaper != nil }
+
+// sites yields the account of a link and its site.
+func (t *throttling) sites(yield func(*site) bool) {
+	if (t.account == nil || yield(t.account)) && t.site != nil {
+		yield(t.site)
 	}
 }
 
-// saturated returns the first throttle of the link whose bandwidth is used up, or nil.
-func (l *link) saturated(now int64) *throttle {
-	for t := range l.throttles {
-		if t.octets.free() > now {
-			return t
+// throttles yields the throttles of a link's account, site and connector.
+func (t *throttling) throttles(yield func(*throttle) bool) {
+	if t.account != nil && !yield(&t.account.throttle) {
+		return
+	}
+	if t.site != nil && !yield(&t.site.throttle) {
+		return
+	}
+	if t.shaper != nil {
+		yield(t.shaper)
+	}
+}
+
+func (t *throttling) paced() bool { return t.shaper != nil || t.site != nil && t.site.bandwidth > 0 }
+
+// saturated returns the first throttle whose bandwidth is used up, or nil.
+func (t *throttling) saturated(now int64) *throttle {
+	for one := range t.throttles {
+		if one.octets.free() > now {
+			return one
 		}
 	}
 	return nil
@@ -116,8 +135,6 @@ func (cs *connections) Paced(id ConnID) bool {
 	c := cs.conns[id]
 	return c != nil && c.link.paced()
 }
-
-func (l *link) paced() bool { return l.shaper != nil || l.site != nil && l.site.bandwidth > 0 }
 
 // Pace returns how many of n bytes a connection may write, and when (Unix ms). After Close there is no limit, so that a
 // stopping node finishes its deliveries as fast as it can.

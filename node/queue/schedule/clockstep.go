@@ -80,29 +80,14 @@ func (a *ages) Resume(created, now int64) {
 // the time by the new clock.
 func (s *Scheduler) ClockStep(by, now int64) {
 	s.steps = s.steps.with(by, now)
-	shift := func(at *int64) {
-		if *at != 0 {
-			*at += by
-		}
-	}
 	for _, c := range s.conns {
-		for _, at := range []*int64{&c.alive, &c.began, &c.pacedUntil, &c.seen.life, &c.seen.since, &c.seen.broke,
-			&c.dialledAt, &c.calledAt, &c.movedAt, &c.lookAt, &c.connectedAt, &c.ackedAt, &c.askedAt} {
-			shift(at)
-		}
-		for i := range c.underway {
-			shift(&c.underway[i].takenAt)
-			shift(&c.underway[i].movedAt)
-		}
+		c.shift(by)
 		if c.timer.at != 0 {
 			s.timers.set(&c.timer, c.timer.at+by)
 		}
 	}
 	for _, l := range s.links {
-		for _, at := range []*int64{&l.forcedUntil, &l.stalled, &l.hostsAt, &l.dueSince, &l.arrivedAt, &l.lastTry, &l.deliveredAt, &l.concurrency.widenAt} {
-			shift(at)
-		}
-		l.backoff.shift(by)
+		l.shift(by)
 		s.timers.refill(l.budget(), now)
 		if l.judged == nil {
 			l.addresses = newHosts()
@@ -122,17 +107,13 @@ func (s *Scheduler) ClockStep(by, now int64) {
 	for _, j := range s.judges {
 		j.Shift(by)
 		s.timers.refill(&j.budget, now)
-		for _, at := range []*int64{&j.muteAt, &j.askedAt, &j.demandAt, &j.tookAt, &j.deferring.at} {
-			shift(at)
-		}
+		shiftTimes(by, &j.muteAt, &j.askedAt, &j.demandAt, &j.tookAt, &j.deferring.at)
 		for _, a := range append(j.unresolved[:], j.resolved...) {
 			a.Shift(by)
 		}
 		s.publish(j)
 	}
-	shift(&s.began)
-	shift(&s.resumed)
-	shift(&s.resumedAt)
+	shiftTimes(by, &s.began, &s.resumed, &s.resumedAt)
 	s.stepThrottles(by, now)
 	s.holds.Shift(by)
 	for _, q := range s.queues.sorted() {
@@ -140,36 +121,20 @@ func (s *Scheduler) ClockStep(by, now int64) {
 	}
 }
 
+// shiftTimes moves the times that are set.
+func shiftTimes(by int64, times ...*int64) {
+	for _, at := range times {
+		if *at != 0 {
+			*at += by
+		}
+	}
+}
+
 func (s *Scheduler) stepQueue(q *queue, by, now int64) {
 	q.addedAt += by
-	if q.fillSince != 0 {
-		q.fillSince += by
-	}
-	if q.blockedAt != 0 {
-		q.blockedAt += by
-	}
-	if q.retriedAt != 0 {
-		q.retriedAt += by
-	}
-	if q.forcedAt != 0 {
-		q.forcedAt += by
-	}
-	if q.recheckAt != 0 {
-		q.recheckAt += by
-	}
+	shiftTimes(by, &q.fillSince, &q.blockedAt, &q.retriedAt, &q.forcedAt, &q.recheckAt)
 	for _, e := range q.refs {
-		if e.orphanedSince != 0 {
-			e.orphanedSince += by
-		}
-		if e.quietUntil != 0 {
-			e.quietUntil += by
-		}
-		if e.sparedUntil != 0 {
-			e.sparedUntil += by
-		}
-		if e.agesFrom != 0 {
-			e.agesFrom += by
-		}
+		shiftTimes(by, &e.orphanedSince, &e.quietUntil, &e.sparedUntil, &e.agesFrom)
 		if e.Failed != 0 && by < 0 {
 			e.Failed += by // retry intervals count from Failed, so it moves with e.at
 		}

@@ -13,63 +13,69 @@ import (
 
 // conn is one connection, from EffectDial to Closed.
 type conn struct {
-	id   ConnID
-	link *link
-	// asleep is set while it waits for an effect, and idle if it then awaits no reply.
-	asleep, idle bool
-	opened       bool   // it has asked for a message, so dialling succeeded
-	worked       bool   // the peer has replied to a message
-	told         int64  // start of the stall that was last reported
-	blamed       int64  // start of the stall that was last held against a degraded link
-	doubt        string // why link state believes that the peer is down, or ""
-	stall        string // why the transfer makes no progress, or ""
-	broken       bool   // EffectBreak was emitted
-	timer        timer
-	alive        int64 // the last sign of life of any kind, for the watchdog (Unix ms)
-	seen         sighting
-	handedOver   bool // the other side opened it
-	// A leaving connection gets no more messages and will close. It is also yielding if it closes to make room for another link.
-	leaving, yielding bool
-	countedIn         []*connLimit // the limits in which it counts, the narrowest first
-	client            quota.Client // the last client for which it has reserved a slot
-	awaitedUplink     bool         // it was open and had to wait for a slot
-	began             int64        // when it asked for its first message (Unix ms)
+	id         ConnID
+	link       *link
+	timer      timer
+	handedOver bool // the other side opened it
+	lookup     bool // it is only a DNS lookup; see EffectLookUp
 
-	underway  []transaction // the oldest first
-	bulk      int64         // the sum of their octets that are left
-	dialledAt int64         // Unix ms
-	calledAt  int64         // when it was last told to ask for mail (Unix ms)
-	movedAt   int64         // when it last opened, was woken or got a reply (Unix ms)
-	// While it opens, connectedAt is when a slow host accepted it, ackedAt when that host last had all packets, and askedAt since when
-	// it owes a reply. All are Unix ms, or 0.
+	poolState
+	candidates
+	handshake
+	transactions
+	stallWatch
+	session  session
+	meantFor *entry // see [conn.claimFailover]
+	calledAt int64  // when it was last told to ask for mail (Unix ms)
+	alive    int64  // the last sign of life of any kind, for the watchdog (Unix ms)
+	seen     sighting
+
+	worked   bool // the peer has replied to a message
+	replaced bool // a new connection follows at once, because this one has stalled or one message has ended it
+	lostEnd  bool // its first message may be the reason why it has ended
+
+	throttling      // that of its link when it was dialled
+	paid       bool // its next message is already counted in its site's rate
+	flights    []flight
+	call       call // its transaction's use of a mailbox
+
+	client        quota.Client // the last client for which it has reserved a slot of the uplink
+	awaitedUplink bool         // it was open and had to wait for a slot
+}
+
+func (c *conn) shift(by int64) {
+	shiftTimes(by, &c.calledAt, &c.alive, &c.lookAt, &c.seen.life, &c.seen.since, &c.seen.broke)
+	c.handshake.shift(by)
+	c.transactions.shift(by)
+}
+
+// handshake is the way of a connection from the dial to its first request for mail. Its times are Unix ms, or 0.
+type handshake struct {
+	dialledAt int64
+	opened    bool  // it has asked for a message, so dialling succeeded
+	began     int64 // when it did
+	// connectedAt is when a slow host accepted it, ackedAt when that host last had all packets, and askedAt since when it owes a reply.
 	connectedAt, ackedAt, askedAt int64
+	roundTrip                     time.Duration // is measured only if the network is slow
+}
 
-	lookAt      int64         // when checkStall is due (Unix ms)
-	replaced    bool          // a new connection follows at once, because this one has stalled or one message has ended it
-	roundTrip   time.Duration // is measured while it opens, if the line is slow
-	carriedLong bool          // its node has acknowledged a part of a long transfer
-	lostEnd     bool          // its first message may be the reason why it has ended
-	measured    bool          // a transaction has told its round trip
+// awaitReply records that the host has all packets, and has owed a reply for so long.
+func (h *handshake) awaitReply(owed time.Duration, now int64) {
+	h.ackedAt = now
+	if span(now-h.askedAt)-owed > 5*jitter { // The start identifies a wait, so the jitter of the reports must not move it.
+		h.askedAt = now - owed.Milliseconds()
+	}
+	h.connectedAt = cmp.Or(h.connectedAt, h.askedAt)
+}
 
-	// at is its address outside the cluster, and zero for any other connection. passed marks those of the addresses that it has
-	// dialled or must not dial.
-	at        address
-	addresses []address
-	passed    []bool
-	session   session
-	meantFor  *entry // see [conn.claimFailover]
-	timedOut  bool   // it was given up because its host is mute
-	lastExit  bool   // see [Scheduler.isLastExit]
-	parked    bool   // see link.parked
+// complete ends the handshake, and returns the samples for [estimate].opening and dialling.
+func (h *handshake) complete(now int64) (opening, dialling time.Duration) {
+	h.opened, h.began = true, now
+	return span(now - h.dialledAt), span(cmp.Or(h.connectedAt, now) - h.dialledAt)
+}
 
-	lookup     bool  // it is only a DNS lookup; see EffectLookUp
-	paid       bool  // its next message is already counted in its site's rate
-	pacedUntil int64 // when Pace last let it write (Unix ms)
-	// site, account and shaper are those that its link had when it was dialled.
-	site, account *site
-	shaper        *throttle
-	flights       []flight
-	call          call // its transaction's use of a mailbox
+func (h *handshake) shift(by int64) {
+	shiftTimes(by, &h.dialledAt, &h.began, &h.connectedAt, &h.ackedAt, &h.askedAt)
 }
 
 // worked records that the peer replied to a message.
@@ -95,7 +101,7 @@ func (c *conn) answered(now int64) {
 	l := c.link
 	if l.verdict == nil {
 		l.backoff.succeed()
-		l.replacedAt, l.replacedAfter = 0, 0
+		l.replacement = replacement{}
 		l.lastErr = ""
 		l.forgetProbeError()
 	}
@@ -106,13 +112,12 @@ func (cs *connections) markOpen(c *conn, now int64) {
 	if c.opened {
 		return
 	}
-	c.opened = true
-	c.began = now
+	opening, dialling := c.complete(now)
 	c.movedAt = now
 	l := c.link
 	if l.timed() && !c.handedOver {
-		l.estimate.opening.add(span(now - c.dialledAt))
-		l.estimate.dialling.add(span(cmp.Or(c.connectedAt, now) - c.dialledAt))
+		l.estimate.opening.add(opening)
+		l.estimate.dialling.add(dialling)
 	}
 	if c.hasAddress() {
 		c.at.Opened()
@@ -151,13 +156,7 @@ func (s *Scheduler) Closed(id ConnID, end Ending, now int64) {
 	}
 	l := c.link
 	f := s.noteRefusal(c, &end, now)
-	if c.asleep {
-		c.rouse()
-	}
-	l.bulk -= c.bulk
-	if c.parked {
-		l.parked--
-	}
+	l.dropWork(c)
 	s.timers.set(&c.timer, 0)
 	for _, f := range c.flights {
 		s.book(c, f, f.Use, now)
@@ -173,7 +172,7 @@ func (s *Scheduler) Closed(id ConnID, end Ending, now int64) {
 		l.forcedUntil = 0
 	}
 	if c.handedOver {
-		l.handedOver-- // its end does not show whether we could dial the peer
+		l.endHandOver() // its end does not show whether we could dial the peer
 		if end.Err != "" {
 			l.lastErr = end.Err
 		}
@@ -204,9 +203,8 @@ func (cs *connections) conclude(c *conn, end Ending, f fault, now int64) {
 		}
 	case end.Verdict != nil:
 		l.verdict = end.Verdict
-		l.backoff.skip()
 		l.lastErr = end.Verdict.Text
-		cs.timers.set(&l.timer, 0)
+		cs.endBackoff(l)
 	case end.Err == "" && !c.endedInVain(end):
 	case end.Err != "" && c.awaitedUplink && !c.worked:
 		// A host may drop a connection that this node has left unused.
@@ -214,7 +212,7 @@ func (cs *connections) conclude(c *conn, end Ending, f fault, now int64) {
 		// The connection worked before it broke, so the link retries at once. If the peer is down, that attempt fails.
 		l.lastErr = end.Err
 		l.up = l.up && len(l.conns) > 0
-	case len(l.conns) > l.parked && (l.up || !c.hasAddress() || c.dialledAt == l.lastTry):
+	case l.unparked() > 0 && (l.up || !c.hasAddress() || c.dialledAt == l.lastTry):
 		// Other connections are open, so the host is up but accepts no further connection.
 		l.concurrency.refused(f.setback, len(l.conns), now)
 	case cs.crowdedOut(l, end, f, now):

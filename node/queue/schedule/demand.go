@@ -18,7 +18,7 @@ const (
 // wantsMore reports whether the due mail of a link needs one more connection than it has. If not, that may change by itself
 // at the time again (Unix ms), because a connection is overdue by then. 0 means never.
 func (l *link) wantsMore(now int64) (more bool, again int64) {
-	open := len(l.conns) - l.parked
+	open := l.unparked()
 	switch {
 	case open == 0:
 		return true, 0
@@ -26,7 +26,7 @@ func (l *link) wantsMore(now int64) (more bool, again int64) {
 		return false, 0
 	case !l.up:
 		// A missing greeting must not block the mail that comes after it.
-		if hasRoom := l.timed() && open < min(2, l.most(now)); !hasRoom || !l.outside() || !l.retriesEarly() || l.arrivedAt <= l.lastTry {
+		if hasRoom := l.timed() && open < min(2, l.most(now)); !hasRoom || !l.outside() || !l.retriesEarly() || !l.hasMailSinceDial() {
 			return false, 0
 		}
 		return now >= l.lastTry+redialPause, l.lastTry + redialPause

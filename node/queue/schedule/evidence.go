@@ -110,10 +110,6 @@ func (c *conn) judgeAddress(a *Attempt, e *entry, faults []fault, now int64) {
 	}
 }
 
-func (c *conn) hasLaterHost() bool {
-	return slices.ContainsFunc(c.addresses, func(a address) bool { return a.rank > c.at.rank })
-}
-
 // took records that a host has accepted a message. That also overrules the failed probes of link state.
 func (s *Scheduler) took(c *conn, now int64) {
 	l, j := c.link, c.link.judged

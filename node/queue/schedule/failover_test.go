@@ -90,7 +90,7 @@ func TestAConnectionWithOlderCredentialsDoesNotExcuseAFailedLogin(t *testing.T) 
 	g := newGateway(t)
 	g.send(saysOK)
 	l := g.link()
-	c := &conn{link: &link{hop: l.hop, by: l.by, judged: l.judged, addresses: l.addresses}, at: l.addresses.all()[0]}
+	c := &conn{link: &link{hop: l.hop, by: l.by, judged: l.judged, addresses: l.addresses}, candidates: candidates{at: l.addresses.all()[0]}}
 	g.want(c.link.worksAt(c.at, c, false), true)
 	c.failedToOpen(&saysLogIn, l.faultOf(&saysLogIn), g.now)
 	g.want(c.at.Avoided(), true)

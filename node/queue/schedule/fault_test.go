@@ -9,7 +9,7 @@ import (
 
 func TestWhoseFaultAnOutcomeIs(t *testing.T) {
 	smart, node, mx := &link{hop: mail.Hop{Kind: mail.HopSmartHost}}, &link{hop: mail.Hop{Kind: mail.HopNode}}, &link{hop: mail.Hop{Kind: mail.HopMX}}
-	provider := &link{hop: smart.hop, account: &site{}}
+	provider := &link{hop: smart.hop, throttling: throttling{account: &site{}}}
 	joined := &link{hop: mail.Hop{Kind: mail.HopSmartHost, Options: mail.HopOptions{Joins: true}}}
 	noDirectory := withStatus(mail.StatusDirectory, saysLater)
 	for name, c := range map[string]struct {
@@ -44,7 +44,7 @@ func TestWhoseFaultAnOutcomeIs(t *testing.T) {
 		"greylisting":                {smart, saysGreylisted, codes.TheRecipient, 0, false},
 		"a mailbox":                  {smart, atRcpt(said("450 4.2.0 Not now")), codes.AnAddress, 0, false},
 		"a domain that is not found": {smart, saysNoDomain, codes.AnAddress, 0, true},
-		"421 under a site rule":      {&link{hop: mx.hop, site: &site{}}, saysClosing, codes.Unexplained, 0, false},
+		"421 under a site rule":      {&link{hop: mx.hop, throttling: throttling{site: &site{}}}, saysClosing, codes.Unexplained, 0, false},
 		"a quota":                    {smart, saysQuota, codes.TheAccount, 0, false},
 	} {
 		f := c.link.faultOf(&c.outcome)

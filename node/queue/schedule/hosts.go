@@ -68,8 +68,26 @@ func (h *hosts) suspendHost(at address, v health.Verdict, recovery health.Recove
 	at.FailedAt++ // so the others come first as a last resort
 }
 
+// candidates has the addresses that a connection may dial. It is zero unless the connection leads outside the cluster.
+type candidates struct {
+	at        address // the one in use
+	addresses []address
+	passed    []bool // marks those that it has dialled or must not dial
+}
+
+func (c *candidates) hasLaterHost() bool {
+	return slices.ContainsFunc(c.addresses, func(a address) bool { return a.rank > c.at.rank })
+}
+
+// passLaterHosts rules out the backups of the address in use, or all addresses.
+func (c *candidates) passLaterHosts(all bool) {
+	for i, a := range c.addresses {
+		c.passed[i] = c.passed[i] || a.rank > c.at.rank || all
+	}
+}
+
 // hasAddress reports whether the connection leads outside the cluster, so that failover applies to it.
-func (c *conn) hasAddress() bool { return c.at.Record != nil }
+func (c *candidates) hasAddress() bool { return c.at.Record != nil }
 
 // Resolved implements [mail.Chooser].
 func (s *Scheduler) Resolved(id ConnID, list []mail.HostAddress, now int64) bool {
@@ -158,9 +176,7 @@ func (c *conn) failedToOpen(o *mail.Outcome, f fault, now int64) {
 	ofSettings := f.step == nextHost || o.Status.Subject == mail.StatusNoPermission.Subject && !Broken(*o)
 	switch {
 	case f.step == stays || l.worksAt(c.at, c, ofSettings): // the host limits us, which is no reason for a backup
-		for i, a := range c.addresses {
-			c.passed[i] = c.passed[i] || a.rank > c.at.rank || f.step == nextHost
-		}
+		c.passLaterHosts(f.step == nextHost)
 	case c.at.MovedAt > since: // it has outlasted the fault
 	case f.step == nextHost:
 		l.addresses.suspendHost(c.at, v, health.ByLogin, now, now)
@@ -264,7 +280,7 @@ func (c *conn) hasHealthyAddress(now int64) bool {
 }
 
 // backup says whether the connection stands in for earlier smart hosts. They count as down only if none can be asked at all.
-func (c *conn) backup() mail.Backup {
+func (c *candidates) backup() mail.Backup {
 	switch {
 	case c.at.rank == 0:
 		return mail.NoBackup

@@ -189,7 +189,8 @@ func (s *Scheduler) Tried(connector mail.GUID, r *mail.TrialResult, now int64) {
 }
 
 func (s *Scheduler) faultOfProbe(j *judged, failure *mail.Outcome) fault {
-	return (&link{hop: j.hop, by: s.sender(j.hop), account: s.accountFor(j.hop)}).connectionFault(failure)
+	l := &link{hop: j.hop, by: s.sender(j.hop), throttling: throttling{account: s.accountFor(j.hop)}}
+	return l.connectionFault(failure)
 }
 
 // Probed takes the result of a probe that link state has asked for. failure is nil if it has passed.

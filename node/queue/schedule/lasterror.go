@@ -2,7 +2,25 @@ package schedule
 
 import "cmp"
 
-// An attempt can take minutes to fail, so listings show the previous error meanwhile. No delivery depends on these texts.
+// An attempt can take minutes to fail, so listings show the previous error meanwhile. No delivery depends on the texts.
+
+// history has the latest events of a link. Its times are Unix ms.
+type history struct {
+	lastErr     string
+	lastHost    string // the host that answered last
+	lastTry     int64  // when it last dialled
+	arrivedAt   int64  // when new mail last came
+	deliveredAt int64  // when its host last accepted a message
+}
+
+func (h *history) hasMailSinceDial() bool { return h.arrivedAt > h.lastTry }
+
+// inherit takes over the last attempt of the link from which a queue returns, for listings.
+func (h *history) inherit(from *history) {
+	h.lastErr, h.lastHost, h.lastTry = from.lastErr, from.lastHost, max(h.lastTry, from.lastTry)
+}
+
+func (h *history) shift(by int64) { shiftTimes(by, &h.lastTry, &h.arrivedAt, &h.deliveredAt) }
 
 // lastErrorLead separates what mail waits for from the error that has caused the wait.
 const lastErrorLead = "; last error: "

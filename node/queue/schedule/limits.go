@@ -85,13 +85,6 @@ func (l *waitList) Pop() any {
 	return k
 }
 
-func (l *link) before(o *link) bool {
-	if l.open != o.open {
-		return l.open < o.open
-	}
-	return l.arrival < o.arrival
-}
-
 // dials reports whether a hop is another host. Mailboxes and folders of this server do not count in the limits.
 func dials(h mail.Hop) bool { return remote(h) && h.Kind != mail.HopDrop }
 
@@ -265,61 +258,6 @@ func (s *Scheduler) serveWaitLists(in []*connLimit, now int64) {
 	}
 }
 
-// addConn counts a new connection.
-func (cs *connections) addConn(c *conn) {
-	l := c.link
-	cs.conns[c.id], l.conns[c.id] = c, c
-	if c.handedOver {
-		return // limits apply only to connections that this node opens
-	}
-	if c.countedIn = cs.limitsOf(l); len(c.countedIn) == 0 {
-		return
-	}
-	l.open++
-	for _, b := range c.countedIn {
-		b.open++
-		if c.aloneIn(b) {
-			b.links++
-		}
-	}
-}
-
-// aloneIn reports whether no other connection of its link counts in a limit.
-func (c *conn) aloneIn(b *connLimit) bool {
-	for _, o := range c.link.conns {
-		if o != c && slices.Contains(o.countedIn, b) {
-			return false
-		}
-	}
-	return true
-}
-
-// removeConn forgets a connection that ended. If its link needs another, it goes to the back of the wait list.
-func (cs *connections) removeConn(c *conn) {
-	l := c.link
-	delete(cs.conns, c.id)
-	delete(l.conns, c.id)
-	cs.uplink.Release(c)
-	if c.leaving {
-		l.leaving--
-	}
-	if len(c.countedIn) == 0 {
-		return
-	}
-	cs.leaveWaitList(l)
-	l.open--
-	for _, b := range c.countedIn {
-		b.open--
-		if c.yielding {
-			b.yielding--
-		}
-		if c.aloneIn(b) {
-			b.links--
-		}
-	}
-	l.by.forgetDomain(l.hop.Domain, c.countedIn[0])
-}
-
 // mustYield reports whether a connection has to close to make room for others, and marks it if so. resting means that it is idle.
 func (cs *connections) mustYield(c *conn, resting bool, now int64) bool {
 	for _, b := range c.countedIn {
@@ -339,20 +277,6 @@ func (c *conn) owesSlot(b *connLimit, resting bool, now int64) bool {
 		return true
 	}
 	return l.open-l.leaving <= 1 && now-c.began >= b.turn()
-}
-
-// overShare reports whether a link has more connections than its fair share of a limit.
-func (l *link) overShare(b *connLimit) bool {
-	return l.open-l.leaving > max(1, b.max/(b.links+b.unserved))
-}
-
-// yield makes a connection close to make room.
-func (c *conn) yield() {
-	c.leave()
-	c.yielding = true
-	for _, b := range c.countedIn {
-		b.yielding++
-	}
 }
 
 // makeRoom closes the idle connections of a limit, the oldest first, as long as others need their slots.
@@ -408,9 +332,4 @@ func (cs *connections) leaves(c *conn, now int64) bool {
 		c.leave()
 	}
 	return c.leaving
-}
-
-func (c *conn) leave() {
-	c.leaving = true
-	c.link.leaving++
 }

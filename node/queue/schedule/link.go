@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/queue/fair"
 )
 
 // link is one next hop and the queues that are routed over it now.
@@ -15,69 +14,51 @@ type link struct {
 	hop    mail.Hop
 	by     *sender // the sending virtual server; it never changes
 	queues map[*queue]struct{}
-	// rings hold the queues that have mail due, one ring for each priority. The queues of a ring take turns. backlog is the
-	// number of waiting entries in these queues.
-	rings        [3]ring
-	clients      [3]fair.RoundRobin[*lane] // on a limited link they decide in place of the rings
-	turn         int
-	problemTurns int // how often the next entry was one that had failed before; see problemShare
-	backlog      int
-	tookAt       int64    // when a connection last took a message (Unix ms)
-	deliveredAt  int64    // when its host last accepted a message (Unix ms)
-	resuming     []*entry // entries that wait for a second try; see [link.resumeDue]
-	favoured     *entry   // goes next, because its client has been given a turn; see turns.go
+	timer  timer
 
-	conns map[ConnID]*conn
-	// asleep lists the connections that are waiting for an effect, and idle counts those of them that await no reply.
-	asleep []*conn
-	idle   int
-	// estimate has the times of the next hop, and bulk the octets that its connections have yet to send.
-	estimate *estimate
-	bulk     int64
-	// dueSince is since when it has had mail due that no schedule, retry or limit of a site or connector holds back (Unix ms), or 0.
-	dueSince int64
-	// up is set if a connection was opened since the last failure.
-	up bool
-	// concurrency adapts the number of connections to the next hop. leaving counts the connections that are about to close.
+	dueMail
+	connPool
+	throttling
+	lookedUp    hostNames
+	estimate    *estimate // of the times of the next hop
 	concurrency concurrency
-	leaving     int
 
 	backoff
-	// replacedAt is when stalled connections were broken in favour of new ones (Unix ms), and replacedAfter how many octets they had
-	// carried. Both are 0 again once mail has got further.
-	replacedAt, replacedAfter int64
+	earlyRetries earlyRetries
+	replacement  replacement
+	departure    departure
+	history
+	up      bool          // a connection was opened since the last failure
+	verdict *mail.Outcome // while it is set, all mail on the link gets this outcome
+	stalled int64         // when the watchdog first saw no progress (Unix ms), or 0
 
 	judged    *judged // nil if its connector is not judged
 	addresses *hosts
-	parked    int   // connections that wait at a suspended address, and leave their place in the window to a healthy one
-	arrivedAt int64 // when new mail last came (Unix ms)
-	tooWeak   bool  // its last connection has failed on TLS that only a rule demands
-	former    bool  // its connector has other smart hosts now
+	tooWeak   bool // its last connection has failed on TLS that only a rule demands
+	former    bool // its connector has other smart hosts now
 
-	lastErr   string
-	lastTry   int64
-	lastHost  string // the host that answered last
-	timer     timer
-	left      bool          // routing moved its last queue to another link
-	leftFor   *mail.Hop     // where routing last moved one of its queues, or nil
-	verdict   *mail.Outcome // while it is set, all mail on the link gets this outcome
-	open      int           // connections that count in the limits
-	waitsAt   *connLimit    // the limit that the link is waiting for, or nil
-	waitIndex int           // its index in the wait list of waitsAt
-	arrival   uint64        // its rank among waiting links, the lowest first; 0: none
 	// forcedUntil overrides the schedule: the link is open until then (Unix ms), and beyond while it has a connection.
 	forcedUntil int64
-	// stalled is when the watchdog first saw no progress (Unix ms), or 0.
-	stalled    int64
-	handedOver int // connections that the other side opened; while there are any, none is dialled
-	// triggered is set if the link carries mail that the other side asked for; see trigger.go.
-	triggered bool
+	triggered   bool // it carries mail that the other side asked for; see trigger.go
+}
 
-	hosts   []string  // host names of the hop, sorted; nil before the lookup. See site.go
-	hostsAt int64     // time of the lookup (Unix ms)
-	site    *site     // nil if no site rule matches the hosts
-	account *site     // the connector's account, if it has limits. See account.go
-	shaper  *throttle // the connector's bandwidth, if it has one
+// departure records that routing has moved a queue to another link.
+type departure struct {
+	to     *mail.Hop // nil if it never has
+	ofLast bool      // that was the last queue, and the link has not failed since
+}
+
+func (l *link) shift(by int64) {
+	shiftTimes(by, &l.forcedUntil, &l.stalled, &l.lookedUp.at, &l.dueSince, &l.concurrency.widenAt)
+	l.history.shift(by)
+	l.backoff.shift(by)
+	l.earlyRetries.shift(by)
+}
+
+// endBackoff allows a link's next attempt now.
+func (f *effects) endBackoff(l *link) {
+	l.backoff.skip()
+	f.timers.set(&l.timer, 0)
 }
 
 // link finds or makes the link that a queue's messages go over.
@@ -89,21 +70,20 @@ func (s *Scheduler) link(q *queue) *link {
 		if l.former {
 			s.joinJudge(l)
 		}
-		if l.left {
+		if l.departure.ofLast {
 			// Routing has chosen the link again, which is newer information than its last failure.
-			l.left = false
-			l.backoff.skip()
-			s.timers.set(&l.timer, 0)
+			l.departure.ofLast = false
+			s.endBackoff(l)
 		}
 		return l
 	}
-	l := &link{key: key, hop: hop, by: s.sender(hop), queues: map[*queue]struct{}{}, conns: map[ConnID]*conn{}, triggered: q.triggeredFor(hop)}
+	l := &link{key: key, hop: hop, by: s.sender(hop), queues: map[*queue]struct{}{}, triggered: q.triggeredFor(hop)}
 	l.timer = timer{index: -1, link: l}
+	l.conns = map[ConnID]*conn{}
 	l.concurrency = newConcurrency(l.perLink())
 	l.estimate = s.estimates.of(hop)
 	s.joinJudge(l)
-	l.shaper = s.shapers[hop.Connector]
-	l.account = s.accountFor(hop)
+	l.throttling = throttling{account: s.accountFor(hop), shaper: s.shapers[hop.Connector]}
 	s.links[key] = l
 	return l
 }
@@ -135,38 +115,6 @@ func (l *link) serving(now int64) bool {
 		!l.closed(now) && (l.nextTry <= now || l.verdict != nil)
 }
 
-func rank(p mail.Priority) int {
-	switch {
-	case p > 0:
-		return 0
-	case p < 0:
-		return 2
-	}
-	return 1
-}
-
-func (q *queue) enterRing() {
-	if q.inRing {
-		return
-	}
-	q.inRing = true
-	q.link.rings[rank(q.key.Class.Priority)].add(q)
-	q.link.backlog += q.window.len()
-}
-
-func (cs *connections) leaveRing(q *queue) {
-	if !q.inRing {
-		return
-	}
-	q.inRing = false
-	q.link.rings[rank(q.key.Class.Priority)].remove(q)
-	q.link.backlog -= q.window.len()
-	if q.link.backlog == 0 {
-		q.link.dueSince = 0
-		cs.leaveWaitList(q.link)
-	}
-}
-
 // connect finds a connection for a link that has mail due. It wakes one that has room, or dials as many as the mail needs.
 func (s *Scheduler) connect(l *link, now int64) {
 	if s.closed || l.backlog == 0 {
@@ -176,11 +124,7 @@ func (s *Scheduler) connect(l *link, now int64) {
 	if e := l.head(); l.hop.AroundIsWell && e != nil && e.queue.hasFailedOver() && !s.takesMail(&l.hop, now) {
 		s.effect(Effect{Kind: EffectReroute})
 	}
-	if !l.serving(now) || l.paused() || l.paced() || l.awaitedSite() != nil {
-		l.dueSince = 0
-	} else if l.dueSince == 0 {
-		l.dueSince = now
-	}
+	l.noteFlowing(l.serving(now) && !l.paused() && !l.paced() && l.awaitedSite() == nil, now)
 	if l.closed(now) {
 		s.leaveWaitList(l)
 		s.timers.awaitOpening(l, now)
@@ -251,7 +195,7 @@ func (s *Scheduler) dialAsNeeded(l *link, now int64) {
 func (s *Scheduler) dial(l *link, e *entry, now int64) {
 	lookup := l.needsLookup()
 	s.nextID++
-	c := &conn{id: s.nextID, link: l, dialledAt: now, alive: now, lookup: lookup, site: l.site, account: l.account, shaper: l.shaper}
+	c := &conn{id: s.nextID, link: l, lookup: lookup, alive: now, handshake: handshake{dialledAt: now}, throttling: l.throttling}
 	c.timer = timer{index: -1, conn: c}
 	s.addConn(c)
 	if lookup {
@@ -290,8 +234,7 @@ func (cs *connections) report(l *link, ok bool, reason string, now int64) {
 func (s *Scheduler) Answers(match func(mail.Hop) bool, now int64) {
 	for _, k := range slices.Sorted(maps.Keys(s.links)) {
 		if l := s.links[k]; l.nextTry > now && match(l.hop) {
-			l.backoff.skip()
-			s.timers.set(&l.timer, 0)
+			s.endBackoff(l)
 			s.forget(l, now)
 		}
 	}
@@ -321,7 +264,7 @@ func (cs *connections) fail(l *link, end Ending, f fault, now int64) {
 	}
 	l.concurrency.failed(f.setback)
 	l.up, l.lastErr = false, end.Err
-	l.left = false // routing did not know of this failure
+	l.departure.ofLast = false // routing did not know of this failure
 	cs.timers.await(l, now)
 }
 
@@ -334,7 +277,7 @@ func (l *link) regularWait() int64 {
 // await sets the time of a link's next attempt, counted from its last failure.
 func (t *timers) await(l *link, now int64) {
 	l.backoff.plan(l.regularWait(), l.retriesEarly())
-	if at := l.lastTry + redialPause; l.mayHurry && l.arrivedAt > l.lastTry && at < l.nextTry {
+	if at := l.lastTry + redialPause; l.mayHurry && l.hasMailSinceDial() && at < l.nextTry {
 		l.nextTry, l.hurried = at, true
 	}
 	t.set(&l.timer, max(l.nextTry, now)) // a time in the past fires at once
@@ -347,39 +290,4 @@ func (l *link) phase() string {
 		return fmt.Sprintf("quick retry %d of %d", l.failures, glitches)
 	}
 	return fmt.Sprintf("retry %d", l.failures-glitches)
-}
-
-// ring is a circular list of the queues that have mail due, served round-robin. All operations take constant time, because a
-// link may have thousands of queues.
-type ring struct{ first *queue }
-
-// queues yields the queues in their order.
-func (r *ring) queues(yield func(*queue) bool) {
-	for q := r.first; q != nil && yield(q) && q.next != r.first; {
-		q = q.next
-	}
-}
-
-// add puts a queue at the end.
-func (r *ring) add(q *queue) {
-	if r.first == nil {
-		q.prev, q.next = q, q
-		r.first = q
-		return
-	}
-	q.prev = r.first.prev
-	q.next = r.first
-	q.prev.next, q.next.prev = q, q
-}
-
-func (r *ring) remove(q *queue) {
-	if q.next == q {
-		r.first = nil
-	} else {
-		q.prev.next, q.next.prev = q.next, q.prev
-		if r.first == q {
-			r.first = q.next
-		}
-	}
-	q.prev, q.next = nil, nil
 }

@@ -49,7 +49,7 @@ func (l *link) keepForced(c *conn, end Ending, uplinkBusy bool, now int64) bool 
 	if l.forcedUntil == 0 || l.backlog == 0 || end.Err != "" {
 		return false
 	}
-	limited := uplinkBusy || c.site != nil || c.account != nil || c.shaper != nil
+	limited := uplinkBusy || c.throttling != throttling{}
 	if !c.lookup && !limited {
 		return false
 	}

@@ -200,7 +200,7 @@ func (s *Scheduler) check(r reason, m *subject, now int64) (o obstacle, applies 
 			return obstacle{until: m.entry.at, limits: []Cause{c}}, true
 		}
 	case bySiteLimit, behindSiteLimit:
-		if st := l.awaitedSite(); st != nil && (r == behindSiteLimit || len(l.conns) == l.idle) {
+		if st := l.awaitedSite(); st != nil && (r == behindSiteLimit || l.allIdle()) {
 			return obstacle{limits: []Cause{st.waitCause(now)}}, true
 		}
 	case byConnectionLimit, behindConnections:

@@ -109,12 +109,19 @@ func (s *Scheduler) noteDeferral(q *queue, r Ref, now int64) {
 		return
 	}
 	q.trouble.add(r.Failed, forget)
-	a := &q.link.earlyRetries
+	q.link.earlyRetries.add(q)
+	s.planCanary(q.link, now)
+}
+
+func (a *earlyRetries) add(q *queue) {
 	if a.queues == nil {
 		a.queues = map[*queue]struct{}{}
 	}
 	a.queues[q] = struct{}{}
-	s.planCanary(q.link, now)
+}
+
+func (a *earlyRetries) shift(by int64) {
+	shiftTimes(min(by, 0), &a.tookAt) // like the failures of entries, with which it is compared
 }
 
 func (a *earlyRetries) sortedQueues() []*queue {
@@ -198,10 +205,7 @@ func (s *Scheduler) carryEarlyRetries(q *queue, old *link, now int64) {
 	}
 	delete(old.earlyRetries.queues, q)
 	s.planCanary(old, now)
-	if q.link.earlyRetries.queues == nil {
-		q.link.earlyRetries.queues = map[*queue]struct{}{}
-	}
-	q.link.earlyRetries.queues[q] = struct{}{}
+	q.link.earlyRetries.add(q)
 	for _, e := range slices.Clone(q.window.all()) {
 		if e.Troubled && e.at > now {
 			e.reset(now)

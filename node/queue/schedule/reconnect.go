@@ -1,7 +1,6 @@
 package schedule
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/postroad/postroad/node/mail"
@@ -116,7 +115,7 @@ func (l *link) awaitsToken(now int64) bool {
 
 // hasWelcomeMail reports whether mail has come since the last dial, for a host at which only retries have failed.
 func (l *link) hasWelcomeMail(now int64) bool {
-	return l.arrivedAt > l.lastTry && !recent(l.budget().newMailLostAt, now)
+	return l.hasMailSinceDial() && !recent(l.budget().newMailLostAt, now)
 }
 
 // refusesLogins reports whether even new mail would have to wait for a token.
@@ -170,20 +169,6 @@ func (c *conn) outOfTurn(now int64) *entry {
 	}
 	b.newestNext = true
 	return nil
-}
-
-// newestUntried returns the due entry that has come last among those of the highest priority that have not failed here, or nil.
-func (l *link) newestUntried(now int64) (newest *entry) {
-	for priority := 0; priority < len(l.rings) && newest == nil; priority++ {
-		for q := range l.rings[priority].queues {
-			for _, e := range q.window.all() {
-				if e.at <= now && e.isUntried() && (newest == nil || cmp.Or(cmp.Compare(e.Created, newest.Created), e.ID.Compare(newest.ID)) > 0) {
-					newest = e
-				}
-			}
-		}
-	}
-	return newest
 }
 
 // keepNewest holds the latest arrivals of a long queue in memory, or they would get no turn before all older mail.

@@ -104,8 +104,8 @@ func (s *Scheduler) holdRecipient(l *link, a *Attempt, p Part, o *mail.Outcome, 
 
 // noteEarlierReroute must follow a refusal. Routing may have moved the link's mail already, because a probe has met the refusal first.
 func (p *policies) noteEarlierReroute(l *link) {
-	if l.leftFor != nil && len(l.queues) == 0 {
-		p.holds.Rerouted(l.leftFor, FailsOver(l.leftFor))
+	if l.departure.to != nil && len(l.queues) == 0 {
+		p.holds.Rerouted(l.departure.to, FailsOver(l.departure.to))
 	}
 }
 

@@ -53,32 +53,8 @@ func (s *Scheduler) Idle(id ConnID, now int64) Rest {
 	if idle {
 		c.alive = now
 	}
-	if !c.asleep {
-		c.asleep, c.idle = true, idle
-		l.asleep = append(l.asleep, c)
-		c.count(1)
-	}
+	c.sleep(idle)
 	return RestSleep
-}
-
-// count adds a sleeping connection to the counters of its link and its limits, or takes it out.
-func (c *conn) count(by int) {
-	idle := 0
-	if c.idle {
-		idle = by
-	}
-	c.link.idle += idle
-	for _, b := range c.countedIn {
-		b.asleep += by
-		b.idle += idle
-	}
-}
-
-// rouse records that a connection sleeps no more.
-func (c *conn) rouse() {
-	c.count(-1)
-	c.asleep, c.idle = false, false
-	c.link.asleep = slices.DeleteFunc(c.link.asleep, func(o *conn) bool { return o == c })
 }
 
 // hangUp tells a sleeping connection to close. It still waits for its replies.
@@ -151,11 +127,6 @@ func (l *link) collectedBy(now int64) int64 {
 	return by
 }
 
-// carriesOnlySmall looks at the sizes and not at conn.bulk, because a large message that has arrived must still be stored.
-func (c *conn) carriesOnlySmall() bool {
-	return !slices.ContainsFunc(c.underway, func(t transaction) bool { return t.entry.Size > smallMessage })
-}
-
 // wake has a sleeping connection take mail, as soon as the link's site and the uplink allow it.
 func (s *Scheduler) wake(c *conn, now int64) {
 	l := c.link
@@ -177,9 +148,6 @@ func (s *Scheduler) wake(c *conn, now int64) {
 	c.paid = s.pay(l, now)
 	s.effect(Effect{Kind: EffectWake, Conn: c.id})
 }
-
-// unsound reports whether a connection was told to break, or link state believes that its peer is down.
-func (c *conn) unsound() bool { return c.doubt != "" || c.broken }
 
 // pausedLong reports whether a connection has to wait for longer than an idle one stays open.
 func (c *conn) pausedLong(now int64) bool {

@@ -129,13 +129,11 @@ func (s *Scheduler) route(q *queue, hop mail.Hop, now int64) bool {
 	q.noteFailure(old.lastErr, now)
 	s.leaveRing(q)
 	delete(old.queues, q)
-	old.left = len(old.queues) == 0 && !s.frozen(q) // a freeze is not a routing decision
-	old.leftFor = &q.hop
+	old.departure = departure{to: &q.hop, ofLast: len(old.queues) == 0 && !s.frozen(q)} // a freeze is not a routing decision
 	q.link = s.link(q)
 	q.link.queues[q] = struct{}{}
 	// Routing has just chosen this link, which is newer information than its last failure.
-	q.link.backoff.skip()
-	s.timers.set(&q.link.timer, 0)
+	s.endBackoff(q.link)
 	q.releaseWithheld()
 	s.carryEarlyRetries(q, old, now)
 	s.spareRerouted(q, shorter, now)
@@ -185,8 +183,7 @@ func (s *Scheduler) Retry(names []string, dry bool, now int64) (links int, waite
 			q.link.forcedUntil = now + forcedFor
 		}
 		if q.link.nextTry > now {
-			q.link.backoff.skip()
-			s.timers.set(&q.link.timer, 0)
+			s.endBackoff(q.link)
 		}
 		q.retriesBackup = mail.SentBack(q.key.Destination, q.key.Visited)
 		s.force(q, now)

@@ -70,20 +70,27 @@ type site struct {
 	account *account
 }
 
+// hostNames is the result of a link's lookup.
+type hostNames struct {
+	names []string // sorted; nil before the lookup
+	at    int64    // Unix ms
+}
+
+func (h *hostNames) set(names []string, now int64) {
+	h.names, h.at = slices.Compact(slices.Sorted(slices.Values(names))), now
+}
+
+func (h *hostNames) outdated(now int64) bool { return now-h.at >= hostsFor }
+
+func (h *hostNames) forget() { h.names = nil }
+
 // needsLookup reports whether a link must find out its hosts before it dials.
 func (l *link) needsLookup() bool {
-	return len(l.by.Sites) > 0 && l.hosts == nil && l.verdict == nil && (l.hop.Kind == mail.HopMX || l.hop.Kind == mail.HopSmartHost)
+	return len(l.by.Sites) > 0 && l.lookedUp.names == nil && l.verdict == nil && (l.hop.Kind == mail.HopMX || l.hop.Kind == mail.HopSmartHost)
 }
 
 // sends reports whether the link's next connection will really send mail, rather than look up hosts or apply a verdict.
 func (l *link) sends() bool { return l.verdict == nil && !l.needsLookup() }
-
-// sites yields the account of a link and its site.
-func (l *link) sites(yield func(*site) bool) {
-	if (l.account == nil || yield(l.account)) && l.site != nil {
-		yield(l.site)
-	}
-}
 
 // pausedBy returns the link's site or account if that is paused, or else nil.
 func (l *link) pausedBy() *site {
@@ -103,18 +110,18 @@ func (c *conn) paused() bool { return c.link.paused() && !c.paid && !c.handedOve
 // miscounted reports whether a connection was opened under other rules, and so is not counted in a limit that now applies to its link.
 func (c *conn) miscounted() bool {
 	l := c.link
-	return !c.handedOver && (c.site != l.site || c.account != l.account || c.shaper != l.shaper || l.needsLookup())
+	return !c.handedOver && (c.throttling != l.throttling || l.needsLookup())
 }
 
 // siteOf finds or makes the site of a link; nil: no rule is for its hosts.
 func (s *Scheduler) siteOf(l *link, now int64) *site {
-	rule, ok := ruleFor(l.by.Sites, l.hosts)
+	rule, ok := ruleFor(l.by.Sites, l.lookedUp.names)
 	if !ok {
 		return nil
 	}
 	name := rule.MX
 	if name == AnyMX {
-		name = strings.Join(l.hosts, ",")
+		name = strings.Join(l.lookedUp.names, ",")
 	}
 	key := rule.MX + " " + name
 	st := l.by.sites[key]
@@ -133,13 +140,12 @@ func (s *Scheduler) noteHosts(c *conn, end Ending, now int64) {
 	l := c.link
 	switch {
 	case len(end.Hosts) > 0:
-		l.hosts = slices.Compact(slices.Sorted(slices.Values(end.Hosts)))
-		l.hostsAt = now
+		l.lookedUp.set(end.Hosts, now)
 		l.site = s.siteOf(l, now)
 	case c.lookup:
 		l.lastTry = now
-	case len(l.conns) == 0 && (end.Err != "" || now-l.hostsAt >= hostsFor):
-		l.hosts = nil
+	case len(l.conns) == 0 && (end.Err != "" || l.lookedUp.outdated(now)):
+		l.lookedUp.forget()
 	}
 }
 
@@ -246,11 +252,9 @@ func (s *Scheduler) setThrottles(now int64) {
 	}
 	for _, k := range slices.Sorted(maps.Keys(s.links)) {
 		l := s.links[k]
-		if st, account, shaper := s.siteOf(l, now), s.accountFor(l.hop), s.shapers[l.hop.Connector]; st != l.site || account != l.account || shaper != l.shaper {
+		if t := (throttling{s.siteOf(l, now), s.accountFor(l.hop), s.shapers[l.hop.Connector]}); t != l.throttling {
 			s.leaveWaitList(l)
-			l.site = st
-			l.account = account
-			l.shaper = shaper
+			l.throttling = t
 		}
 		for _, c := range slices.Clone(l.asleep) {
 			if c.miscounted() {

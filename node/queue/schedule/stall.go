@@ -152,6 +152,37 @@ func (c *conn) watched() bool {
 	return matter && l.timed() && !c.lookup && !c.handedOver
 }
 
+// stallWatch is what is known about the stalls of a connection. A stall is identified by its start. All times are Unix ms.
+type stallWatch struct {
+	lookAt   int64  // when checkStall is due
+	told     int64  // the stall that was last reported
+	blamed   int64  // the stall that was last held against a degraded link or an address
+	doubt    string // why link state believes that the peer is down, or ""
+	stall    string // why the transfer makes no progress, or ""
+	broken   bool   // EffectBreak was emitted
+	timedOut bool   // it was given up because its host is mute
+	lastExit bool   // see [Scheduler.isLastExit]
+}
+
+// unsound reports whether a connection was told to break, or link state believes that its peer is down.
+func (w *stallWatch) unsound() bool { return w.doubt != "" || w.broken }
+
+// planLook sets the next look at a wait that began at one time and may take so long. It reports whether the present look is late.
+func (w *stallWatch) planLook(since, limit, now int64) (late bool) {
+	late = w.lookAt != 0 && now-w.lookAt > stallsEvery
+	w.lookAt = max(since+firstLook, now+stallsEvery)
+	if left := since + limit - now; left > 0 && left < stallsEvery {
+		w.lookAt = since + limit
+	}
+	return late
+}
+
+// tell marks a stall as reported, and returns whether it is news.
+func (w *stallWatch) tell(since int64) (news bool) {
+	news, w.told = w.told != since, since
+	return news
+}
+
 // firstLook is the earliest time (ms) at which the wait of a connection can matter.
 const firstLook = 1500
 
@@ -168,13 +199,9 @@ func (cs *connections) checkStall(c *conn, now int64) {
 	if c.broken || !c.watched() || c.opened && len(c.underway) == 0 {
 		return // Take starts the timer again
 	}
-	// A timer that fires late shows that this server is slow itself, and may only have missed the progress.
-	ourFault := c.lookAt != 0 && now-c.lookAt > stallsEvery
 	what, since, limit := cs.waitOf(c, now)
-	c.lookAt = max(since+firstLook, now+stallsEvery)
-	if left := since + limit - now; left > 0 && left < stallsEvery {
-		c.lookAt = since + limit
-	}
+	// A timer that fires late shows that this server is slow itself, and may only have missed the progress.
+	ourFault := c.planLook(since, limit, now)
 	cs.timers.set(&c.timer, c.lookAt)
 	switch {
 	case !c.opened && c.hasHealthyAddress(now) && !c.at.GreetingTimeoutSet && c.link.hasNewMail(now): // another connection has waited there
@@ -203,13 +230,11 @@ func (cs *connections) checkLateFailure(c *conn, end Ending, f fault, now int64)
 
 func (cs *connections) stalled(c *conn, what wait, since, now int64) {
 	l := c.link
-	news := c.told != since
 	if j := l.judged; j != nil {
 		c.blame(j, what, since, now)
 		cs.publish(j)
 	}
-	c.told = since
-	if news {
+	if c.tell(since) {
 		cs.effect(Effect{Kind: EffectSilent, Hop: l.hop})
 	}
 	switch {
@@ -281,18 +306,4 @@ func (cs *connections) Stalled(id ConnID, reason string) {
 	if c := cs.conns[id]; c != nil {
 		c.stall = reason
 	}
-}
-
-// stallText returns the reason of the link's oldest stalled connection, or "".
-func (l *link) stallText() string {
-	var oldest *conn
-	for _, c := range l.conns {
-		if c.stall != "" && (oldest == nil || c.id < oldest.id) {
-			oldest = c
-		}
-	}
-	if oldest == nil {
-		return ""
-	}
-	return oldest.stall
 }

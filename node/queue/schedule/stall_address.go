@@ -29,10 +29,9 @@ func (cs *connections) addressStalled(c *conn, what wait, since, now int64) {
 		c.suspend(what, since, now)
 		cs.publish(l.judged)
 	}
-	if c.told != since && what == forAck && l.judged != nil && l.judged.told.Avoided() {
+	if c.tell(since) && what == forAck && l.judged != nil && l.judged.told.Avoided() {
 		cs.effect(Effect{Kind: EffectSilent, Hop: l.hop})
 	}
-	c.told = since
 	leaves := what == forConnection || what == forGreeting && isNew && !c.at.GreetingTimeoutSet
 	outdated := what == forGreeting && c.at.MovedAt > since && !l.worksAt(c.at, c, false) // the host greets newer connections
 	mayPark := c.opened && !c.leaving && l.hop.Options.MaxConnections == 0
@@ -40,9 +39,7 @@ func (cs *connections) addressStalled(c *conn, what wait, since, now int64) {
 	case leaves && (hasWay || outdated):
 		cs.leaveAddress(c)
 	case mayPark && (c.hasHealthyAddress(now) || c.hasBetterLastResort()):
-		c.leave()
-		c.parked = true
-		l.parked++
+		c.park()
 	}
 }
 

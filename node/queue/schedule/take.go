@@ -1,9 +1,6 @@
 package schedule
 
 import (
-	"cmp"
-	"slices"
-
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/hold"
 )
@@ -16,10 +13,6 @@ type Taken struct {
 	Connecting int64
 	Redial     bool // see [mail.Transaction]
 }
-
-// priorityTurns is the order in which a link serves priorities: of sixteen messages, ten are high, five normal and one low. An
-// unused turn goes to the highest priority that has mail. Low priority therefore waits but does not starve.
-var priorityTurns = [16]int{0, 0, 1, 0, 0, 1, 0, 0, 1, 0, 2, 0, 1, 0, 0, 1}
 
 // Take returns a connection's next message: one entry, and the due entries of the same message in other queues of the link.
 // It returns nil if there is nothing to send now.
@@ -47,7 +40,6 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 		s.pay(l, now)
 	}
 	c.countTurn(e, now)
-	l.backlog--
 	e.state = inFlight
 	s.uplink.reserve(c, e, now)
 	c.begin(e, s.earlyUntil(e, now) != 0, now)
@@ -78,15 +70,6 @@ func (c *conn) carry(e *entry, now int64) Taken {
 	return t
 }
 
-// Entries that failed before must not hold up fresh ones. When such an entry is next, it is
-// sent once in problemShare times; otherwise a fresh one is sent first. The search for that
-// covers the first problemSearch entries of each queue, problemLooks in all.
-const (
-	problemShare  = 4
-	problemSearch = 64
-	problemLooks  = 256
-)
-
 // choose takes a connection's next entry out of its queue, and moves the queue to the end of its ring. It returns nil if
 // nothing can be sent.
 func (s *Scheduler) choose(c *conn, now int64) *entry {
@@ -99,12 +82,10 @@ func (s *Scheduler) choose(c *conn, now int64) *entry {
 	if e == nil {
 		return nil
 	}
-	l.favoured, l.tookAt, c.meantFor = nil, now, nil
+	c.meantFor = nil
 	e.queue.enterRing() // its timer may not have fired yet
 	s.leaveWindow(e)
-	r := &l.rings[rank(e.queue.key.Class.Priority)]
-	r.remove(e.queue)
-	r.add(e.queue)
+	l.took(e, now)
 	return e
 }
 
@@ -121,8 +102,7 @@ func (s *Scheduler) nextFor(c *conn, now int64) *entry {
 // nextInTurn returns the entry that is next by the turns of priorities, queues and clients, or nil.
 func (s *Scheduler) nextInTurn(c *conn, now int64) *entry {
 	l, onlySmall := c.link, c.onlySmall(now)
-	first := priorityTurns[l.turn%len(priorityTurns)]
-	l.turn++
+	first := l.nextPriority()
 	for i := -1; i < len(l.rings); i++ {
 		priority := i
 		if i < 0 {
@@ -156,71 +136,6 @@ func (s *Scheduler) nextInTurn(c *conn, now int64) *entry {
 		}
 	}
 	return nil
-}
-
-// freshFirst returns the entry that is next, or a fresh one in its place; see problemShare.
-func (l *link) freshFirst(next *entry, among interface{ fresh(now int64) *entry }, now int64) *entry {
-	if !next.tried() {
-		return next
-	}
-	if l.problemTurns++; l.problemTurns%problemShare == 0 {
-		return next
-	}
-	return cmp.Or(among.fresh(now), next)
-}
-
-// fresh finds an entry that is due and has not failed yet: in the first queue, or
-// else in those behind it.
-func (r *ring) fresh(now int64) *entry {
-	looks := problemLooks
-	for q := r.first; ; q = q.next {
-		for _, e := range q.window.all()[:min(problemSearch, q.window.len())] {
-			if looks--; looks < 0 || e.at > now {
-				break
-			}
-			if !e.tried() {
-				return e
-			}
-		}
-		if q.next == r.first || looks < 0 {
-			return nil
-		}
-	}
-}
-
-// fresh returns the oldest entry of the lane's client that is due and has not failed yet, or nil.
-func (ln *lane) fresh(now int64) (found *entry) {
-	looks := problemLooks
-	for own := range ln.place.Lanes {
-		for _, e := range own.waiting.all()[:min(problemSearch, own.waiting.len())] {
-			if looks--; looks < 0 {
-				return found
-			}
-			if e.at > now || found != nil && older(found, e) {
-				break
-			}
-			if !e.tried() {
-				found = e
-			}
-		}
-	}
-	return found
-}
-
-// head returns an entry that is likely to be sent next, or nil.
-func (l *link) head() *entry {
-	for _, r := range l.rings {
-		if r.first != nil && r.first.window.len() > 0 {
-			return r.first.window.front()
-		}
-	}
-	return nil
-}
-
-// hasNewMail reports whether a message is due for its first attempt.
-func (l *link) hasNewMail(now int64) bool {
-	e := l.head()
-	return e != nil && (e.isNew() || slices.ContainsFunc(l.rings[:], func(r ring) bool { return r.first != nil && r.fresh(now) != nil }))
 }
 
 // tried reports whether the entry failed before, or broke a connection.

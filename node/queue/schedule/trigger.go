@@ -48,8 +48,7 @@ func (s *Scheduler) Trigger(match func(ondisk.Key, mail.Hop) bool, now int64) (n
 		q.trigger = triggeredByETRN
 		s.route(q, q.hop, now)
 		q.link.forcedUntil = now + forcedFor
-		q.link.backoff.skip()
-		s.timers.set(&q.link.timer, 0)
+		s.endBackoff(q.link)
 		s.force(q, now)
 	}
 	for _, q := range found {
@@ -69,11 +68,7 @@ func (s *Scheduler) endTrigger(l *link, now int64) {
 		}
 		q.trigger = ""
 		s.route(q, q.hop, now)
-		// The queue keeps the last error and attempt, for listings.
-		to := q.link
-		to.lastErr = l.lastErr
-		to.lastTry = max(to.lastTry, l.lastTry)
-		to.lastHost = l.lastHost
+		q.link.inherit(&l.history)
 	}
 }
 
@@ -102,11 +97,9 @@ func (s *Scheduler) Adopt(match func(ondisk.Key, mail.Hop) bool, now int64) []Ef
 			c := &conn{id: id, link: l, alive: now, handedOver: true}
 			c.timer = timer{index: -1, conn: c}
 			s.addConn(c)
-			l.handedOver++
 			l.forcedUntil = now + forcedFor
-			l.backoff.skip()
 			l.lastTry = now
-			s.timers.set(&l.timer, 0)
+			s.endBackoff(l)
 			out = append(out, Effect{Kind: EffectDial, Conn: c.id, Hop: l.hop})
 		}
 		s.force(q, now)

@@ -10,11 +10,8 @@ import (
 // Package fair keeps the order in which clients take turns. This file describes the waiting mail to it, and turns its answers into
 // a link or an entry. nextInTurn (take.go) asks the round robin of a link, and serveWaitLists (limits.go) asks at a limit.
 
-// limited reports whether the link's connector has limits or a bandwidth. Its queues then have lanes.
-func (l *link) limited() bool { return l.account != nil || l.shaper != nil }
-
 // RoundRobins implements [fair.Link].
-func (l *link) RoundRobins() []fair.RoundRobin[*lane] { return l.clients[:] }
+func (d *dueMail) RoundRobins() []fair.RoundRobin[*lane] { return d.clients[:] }
 
 // Head implements [fair.Lane].
 func (ln *lane) Head() fair.Message { return ln.waiting.front().forTurns() }

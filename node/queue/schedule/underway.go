@@ -23,6 +23,48 @@ type transaction struct {
 	progress mail.TransferProgress
 }
 
+// transactions has the messages that a connection is sending, and their progress. Its times are Unix ms.
+type transactions struct {
+	underway    []transaction // the oldest first
+	bulk        int64         // the sum of their octets that are left
+	movedAt     int64         // when the connection last opened, was woken or got a reply
+	pacedUntil  int64         // when Pace last let it write
+	measured    bool          // a transaction has told its round trip
+	carriedLong bool          // its node has acknowledged a part of a long transfer
+}
+
+func (ts *transactions) transactionOf(message mail.ID) *transaction {
+	if i := slices.IndexFunc(ts.underway, func(t transaction) bool { return t.entry.ID == message }); i >= 0 {
+		return &ts.underway[i]
+	}
+	return nil
+}
+
+// isBulky reports whether the oldest message of a connection has octets that count.
+func (ts *transactions) isBulky() bool {
+	return len(ts.underway) > 0 && bulk(ts.underway[0].entry.Size) > 0
+}
+
+// carriesOnlySmall looks at the sizes and not at bulk, because a large message that has arrived must still be stored.
+func (ts *transactions) carriesOnlySmall() bool {
+	return !slices.ContainsFunc(ts.underway, func(t transaction) bool { return t.entry.Size > smallMessage })
+}
+
+// Transfer implements [uplink.Conn].
+func (ts *transactions) Transfer() (began, acked int64) {
+	if len(ts.underway) == 0 {
+		return 0, 0
+	}
+	return ts.underway[0].takenAt, ts.underway[0].progress.Acked
+}
+
+func (ts *transactions) shift(by int64) {
+	shiftTimes(by, &ts.movedAt, &ts.pacedUntil)
+	for i := range ts.underway {
+		shiftTimes(by, &ts.underway[i].takenAt, &ts.underway[i].movedAt)
+	}
+}
+
 // timed reports whether a link's mail goes to a host. Stores on this server and verdicts take all mail at once.
 func (l *link) timed() bool { return dials(l.hop) && l.verdict == nil }
 
@@ -32,19 +74,6 @@ func (c *conn) begin(e *entry, early bool, now int64) {
 		c.underway = append(c.underway, transaction{entry: e, takenAt: now, movedAt: now, alone: len(c.underway) == 0, early: early})
 		c.setLeft(&c.underway[len(c.underway)-1], bulk(e.Size))
 	}
-}
-
-func (c *conn) setLeft(t *transaction, octets int64) {
-	c.bulk += octets - t.left
-	c.link.bulk += octets - t.left
-	t.left = octets
-}
-
-func (c *conn) transactionOf(message mail.ID) *transaction {
-	if i := slices.IndexFunc(c.underway, func(t transaction) bool { return t.entry.ID == message }); i >= 0 {
-		return &c.underway[i]
-	}
-	return nil
 }
 
 // land ends the transaction of an entry in flight, if a connection still has it.
@@ -117,9 +146,7 @@ func (s *Scheduler) Progressed(id ConnID, p mail.TransferProgress, now int64) (g
 		if c.link.hop.Kind == mail.HopNode && bulk(p.Acked) > 0 {
 			s.sends(c, now)
 		}
-		if p.Acked > c.link.replacedAfter+smallMessage {
-			c.link.replacedAt = 0
-		}
+		c.link.replacement.progressed(p.Acked)
 	}
 	if p.Rate > 0 {
 		c.link.estimate.perMegabyte.add(1e6 * time.Second / time.Duration(p.Rate))

@@ -25,14 +25,6 @@ func (l *link) needsSlots() bool {
 	return l.hop.Kind == mail.HopMX && l.sends() && !l.paced() && l.handedOver == 0
 }
 
-// Transfer implements [uplink.Conn].
-func (c *conn) Transfer() (began, acked int64) {
-	if len(c.underway) == 0 {
-		return 0, 0
-	}
-	return c.underway[0].takenAt, c.underway[0].progress.Acked
-}
-
 func (e *entry) forUplink() uplink.Message {
 	return uplink.Message{Client: e.Client, Size: e.Size, Probe: e.probesUplink}
 }

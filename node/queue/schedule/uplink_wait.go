@@ -39,26 +39,6 @@ func (u *uplinkSlots) blocks(l *link, now int64) bool {
 	return u.restricts(l) && l.backlog > 0 && !l.inUse() && u.firstAdmitted(nil, l.sendable(now), 0) == nil
 }
 
-// inUse reports whether a connection of the link is opening or has mail.
-func (l *link) inUse() bool {
-	for _, c := range l.conns {
-		if !c.asleep || len(c.underway) > 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// dialling counts the connections that are not open yet.
-func (l *link) dialling() (n int) {
-	for _, c := range l.conns {
-		if !c.opened {
-			n++
-		}
-	}
-	return n
-}
-
 // askUplink reports whether a connection, or a new one if c is nil, may begin a message, and returns the entry to reserve a slot for.
 // It files claims for the mail that has to wait.
 func (s *Scheduler) askUplink(l *link, c *conn, now int64) (e *entry, ok bool) {
@@ -77,7 +57,7 @@ func (s *Scheduler) askUplink(l *link, c *conn, now int64) (e *entry, ok bool) {
 		e = u.firstAdmitted(c, l.sendable(now), skip)
 	}
 	if e == nil && restricted {
-		l.dueSince = 0 // the next hop is not to blame for this wait
+		l.noteFlowing(false, now) // the next hop is not to blame for this wait
 		return nil, false
 	}
 	return e, true

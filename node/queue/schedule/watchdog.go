@@ -139,7 +139,7 @@ func (s *Scheduler) watchLink(l *link, now int64) []Stall {
 
 // shouldMove reports whether a link has mail due, no busy connection, and nothing to wait for.
 func (cs *connections) shouldMove(l *link, now int64) bool {
-	busy := l.handedOver > 0 || len(l.conns) > l.idle
+	busy := l.handedOver > 0 || !l.allIdle()
 	if !l.serving(now) || busy || cs.noRoom(l) || l.paused() {
 		return false
 	}

@@ -78,7 +78,7 @@ func TestWatchFindsStalls(t *testing.T) {
 		{"an idle connection that nobody woke", stalled, func(t *testing.T, s *Scheduler) {
 			c := s.conns[dialOf(t, s)]
 			c.asleep, c.idle, c.link.asleep = true, true, []*conn{c}
-			c.count(1)
+			c.countAsleep(1)
 		}, StallLink, EffectHangUp},
 		{"a fill that nobody answered", stalled, func(t *testing.T, s *Scheduler) {
 			s.rebuild(s.queues.sorted()[0], epoch)
