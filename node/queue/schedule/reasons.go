@@ -261,7 +261,8 @@ func (o Opening) closureAt(due int64) obstacle {
 // limitsOnNewMail returns the limits of one kind for which new mail with an account would wait noticeably. who may be empty.
 func (st *site) limitsOnNewMail(r reason, who quota.Identity, now int64) (limits []Cause) {
 	const mostMailboxes = 5
-	switch a := st.account; r {
+	a := st.account
+	switch r {
 	case ifAccountPaused:
 		if st.limit.paused && (len(st.limit.waitList) > 0 || st.timer.at > now+lingerFor) {
 			limits = append(limits, st.waitCause(now))
