@@ -23,6 +23,8 @@
 //   - The host refuses a message for another cause, which proves that connections work: [Table.Refused].
 //   - No refusal has come for a long time, or no mail is left that could meet one: [Table.Sweep].
 //
+// A hold for suspected spam can also turn into one for a fault; see spam.go.
+//
 // # The longer lifetime
 //
 // All mail of a refusing connector expires after [Lifetime] at the earliest. That outlasts the hold, so that the backlog can

@@ -6,31 +6,19 @@
 //
 // # Terms
 //
-//   - An entry ([Ref]) is one message in one queue, with some of its targets. The targets are the resolved recipients, and
-//     their stored list is the message's plan. Its [ondisk.Tag] is its stored state. An entry is in flight from when a connection or
-//     an effect takes it until its result is written.
-//   - A routing group is a set of nodes that reach each other directly. A virtual server is an SMTP listener with its settings,
-//     which include those for sending.
-//   - A queue holds the entries of one [ondisk.Key], mainly a final destination and a class (what routing may restrict, such as
-//     priority, size and sender). The spool stores the key as the queue's name, so a restart or a routing change finds the next
-//     hop without reading a message. The key includes the routing groups already visited, because routing must not send a
-//     message back.
+//   - An entry ([Ref]) is one message in one queue, with some of its recipients. It is in flight from when a connection or an
+//     effect takes it until its result is written. An [Action] on it, such as freeze or delete, waits until then.
+//   - A queue holds the entries of one [ondisk.Key]: mainly a final destination, a class, and the routing groups already visited.
 //   - A link is a next hop, with the queues that are routed over it now, its connections and its retry state.
-//   - A hold freezes single messages, by hand or by a rule. Frozen messages do not age. A whole queue can be frozen too.
-//     [ondisk.Key].Held is unrelated: it marks mail whose sender asked for later delivery (RFC 4865), and delay notices that
-//     wait for their messages (delay_notice.go).
-//   - An [Action] is an operation on an entry, such as freeze or delete. It waits while the entry is in flight.
-//   - A site is the links that lead to the same mail hosts, and that share limits and slow down together.
 //   - A connector is a configured route out of the routing group, and its bridgeheads are the nodes that send over it.
-//   - An account is a set of limits at a mail provider. An alarm is raised when the provider refuses our account, and the
-//     refused mail is then deferred with a longer lifetime instead of bounced. The code for alarms calls that mail "held",
-//     although it is not frozen.
-//   - A client is the sign-in or the host that handed a message to the organisation. On a connector with an account or a
-//     bandwidth, the clients take turns. A lane is one client's mail in one queue, and a rota is the order of a link's clients.
-//     A restraint holds back the mail of a client that has reached its share of a daily limit. If the provider limits each
-//     sending mailbox, a client has a lane for each mailbox.
+//   - A site is the links that lead to the same mail hosts, and that share limits. An account is a set of limits at a provider.
+//   - A client is the login or the host that handed a message to the organisation. A lane is its mail in one queue.
+//   - "Held" has three meanings. [ondisk.Key].Hold marks frozen messages. [ondisk.Key].Held marks mail for later delivery (RFC 4865),
+//     and delay notices that wait. A provider hold defers mail that a smart host has refused.
 //
 // # Memory
+//
+// The spool stores the key as the queue's name, so a restart or a routing change finds the next hop without reading a message.
 //
 // Only the window of a queue is in memory: the entries with the smallest (due, ID). It has at most [Limits].Window entries, and
 // fewer when all queues together approach the limit for entries in memory, [Limits].Held. Every entry up to the queue's cursor
@@ -43,8 +31,7 @@
 //
 // Each next hop has an estimate of its times. A message gets another connection if it would wait longer for the open ones
 // than opening one takes (demand.go). A connection takes a further message only while its round trip is the limit (underway.go).
-// Connections to MX hosts share the slots of the uplink (uplink.go). Clients take turns for those, and at every limit (turns.go).
-// So do the messages of one client, if one of them has copies for many domains.
+// Connections to MX hosts share the slots of the uplink. Clients take turns for those, and at every limit.
 //
 // # Retries
 //
@@ -62,7 +49,7 @@
 // A host that hangs leaves its connections open, so [Scheduler.Doubt] breaks silent connections to a
 // host that link state reports as down. [Scheduler.Watch] is the watchdog for mail that is stuck for other reasons.
 //
-// # Reasons
+// # Design decisions
 //
 // The scheduler counts time and not messages, because one scan can fill a slow WAN link for minutes. A connection for
 // each message would cost six round trips and an authentication, which providers count. A message behind a slow reply
@@ -72,28 +59,33 @@
 // because somebody wants to decide about it. The client is not stored with an entry, so turns also apply to mail that
 // was queued before a limit was set.
 //
-// Listings, delay reports and forecasts share their conditions but not their order: they name what happens next, what
-// went wrong, and every obstacle, respectively.
+// # Packages
+//
+// These packages own their state, and know nothing of the scheduler. The named files connect them to it.
+//
+//   - [hold] keeps mail that a provider refuses, and says when that ends: refusal.go, holds.go.
+//   - [fair] has the order in which clients take turns: turns.go.
+//   - [uplink] has the slots of connections to MX hosts: uplink.go, uplink_wait.go, uplink_yield.go.
+//   - [health] judges addresses and links: evidence.go, stall.go, judged.go, probes.go.
+//   - [quota] counts the mail of each account: account*.go, usage.go, reserve.go.
 //
 // # Parts and files
 //
 // Scheduler embeds its parts. A method that needs only one part belongs to that part, and the methods of Scheduler itself
 // are the events that change several.
 //
-//   - entries has the queues and their entries: entry.go, queue.go, take.go, action.go; lane.go, turns.go and package fair for the turns of
-//     clients. Package ondisk has the stored formats.
-//   - connections has the links, connections and limits: connection.go, rest.go, limits.go, concurrency.go, link.go,
+//   - entries has the queues and their entries: entry.go, queue.go, lane.go, take.go, action.go. Package ondisk has the stored formats.
+//   - connections has the links, connections and limits: link.go, due.go, pool.go, connection.go, rest.go, limits.go, concurrency.go,
 //     opening.go, trigger.go; estimate.go, demand.go and underway.go for the times.
-//   - policies has the retry policies, sites, accounts and alarms: policy.go, backoff.go, recheck.go; site.go, slowdown.go, bandwidth.go;
-//     account*.go, usage.go, reserve.go and package quota; holds.go, refusal.go and package hold.
+//   - policies has the retry policies, sites, accounts and provider holds: policy.go, backoff.go, recheck.go; site.go, slowdown.go,
+//     bandwidth.go.
 //   - ages corrects ages for clock steps (clockstep.go). The part deadlines embeds ages and policies, and computes when an
 //     entry causes a delay notice or expires (late.go).
-//   - freezes has the freezes and holds (freeze.go), and effects has the output and the timers (effect.go, timers.go).
+//   - freezes has the freezes (freeze.go), and effects has the output and the timers (effect.go, timers.go).
 //
 // [Scheduler.Finished] takes the result of every transaction (attempt.go), and fault.go has the table of who is to blame.
-// evidence.go, stall.go and judged.go feed package health. hosts.go chooses addresses, probes.go restores them, and backup.go chooses connectors.
-// read_mail.go keeps the mail that a gateway has read away from them.
+// hosts.go chooses addresses, and backup.go chooses connectors. read_mail.go keeps the mail that a gateway has read away from them.
 //
-// status.go, info.go, heldup.go, forecast.go and obstacles.go explain why mail waits. To follow a message, read entry.go, take.go,
-// link.go and connection.go.
+// reasons.go decides why mail waits, and says how to add a reason. To follow a message, read entry.go, take.go, link.go and
+// connection.go.
 package schedule
