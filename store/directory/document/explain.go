@@ -119,7 +119,7 @@ func (c comments) fields(path string, message protoreflect.MessageDescriptor) []
 		e.Path = path + "." + fd.JSONName()
 		e.Name = fd.JSONName()
 		e.Type = writtenType(fd)
-		if fd.Kind() == protoreflect.BoolKind {
+		if fd.Kind() == protoreflect.BoolKind && e.Default == "" { // Only an optional one can have another default, which its comment gives.
 			e.Default, e.Example = "false", "true"
 		}
 		switch {
