@@ -10,8 +10,8 @@ type Refusal struct {
 	// All says that no message of the account passes. Otherwise mail of other senders, or to
 	// other recipients, may.
 	All bool
-	// Sparing says that repeated attempts may do harm.
-	Sparing bool
+	// NeedsBackoff says that repeated attempts may do harm.
+	NeedsBackoff bool
 }
 
 // IsQuota reports whether a limit of the provider is used up.

@@ -101,7 +101,7 @@ func TestAboutAccount(t *testing.T) {
 
 func TestADeniedSenderAtGoogleLeavesTheOthersAlone(t *testing.T) {
 	reply, _ := mail.ParseReply(standin.GoogleSenderDenied)
-	if r, _ := AboutAccount(reply); r.All || r.Sparing || !Read(reply, mail.CommandMail).Is(BadSender) {
+	if r, _ := AboutAccount(reply); r.All || r.NeedsBackoff || !Read(reply, mail.CommandMail).Is(BadSender) {
 		t.Errorf("got %+v", r)
 	}
 }

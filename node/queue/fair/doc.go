@@ -9,6 +9,8 @@
 //   - At the limits that all connectors share, and at the uplink, thousands of links may wait. Each files [Claims] for the clients
 //     of its due mail, and those clients are served round-robin.
 //
+// Elsewhere clients take no turns: a link without limits sends each of its queues oldest first. Claims see only the mail in memory.
+//
 // At the last two, the messages of one client also take turns if one of them has copies for many domains; see messages.go.
 //
 // The package is pure, and its times are Unix ms. It only keeps orders. The scheduler owns the mail, and decides what may be sent.

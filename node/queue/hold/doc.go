@@ -13,8 +13,10 @@
 //
 // # How a hold ends
 //
-// A hold of messages usually ends in two steps. An accepted message shows that the cause is gone, and makes the held mail due:
-// [Table.EndStreak], [Table.EndBackoff]. The hold then ends when its last message leaves the queue: [Table.Left].
+// A hold of messages ends when its last message leaves the queue: [Table.Left]. As a rule, as for a quota, each message leaves at its own
+// next retry. Only if the hold has a streak or backs off does an accepted message make all held mail due: [Table.EndStreak],
+// [Table.EndBackoff]. Package codes says for each known reply whether it needs a backoff.
+//
 // These events end a hold at once:
 //
 //   - The host accepts a message: [Table.EndDeferrals] for a host that has deferred all mail, and [Table.Delivered] for refused

@@ -68,7 +68,8 @@ type throttling struct {
 	shaper  *throttle // its connector's bandwidth
 }
 
-// limited reports whether the link's connector has limits or a bandwidth. Its queues then have lanes.
+// limited reports whether the link's connector has sending limits or a bandwidth. Its queues then have lanes. Limits on a site or on
+// connections do not count.
 func (t *throttling) limited() bool { return t.account != nil || t.shaper != nil }
 
 // sites yields the account of a link and its site.

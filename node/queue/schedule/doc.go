@@ -86,6 +86,6 @@
 // [Scheduler.Finished] takes the result of every transaction (attempt.go), and fault.go has the table of who is to blame.
 // hosts.go chooses addresses, and backup.go chooses connectors. read_mail.go keeps the mail that a gateway has read away from them.
 //
-// reasons.go decides why mail waits, and says how to add a reason. To follow a message, read entry.go, take.go, link.go and
+// reasons.go explains why mail waits, and says how to add a reason. To follow a message, read entry.go, take.go, link.go and
 // connection.go.
 package schedule

@@ -62,7 +62,7 @@ func (l *link) faultOf(o *mail.Outcome) (f fault) {
 		f.setback, f.early = ownTrouble, anyNumber
 	case f.culprit == codes.TheAccount:
 		r, _ := codes.AboutAccount(*o.Reply)
-		f.refusal = Refusal{Cause: r.Cause, Text: r.Text, Cure: r.Cure, All: r.All, NeedsBackoff: r.Sparing, Drainable: r.IsQuota()}
+		f.refusal = Refusal{Cause: r.Cause, Text: r.Text, Cure: r.Cure, All: r.All, NeedsBackoff: r.NeedsBackoff, Drainable: r.IsQuota()}
 	case f.culprit == codes.Unexplained && l.toSmartHost() && isTemporary(o) && !o.Unanswered:
 		f.early = 1
 	}

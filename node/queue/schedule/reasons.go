@@ -10,16 +10,18 @@ import (
 	"github.com/postroad/postroad/node/queue/quota"
 )
 
-// Only [Scheduler.check] decides whether something keeps mail waiting. Four readers ask it for the reasons that they care about, in
-// their own order, and put the answers into words:
+// This file explains why mail waits, and keeps no mail back itself. [link.serving], [Scheduler.connect] and [Scheduler.ready] do that.
+// Four readers ask [Scheduler.check] for the reasons that they care about, in their own order, and put the answers into words:
 //
 //   - A listing says what a queue will do next: listedReasons in status.go.
 //   - A delay notice or a bounce tells the sender what went wrong: senderReasons in delay_reason.go.
-//   - A forecast lists all that delays one message, and adds up the times: forecastReasons in forecast.go.
+//   - A forecast lists all that delays one message, and adds up the times: forecastReasons in forecast.go. A provider hold shows
+//     there as the message's retry.
 //   - `route explain` lists the deliberate delays that new mail would meet: newMailReasons in new_mail.go.
 //
 // A new reason needs a constant and a case here, and a place in the list and in the words of each reader that should name it. If a
-// front end needs it as a value, give it a [Wait] too.
+// front end needs it as a value, give it a [Wait] too. A reason that closes a connector for some time begins in opening.go, and reaches
+// the readers through closure and closureAt.
 
 // reason is a kind of obstacle. check has the exact conditions.
 type reason uint8
@@ -41,9 +43,9 @@ const (
 	bySchedule
 	byLinkBackoff
 	byConnectionBudget // the retry budget allows no connection
-	byProviderHold
 
 	// The message is not due.
+	byProviderHold  // the smart host has refused mail of the queue; new mail is still tried
 	byFutureRelease // its sender has asked for a later time
 	byNoticedMail   // it is a delay notice, and waits for its message
 	byReport        // see round.go
@@ -72,7 +74,7 @@ const (
 	ifMailboxPaused
 	ifStreak
 
-	endOfReasons
+	endOfReasons // lets TestEveryReasonHasAReader find a reason that no reader names
 )
 
 // freezeReasons has the freezes of a whole queue first, because thawing its messages would not release them.
