@@ -23,8 +23,8 @@ var failedChecks = []Check{
 		Causes: []string{MailFailing}, Impact: Endangers, Title: "mail has failed and can be sent again",
 		Explanation: "Mail has failed or expired, and the node keeps it so that `postroadctl message resend` can send it again. The warning " +
 			"ends when the mail is sent again, is deleted, or reaches `failedMail.maxAge`. The check also warns if the disk had no room for failed mail. " +
-			"It passes if all messages have failed because of a wrong address or a full or closed mailbox, and are at most 20 or a quarter " +
-			"of the node's mail. It still warns if `mail-failing` has failed meanwhile, or if a rate limit has suppressed their bounces. Suspected spam that a smart host has refused does not count."},
+			"It passes if all messages have failed because of a wrong address or a full or closed mailbox, and no rate limit has suppressed their " +
+			"bounces. More than 20 must also be at most a quarter of the node's mail, with no outage that `mail-failing` has seen meanwhile. Suspected spam that a smart host has refused does not count."},
 	{Code: Badmail, Area: Cluster, Limit: LongestLimit, Passed: "No badmail has arrived in the last seven days.",
 		Causes: []string{MailFailing}, Impact: Endangers, Title: "mail could be neither delivered nor bounced",
 		Explanation: "In the last seven days, the node could neither deliver nor bounce some mail. " +

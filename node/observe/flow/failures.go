@@ -48,7 +48,7 @@ func (f *Failures) Note(e *mail.Event) {
 	if path.Kind == mail.PathConnector {
 		path.Connector = e.Connector
 	}
-	delivery := e.Kind == mail.EventSend || e.Kind == mail.EventDeliver
+	delivery := (e.Kind == mail.EventSend || e.Kind == mail.EventDeliver) && e.Sender != "" // A failure must not excuse itself by its bounce.
 	if path.Kind == mail.NoPath && !delivery {
 		return
 	}
@@ -62,11 +62,7 @@ func (f *Failures) Note(e *mail.Event) {
 		return
 	}
 	if e.Kind == mail.EventFail {
-		r := f.recordOf(path)
-		f.dirty = r.failed(e) || f.dirty
-		if r.isFailing(e.At) {
-			f.totals.LastOutage = r.Run.Last
-		}
+		f.dirty = f.recordOf(path).failed(e) || f.dirty
 		return
 	}
 	// Mail that fails before it has a next hop has no deliveries of its own. Any delivery shows that recipients
@@ -81,7 +77,11 @@ func (f *Failures) Note(e *mail.Event) {
 }
 
 func (f *Failures) delivered(path Path, e *mail.Event) {
-	f.dirty = f.recordOf(path).delivered(e) || f.dirty
+	r := f.recordOf(path)
+	if r.isFailing(e.At) && e.At.Sub(r.Run.Since) >= shortestOutage {
+		f.totals.LastOutage = r.Run.Last
+	}
+	f.dirty = r.delivered(e) || f.dirty
 }
 
 func (f *Failures) recordOf(path Path) *pathRecord {

@@ -12,7 +12,7 @@ type history struct {
 	Added uint64                `json:"added"`
 }
 
-// tagOf shortens a digest so much that the file names nobody, although it keeps its tags for good.
+// tagOf shortens a digest so much that it fits one address in 65,535, because the file keeps its tags for long.
 func tagOf(digest uint64) uint16 { return max(uint16(digest^digest>>16^digest>>32^digest>>48), 1) }
 
 // add reports whether a short history has got a new recipient. One more entry in a full history is not worth a write.

@@ -63,7 +63,8 @@ func (r *pathRecord) delivered(e *mail.Event) (save bool) {
 	minute := e.At.Unix() / 60
 	m := &r.Minutes[uint64(minute)%excuseMinutes]
 	save = r.Run != nil || m.Minute != minute
-	if r.Run != nil { // The path works, so these addresses are dead, and their next failures say nothing about it.
+	// If the path works for others, these addresses are dead, and their next failures say nothing about it.
+	if r.Run != nil && !slices.ContainsFunc(e.Recipients, r.Run.hasRegular) {
 		r.History.forget(r.Run.Regulars)
 	}
 	save = r.History.add(e.Recipients) || save
@@ -145,6 +146,10 @@ func (r *pathRecord) excuses(now time.Time) int {
 		}
 	}
 	return recipients / deliveriesPerExcuse
+}
+
+func (run *failureRun) hasRegular(address string) bool {
+	return slices.Contains(run.Regulars, digestOfAddress(address))
 }
 
 // lasts reports whether there is a run that has not expired.

@@ -9,6 +9,8 @@ import (
 const (
 	// fewMistyped is how many messages may have wrong addresses, however little was delivered.
 	fewMistyped = 20
+	// shortestOutage leaves out a list whose first refusals come before its first delivery.
+	shortestOutage = time.Minute
 	// countedDays covers the week for which failed mail is kept by default, and the day before it.
 	countedDays = 9
 	daySeconds  = 24 * 60 * 60
@@ -17,7 +19,7 @@ const (
 // totals is what the node as a whole has lately delivered. The exported fields are stored.
 type totals struct {
 	Days [countedDays]deliveredDay `json:"days"`
-	// LastOutage is the time of the last failure on a path that was failing.
+	// LastOutage is the time of the last failure on a path that has recovered from failing as a whole.
 	LastOutage time.Time `json:"lastOutage,omitzero"`
 }
 
@@ -48,5 +50,5 @@ func (f *Failures) AreEveryday(messages int, since time.Time) bool {
 			delivered += d.Recipients
 		}
 	}
-	return f.totals.LastOutage.Before(since) && int64(messages) <= max(fewMistyped, delivered/deliveriesPerExcuse)
+	return messages <= fewMistyped || f.totals.LastOutage.Before(since) && int64(messages) <= delivered/deliveriesPerExcuse
 }

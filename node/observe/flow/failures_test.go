@@ -257,6 +257,18 @@ func TestAFewRecipientsAreEnoughIfTheyAreTheUsualMail(t *testing.T) {
 	}
 }
 
+func TestOneDeliveryDoesNotHideTheNextOutageOfAnOffice(t *testing.T) {
+	r, office := newFailureRig(), manyAddresses(4)
+	r.deliver(toProvider, r.arrive(), office...)
+	for range 2 {
+		for _, to := range office {
+			r.fail(toProvider, r.arrive(), to)
+		}
+		r.expect(t, map[Path]int{toProvider: 4})
+		r.deliver(toProvider, r.arrive(), office[0])
+	}
+}
+
 func TestWrongAddressesAreEverydayUpToAQuarterOfTheMail(t *testing.T) {
 	r := newFailureRig()
 	since := r.now
@@ -268,7 +280,8 @@ func TestWrongAddressesAreEverydayUpToAQuarterOfTheMail(t *testing.T) {
 	}
 	check(20, true)
 	check(21, false)
-	r.Note(&mail.Event{At: r.now, Kind: mail.EventSend, Recipients: manyAddresses(225)}) // of an untrusted client
+	r.Note(&mail.Event{At: r.now, Kind: mail.EventSend, Sender: "a@far.test", Recipients: manyAddresses(225)}) // of an untrusted client
+	r.Note(&mail.Event{At: r.now, Kind: mail.EventSend, Recipients: manyAddresses(75)})                        // bounces
 	r.wait(6 * 24 * time.Hour)
 	r.restart(t)
 	check(75, true)
@@ -276,10 +289,16 @@ func TestWrongAddressesAreEverydayUpToAQuarterOfTheMail(t *testing.T) {
 
 	r.failEach(toProvider, 10)
 	r.deliverEach(toProvider, 1)
+	check(30, true)
+	r.failEach(toProvider, 10)
+	r.wait(time.Minute)
+	r.deliverEach(toProvider, 1)
 	r.restart(t)
-	check(10, false)
-	since = r.now
-	check(10, true)
+	check(20, true)
+	check(30, false)
+	since = r.now.Add(-time.Minute + time.Millisecond)
+	r.Note(&mail.Event{At: r.now, Kind: mail.EventSend, Sender: "a@far.test", Recipients: manyAddresses(225)})
+	check(30, true)
 }
 
 func TestARunLastsInAFileWithoutHistory(t *testing.T) {
@@ -393,6 +412,7 @@ type pastOutcome struct {
 	sentMessage
 	at        time.Time
 	to        string
+	all       []string // the recipients of the same event
 	delivered bool
 }
 
@@ -408,7 +428,7 @@ func failingByHistory(history []pastOutcome, now time.Time) int {
 		latest := served[max(len(served)-128, 0):]
 		if o.delivered {
 			for i, address := range latest {
-				if regulars[address] {
+				if regulars[address] && !slices.ContainsFunc(o.all, func(to string) bool { return regulars[to] }) {
 					latest[i] = ""
 				}
 			}
@@ -498,7 +518,7 @@ func TestFailuresAgreeWithTheWholeHistory(t *testing.T) {
 					r.fail(path, m, to...)
 				}
 				for _, address := range to {
-					history[path] = append(history[path], pastOutcome{m, r.now, address, delivered})
+					history[path] = append(history[path], pastOutcome{m, r.now, address, to, delivered})
 				}
 				want := map[Path]int{}
 				for path, outcomes := range history {

@@ -104,7 +104,7 @@ func (r *Recorder) Flows(now time.Time, nameOf func(mail.GUID) (string, bool)) [
 		if ms, recent := age(c.sent); recent {
 			of(name).SentAgoMs = &ms
 		}
-		if _, recent := age(c.refusedAt); recent && len(c.refused) > 0 {
+		if _, recent := age(c.refusedAt); recent && len(c.refused) > 0 || len(c.refused) == mostRefused {
 			of(name).Refused = int64(len(c.refused))
 		}
 		if ms, recent := age(c.sentByLater); recent {
