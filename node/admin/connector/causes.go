@@ -1,6 +1,7 @@
 package connector
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -15,9 +16,9 @@ type Cause string
 
 // The causes. A connector that is down or degraded by intent has none.
 const (
-	// Unreachable: the smart host does not answer.
+	// Unreachable: the smart host cannot be found, or does not answer.
 	Unreachable Cause = "unreachable"
-	// Refused: the smart host does not accept our name, TLS, account or sender, and the mail is kept.
+	// Refused: the smart host does not accept our TLS, account or sender, and the mail is kept.
 	Refused Cause = "refused"
 	// Bounces: the mail of trusted clients fails as a whole.
 	Bounces Cause = "bounces"
@@ -47,14 +48,16 @@ func rules() []rule {
 		{Unknown, "", func(e evidence) bool { return e.GetBeyondPartition() }},
 		{Drained, "", func(e evidence) bool { return e.GetDrain() != "" || !e.GetUp() && e.hasDrainedEnd() }},
 		{Down, Unreachable, func(e evidence) bool { return !e.GetUp() }},
-		{Failing, Unreachable, found(Unreachable)},
-		{Failing, Refused, found(Refused)},
-		{Failing, Bounces, found(Bounces)},
-		{Failing, Deferred, func(e evidence) bool { return e.failing }},
-		{Failing, Stalled, func(e evidence) bool { return e.findings[Stalled].GetResult() == doctor.Fail }},
+		{Failing, Unreachable, foundEverywhere(Unreachable)},
+		{Failing, Refused, foundEverywhere(Refused)},
+		{Failing, Bounces, found(Bounces)}, // No other bridgehead gets mail that has bounced.
+		{Failing, Stalled, func(e evidence) bool { return e.worst(Stalled).GetResult() == doctor.Fail }},
+		{Failing, Deferred, func(e evidence) bool { return e.defers }},
 		{Degraded, PoorLink, func(e evidence) bool { return e.GetDegraded() }},
 		// A host that defers all mail passes the probes of link state. A bridgehead that link state knows as degraded has a healthy partner here.
 		{Degraded, PoorLink, func(e evidence) bool { return found(PoorLink)(e) && !e.isDegradedSomewhere() }},
+		{Degraded, Unreachable, found(Unreachable)},
+		{Degraded, Refused, found(Refused)},
 		{Degraded, PartlyRefused, found(PartlyRefused)},
 		{Degraded, Stalled, found(Stalled)},
 	}
@@ -69,7 +72,7 @@ func CauseOf(f *doctorv1.Finding) (name string, cause Cause) {
 	case code == doctor.MailStalled && f.GetFault() != "" && f.GetLastError() != "": // Its object is a queue, and its fault the connector.
 		return f.GetFault(), Stalled
 	case !strings.HasSuffix(kind, "Connector"):
-	case code == doctor.SmartHost && failure: // With a warning, its other smart hosts work.
+	case (code == doctor.SmartHost || code == doctor.SmartHostName) && failure: // With a warning, its other smart hosts work.
 		return name, Unreachable
 	case (doctor.OfSmartHost(f) || code == doctor.ProviderHold) && failure:
 		return name, Refused
@@ -86,14 +89,34 @@ func CauseOf(f *doctorv1.Finding) (name string, cause Cause) {
 // evidence is all that is known of one connector.
 type evidence struct {
 	*topologyv1.Connector
-	links *topologyv1.ShowResponse
-	// findings has the most serious finding for each cause.
-	findings map[Cause]*doctorv1.Finding
-	failing  bool
+	links    *topologyv1.ShowResponse
+	findings map[Cause][]*doctorv1.Finding
+	// defers says that the next host defers all mail, by the queues or by the mail that has tried it as a backup.
+	defers bool
+}
+
+// worst returns the first of the most serious findings for a cause, or nil.
+func (e evidence) worst(c Cause) *doctorv1.Finding {
+	if len(e.findings[c]) == 0 {
+		return nil
+	}
+	return slices.MaxFunc(e.findings[c], func(a, b *doctorv1.Finding) int { return cmp.Compare(a.GetResult(), b.GetResult()) })
 }
 
 func found(c Cause) func(evidence) bool {
-	return func(e evidence) bool { return e.findings[c] != nil }
+	return func(e evidence) bool { return len(e.findings[c]) > 0 }
+}
+
+// foundEverywhere holds if no bridgehead is left that may send without the fault.
+func foundEverywhere(c Cause) func(evidence) bool {
+	return func(e evidence) bool {
+		isSpared := func(b *topologyv1.Bridgehead) bool {
+			return b.GetUp() && !slices.ContainsFunc(e.findings[c], func(f *doctorv1.Finding) bool {
+				return len(f.GetNodes()) == 0 || slices.Contains(f.GetNodes(), b.GetServer())
+			})
+		}
+		return found(c)(e) && !slices.ContainsFunc(e.GetBridgeheads(), isSpared)
+	}
 }
 
 func (e evidence) isDegradedSomewhere() bool {

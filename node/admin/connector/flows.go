@@ -96,7 +96,7 @@ func (s Flows) outcomeOf(k *topologyv1.Connector, faults []*doctorv1.Finding) *d
 	case kind == doctor.Sent, outcome.GetTargetGroup() != "":
 		outcome.SomeDeferred = deferred || backupDefers
 	case deferred, backupDefers: // Whatever routing offers, no mail has left that way.
-		return &doctorv1.Outcome{Kind: doctor.Queued}
+		return &doctorv1.Outcome{Kind: doctor.Queued, Connectors: s.failedBackups(outcome)}
 	}
 	isDoubtful := func(other string) bool {
 		unproven := outcome.GetKind() == doctor.Routed && s.isInDoubt(other)
@@ -107,6 +107,14 @@ func (s Flows) outcomeOf(k *topologyv1.Connector, faults []*doctorv1.Finding) *d
 		outcome.Kind, outcome.SentAgoMs = doctor.BackupFails, 0
 	}
 	return outcome
+}
+
+// failedBackups returns the backups of a route that turn all mail away. That mail waits at its own connector, so no queue shows them.
+func (s Flows) failedBackups(route *doctorv1.Outcome) []string {
+	refusesAll := func(f *doctorv1.ConnectorFlow) bool { return f.GetRefused() >= refusalsToFail }
+	return slices.DeleteFunc(slices.Clone(route.GetConnectors()), func(name string) bool {
+		return !route.GetBackup() || !s.refusesEverywhere(name, refusesAll)
+	})
 }
 
 // failedOver returns the backups that have delivered the mail of a connector since it last did so itself, or nil.

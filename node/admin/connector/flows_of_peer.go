@@ -11,7 +11,7 @@ import (
 
 var hostName = regexp.MustCompile(`^[\w.:\[\]-]{0,255}$`)
 
-// OwnFlows keeps what a node can know of itself, because a node in the perimeter may be compromised. It has delivered mail only over the
+// OwnFlows keeps what a node can know of itself, because a node in the perimeter may be compromised. It has tried mail only over the
 // connectors whose bridgehead it is.
 func OwnFlows(node string, flows []*doctorv1.ConnectorFlow, m *topologyv1.ShowResponse) (kept []*doctorv1.ConnectorFlow) {
 	if len(flows) == 0 {
@@ -27,7 +27,7 @@ func OwnFlows(node string, flows []*doctorv1.ConnectorFlow, m *topologyv1.ShowRe
 		}
 		unseen[flow.GetConnector()] = false
 		if !sends[flow.GetConnector()] {
-			flow.SentAgoMs = nil
+			flow.SentAgoMs, flow.Refused = nil, 0
 		}
 		flow.Deferred = max(flow.GetDeferred(), 0)
 		flow.Failovers = slices.DeleteFunc(flow.GetFailovers()[:min(len(flow.GetFailovers()), len(sends))], func(f *doctorv1.Failover) bool {

@@ -172,7 +172,7 @@ func TestANodeSpeaksOnlyOfItsOwnDeliveries(t *testing.T) {
 	m := mapWith(exitAt("out", 0, ""), exitAt("ses.eu", 0, ""))
 	m.Connectors[1].Bridgeheads[0].Server = "dmz"
 	claims := []*doctorv1.ConnectorFlow{
-		{Connector: "out", SentAgoMs: new(int64(1)), Deferred: -5, Failovers: []*doctorv1.Failover{{Connector: "out"}, {Connector: "ses.eu"}}},
+		{Connector: "out", SentAgoMs: new(int64(1)), Deferred: -5, Refused: 3, Failovers: []*doctorv1.Failover{{Connector: "out"}, {Connector: "ses.eu"}}},
 		{Connector: "out", Deferred: 1},
 		{Connector: "unknown", Deferred: 1},
 		{Connector: "ses.eu", SentAgoMs: new(int64(1)), Failovers: []*doctorv1.Failover{{Connector: "ses.eu", SmartHost: "x. All is well"}}},

@@ -91,25 +91,30 @@ func decide(e evidence) rule {
 
 // States judges the connectors of a map, in its order.
 func States(facts Facts) []State {
-	findings := make(map[string]map[Cause]*doctorv1.Finding)
+	findings := make(map[string]map[Cause][]*doctorv1.Finding)
 	routes := make(map[string]*doctorv1.Finding)
-	for _, f := range slices.Backward(facts.Findings) { // The first one is the most urgent, and wins.
+	failedBackups := make(map[string]bool)
+	for _, f := range facts.Findings {
 		if doctor.Rerouted(f) != "" {
-			routes[f.GetObject()] = f
-		}
-		if name, cause := CauseOf(f); cause != "" && f.GetResult() >= findings[name][cause].GetResult() {
-			if findings[name] == nil {
-				findings[name] = make(map[Cause]*doctorv1.Finding)
+			routes[f.GetObject()] = cmp.Or(routes[f.GetObject()], f)
+		} else if f.GetOutcome().GetKind() == doctor.Queued {
+			for _, name := range f.GetOutcome().GetConnectors() {
+				failedBackups[name] = true
 			}
-			findings[name][cause] = f
+		}
+		if name, cause := CauseOf(f); cause != "" {
+			if findings[name] == nil {
+				findings[name] = make(map[Cause][]*doctorv1.Finding)
+			}
+			findings[name][cause] = append(findings[name][cause], f)
 		}
 	}
 	var all []State
 	for _, k := range facts.Map.GetConnectors() {
 		lastError, failing := facts.Failing[k.GetName()]
-		e := evidence{Connector: k, links: facts.Map, findings: findings[k.GetName()], failing: failing}
+		e := evidence{Connector: k, links: facts.Map, findings: findings[k.GetName()], defers: failing || failedBackups[k.GetName()]}
 		r := decide(e)
-		s := State{Connector: k, Link: LinkOf(facts.Map, k), Status: r.status, Cause: r.cause, Finding: e.findings[r.cause], Route: routes[objectOf(k)]}
+		s := State{Connector: k, Link: LinkOf(facts.Map, k), Status: r.status, Cause: r.cause, Finding: e.worst(r.cause), Route: routes[objectOf(k)]}
 		s.Faulty = r.cause != "" || slices.ContainsFunc(rules(), func(r rule) bool { return r.cause != "" && r.status != Down && r.holds(e) })
 		s.OnTrial = s.Link == Up && slices.ContainsFunc(k.GetBridgeheads(), isOnTrial)
 		s.LastError, s.Fate = s.lastError(e, lastError), s.fate(facts.Queues)

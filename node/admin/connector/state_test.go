@@ -29,6 +29,10 @@ func TestTheFirstRuleDecides(t *testing.T) {
 	queued := func(f *Facts) { f.Queued = map[string]bool{"out": true} }
 	drainedNode := func(f *Facts) { f.Map.Groups[0].Servers[0].Drain = "hard" }
 	deadNode := func(f *Facts) { f.Map.Groups[0].Servers[0].State = "down" }
+	onlyAtA := func(f *Facts) {
+		f.Findings[0].Nodes = []string{"a"}
+		f.Map.Connectors[0].Bridgeheads = append(f.Map.Connectors[0].Bridgeheads, &topologyv1.Bridgehead{Server: "b", Up: true})
+	}
 	type changes = []change
 	for name, c := range map[string]struct {
 		changes      changes
@@ -41,6 +45,8 @@ func TestTheFirstRuleDecides(t *testing.T) {
 		"a domain is away":           {changes{stalled(doctor.Warn, "")}, Up, Up, "", ""},
 		"all mail bounces":           {changes{finding(doctor.MailFailing, doctor.Fail), queued}, Up, Failing, Bounces, ""},
 		"the password is wrong":      {changes{finding(doctor.SmartHostLogin, doctor.Fail), queued}, Up, Failing, Refused, Queued},
+		"one bridgehead is cut off":  {changes{finding(doctor.SmartHost, doctor.Fail), onlyAtA}, Up, Degraded, Unreachable, ""},
+		"one bridgehead bounces all": {changes{finding(doctor.MailFailing, doctor.Fail), onlyAtA}, Up, Failing, Bounces, ""},
 		"a daily limit is reached":   {changes{finding(doctor.ProviderHold, doctor.Warn), deferred}, Up, Failing, Deferred, Queued},
 		"mail has stalled a little":  {changes{stalled(doctor.Warn, "out"), queued}, Up, Degraded, Stalled, Queued},
 		"one queue has stalled long": {changes{stalled(doctor.Warn, "out"), stalled(doctor.Fail, "out"), queued}, Up, Failing, Stalled, Queued},

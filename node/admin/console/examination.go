@@ -37,17 +37,17 @@ func latestExamination(r *request, m *topologyv1.ShowResponse, age time.Duration
 }
 
 func latestConnectorChecks(r *request, m *topologyv1.ShowResponse) func() reading[examination] {
-	return latest(r, "connector checks", doctorAfterChange, examine(m, doctor.ConnectorCodes()))
+	age := doctorWhenFailing // All nodes are asked, also over slow WAN links.
+	if slices.ContainsFunc(m.GetConnectors(), leadsToProvider) {
+		age = doctorAfterChange
+	}
+	return latest(r, "connector checks", age, examine(m, doctor.ConnectorCodes()))
 }
 
 func examine(m *topologyv1.ShowResponse, checks []string) func(*request) (examination, error) {
 	links, revision := linksKey(m), m.GetDirectoryRevision()
 	return func(r *request) (examination, error) {
 		answer, err := doctorv1.NewDoctorServiceClient(r.conn).Examine(r.Context(), &doctorv1.ExamineRequest{AllNodes: true, Checks: checks})
-		for _, f := range answer.GetFindings() {
-			dropCommands(f)
-			fitCureToRole(f, r.who.Role)
-		}
 		e := examination{ExamineResponse: answer, links: links, revision: revision}
 		if slices.ContainsFunc(answer.GetFindings(), isAboutFrozenMail) {
 			e.frozen, _ = someQueues(r, "state = frozen and messages > 0") // the overview reports a failure of the list elsewhere

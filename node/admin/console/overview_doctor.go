@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/postroad/postroad/node/admin/connector"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/view"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
@@ -36,7 +35,7 @@ type diagnosis struct {
 	faults             []*doctorv1.Finding
 	unknown            int64
 	outbound           *doctorv1.Outcome
-	// untested has a finding for each sign-in that this node has not tested yet.
+	// untested has a finding for each sign-in that a node has not tested yet.
 	untested []*doctorv1.Finding
 	// failed says that the last question got an error, and outdated that link state or the configuration has changed since.
 	failed, outdated bool
@@ -63,10 +62,14 @@ func latestDiagnosis(r *request, m *topologyv1.ShowResponse, readQueues func() r
 		moved := all.Value.links != linksKey(m)
 		outdated := moved || all.Value.revision != m.GetDirectoryRevision()
 		findings := withRecent(all.Value.findingsAt(m), recent, m)
+		for _, f := range findings {
+			dropCommands(f)
+			fitCureToRole(f, r.who.Role)
+		}
 		// The page does not wait for these two. A later picture has their answer.
 		if all.Err != nil || outdated {
 			latestExamination(r, m, doctorAfterChange)
-		} else if doctor.Failed(findings) != nil || hasConnectorFault(findings) || readQueues().Value.deferredByConnector() {
+		} else if doctor.Failed(findings) != nil || readQueues().Value.deferredByConnector() {
 			latestExamination(r, m, doctorWhenFailing)
 		}
 		d := newDiagnosis(all, findings, moved, r.now)
@@ -80,13 +83,6 @@ func latestDiagnosis(r *request, m *topologyv1.ShowResponse, readQueues func() r
 		}
 		return d
 	}
-}
-
-func hasConnectorFault(findings []*doctorv1.Finding) bool {
-	return slices.ContainsFunc(findings, func(f *doctorv1.Finding) bool {
-		_, cause := connector.CauseOf(f)
-		return cause != ""
-	})
 }
 
 // newDiagnosis puts each effect below its cause. moved says that link state has changed since all checks ran.

@@ -30,8 +30,10 @@ func (c ClusterFacts) Confine(node string, answer, own, judged []*doctorv1.Findi
 	for _, f := range answer {
 		sameCheck := func(other *doctorv1.Finding) bool { return other.GetCode() == f.GetCode() }
 		f.Nodes = []string{node}
-		if kind := f.GetOutcome().GetKind(); f.GetOutcome() != nil && kind != Queued && kind != Failing {
-			f.Outcome = new(doctorv1.Outcome) // Only the asking node names the routes of mail.
+		if kind := f.GetOutcome().GetKind(); kind == Queued || kind == Failing { // Only the asking node names the routes of mail.
+			f.Outcome = &doctorv1.Outcome{Kind: kind}
+		} else if f.GetOutcome() != nil {
+			f.Outcome = new(doctorv1.Outcome)
 		}
 		switch {
 		case len(kept) == mostFromPerimeter || proto.Size(f) > longestFromPerimeter:

@@ -71,6 +71,9 @@ func (all connectorStates) figure() Figure {
 	for _, status := range []connector.Status{connector.Down, connector.Failing, connector.Degraded, connector.Unknown, connector.Drained} {
 		if worst := all.with(status); len(worst) > 0 {
 			f.Level, f.Detail = ConnectorLevel(worst[0]), fmt.Sprint(len(worst), " ", status)
+			if slices.ContainsFunc(worst, func(s connector.State) bool { return ConnectorLevel(s) == Bad }) {
+				f.Level = Bad
+			}
 			break
 		}
 	}

@@ -571,7 +571,8 @@ type ConnectorFlow struct {
 	Connector string `protobuf:"bytes,1,opt,name=connector,proto3" json:"connector,omitempty"`
 	// The age of the last delivery of the connector's own mail by one of its usual hosts.
 	SentAgoMs *int64 `protobuf:"varint,2,opt,name=sent_ago_ms,json=sentAgoMs,proto3,oneof" json:"sent_ago_ms,omitempty"`
-	// The number of messages that were deferred or have failed since its last delivery. Counting stops at three.
+	// The number of messages that were deferred or have failed since its last delivery. Counting stops at three, and
+	// that number does not expire.
 	Refused int64 `protobuf:"varint,3,opt,name=refused,proto3" json:"refused,omitempty"`
 	// The number of queued messages whose last attempt has failed, or that wait for the connector's return.
 	Deferred int64 `protobuf:"varint,4,opt,name=deferred,proto3" json:"deferred,omitempty"`
@@ -715,7 +716,7 @@ type Outcome struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The kind says how to read the other fields.
 	Kind OutcomeKind `protobuf:"varint,1,opt,name=kind,proto3,enum=postroad.doctor.v1.OutcomeKind" json:"kind,omitempty"`
-	// These connectors carry the mail, or would.
+	// These connectors carry the mail, or would. If the kind is QUEUED, they are backups that have turned it away too.
 	Connectors []string `protobuf:"bytes,2,rep,name=connectors,proto3" json:"connectors,omitempty"`
 	// If the mail keeps its connector, these are the bridgeheads that still send it.
 	Bridgeheads []string `protobuf:"bytes,3,rep,name=bridgeheads,proto3" json:"bridgeheads,omitempty"`
