@@ -155,10 +155,8 @@ func (s *Scheduler) forecastWaits(m *subject, attempts int, now int64) (blocks [
 		}
 		b := blockOf(m, o, attempts, now)
 		blocks = append(blocks, b)
-		endless := b.Until == 0 && b.Kind != BlockDeferred || o.reason == byRule && s.stoppedWhole(m.queue)
-		if endless {
-			known = false
-		} else {
+		known = known && (b.Until != 0 || b.Kind == BlockDeferred)
+		if o.reason != byRule || !s.stoppedWhole(m.queue) { // the end of a rule releases nothing from a frozen queue
 			leaves = max(leaves, b.Until)
 		}
 	}
