@@ -101,7 +101,8 @@ func newDiagnosis(last reading[examination], findings []*doctorv1.Finding, moved
 	if d.Absence != "" {
 		return d
 	}
-	if m := last.Value; !moved {
+	m := last.Value
+	if !moved {
 		d.Summary = view.Checked(&doctorv1.ExamineResponse{Examined: m.GetExamined(), Missing: m.GetMissing(), Findings: findings})
 		d.Unknown = view.FirstUnknown(m.GetFindings())
 		d.unknown = int64(doctor.CountUnknown(m.GetFindings()))

@@ -101,7 +101,8 @@ func (f *Failures) Failing(now time.Time) (all []Failing) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for path, r := range f.paths {
-		if run := r.Run; r.isFailing(now) {
+		if r.isFailing(now) {
+			run := r.Run
 			uncounted := len(run.Recipients) >= mostFailedRecipients || r.Excused > 0
 			all = append(all, Failing{Path: path, Recipients: max(len(run.Recipients), len(run.Regulars)), AtLeast: uncounted,
 				Since: run.Since, LastError: run.LastError, LastConnector: run.LastConnector})
