@@ -73,7 +73,6 @@ func (b *browser) ask(method, path string, want int) *httptest.ResponseRecorder 
 
 // These expressions find what an administrator reads on the overview and on the map.
 var (
-	verdictOnPage  = regexp.MustCompile(`(?s)<header id="verdict".*?<div class="verdict-remarks">`)
 	figureOnPage   = regexp.MustCompile(`(?s)>Connectors</a></span>\s*<b>.*?</div>`)
 	providerOnPage = regexp.MustCompile(`<div class="relay-row"><span><a [^>]*>(\w+)</a> <small>[^<]*</small></span><span class="state \w+">([^<]*)<`)
 	connectorOnMap = regexp.MustCompile(`<tr id="connector/[^>]*><td>([^<]*)</td><td><span class="state \w+">([^<]*)<`)

@@ -133,7 +133,7 @@ func TestApplicationsThatDistrustTheCertificate(t *testing.T) {
 	}
 
 	t.Log("the HTTP API has the finding too, but no command")
-	s.run(t, "postroadctl apply -f - <<'EOF'\n{kind: VirtualServer, name: api, spec: {server: relay, preset: submission, api: {bindings: [':8587']}}}\nEOF").OK(t)
+	s.run(t, "postroadctl apply -f - <<'EOF'\n{kind: VirtualServer, name: api, spec: {server: relay, preset: submission, bindings: [':587'], api: {bindings: [':8587']}}}\nEOF").OK(t)
 	curl := func(h *wan.Host, options ...string) (r harness.Result) {
 		options = append(options, "--noproxy", "*", "https://"+relay+":8587/")
 		h.Visit(t, func() { r = harness.Command(t, "", harness.Program(t, "curl"), options...) })
