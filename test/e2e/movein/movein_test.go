@@ -142,12 +142,16 @@ func start(t *testing.T, files map[string]string, exitCode int, startPeers func(
 	}
 	var servers []struct {
 		Spec struct {
+			State    string
 			Bindings []string
 			Relay    struct{ Networks []string }
 		}
 	}
 	p.decode(harness.Ctl(t, "", "get", "VirtualServer", "-o", "json").OK(t), &servers)
 	for _, o := range servers {
+		if o.Spec.State == "stopped" { // as for a Postfix without an SMTP service
+			continue
+		}
 		for _, binding := range o.Spec.Bindings {
 			port, err := strconv.Atoi(binding[strings.LastIndexByte(binding, ':')+1:])
 			harness.Must(t, err)
