@@ -126,7 +126,9 @@ func TestLowerSizeLimitStopsOnlyLargeMail(t *testing.T) {
 		limit.Store(1 << 20)
 		g.router.set("SMTP:nobody", mail.Hop{}) // the map changes
 		pass(time.Second)
+		g.agent.mu.Lock()
 		g.agent.dial = nil
+		g.agent.mu.Unlock()
 		pass(testPolicy.Expiration / 2)
 		if sent, bounced := len(g.agent.got()), g.seen("FAIL"); sent != 200 || bounced != 0 {
 			t.Errorf("%d messages were sent and %d have bounced, want the large one to wait", sent, bounced)
