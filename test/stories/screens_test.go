@@ -19,8 +19,8 @@ var screenEpisodes = flag.Int("screens", 10, "how many random episodes to judge 
 
 func TestScreensAgreeWithTheMail(t *testing.T) {
 	var seeds []int
-	if *firstEpisode == 0 { // This one has found a fault that the first few miss.
-		seeds = []int{11}
+	if *firstEpisode == 0 { // These have found faults that the first few miss.
+		seeds = []int{11, 54}
 	}
 	for n := range testsize.Cases(*screenEpisodes) {
 		seeds = append(seeds, *firstEpisode+n)

@@ -14,7 +14,7 @@ import (
 // Cause says why a connector is not simply up. It is empty for one that is.
 type Cause string
 
-// The causes. A connector that is down or degraded by intent has none.
+// The causes. A connector that is disabled, drained, unknown or without a server has none.
 const (
 	// Unreachable: the smart host cannot be found, or does not answer.
 	Unreachable Cause = "unreachable"

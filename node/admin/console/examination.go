@@ -87,14 +87,16 @@ func (e examination) findingsAt(m *topologyv1.ShowResponse) (findings []*doctorv
 	return findings
 }
 
-// withRecent replaces the checks of connectors with their latest results, and returns copies for a screen.
-func withRecent(all []*doctorv1.Finding, recent reading[examination], m *topologyv1.ShowResponse) []*doctorv1.Finding {
+// withRecent replaces the checks of connectors with their latest results, and returns copies for a screen. If all is outdated,
+// its failures of smart hosts go too: the nodes remember those that last, and one host that hangs delays the next run of all checks.
+func withRecent(all []*doctorv1.Finding, outdated bool, recent reading[examination], m *topologyv1.ShowResponse) []*doctorv1.Finding {
 	repeated := func(f *doctorv1.Finding) bool {
 		return recent.absence() == "" && slices.Contains(doctor.ConnectorCodes(), f.GetCode())
 	}
 	// A session that worked minutes ago disproves no new fault.
 	all = slices.DeleteFunc(all, func(f *doctorv1.Finding) bool {
-		return repeated(f) || f.GetCode() == doctor.SmartHostRecovered && f.GetResult() < doctor.Warn
+		replaced := outdated && recent.absence() == "" && doctor.OfSmartHost(f) && f.GetResult() == doctor.Fail
+		return repeated(f) || replaced || f.GetCode() == doctor.SmartHostRecovered && f.GetResult() < doctor.Warn
 	})
 	for _, f := range recent.Value.findingsAt(m) {
 		known := func(other *doctorv1.Finding) bool {

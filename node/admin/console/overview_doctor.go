@@ -61,7 +61,7 @@ func latestDiagnosis(r *request, m *topologyv1.ShowResponse, readQueues func() r
 		all, recent := readAll(), readConnectors()
 		moved := all.Value.links != linksKey(m)
 		outdated := moved || all.Value.revision != m.GetDirectoryRevision()
-		findings := withRecent(all.Value.findingsAt(m), recent, m)
+		findings := withRecent(all.Value.findingsAt(m), outdated, recent, m)
 		for _, f := range findings {
 			dropCommands(f)
 			fitCureToRole(f, r.who.Role)
