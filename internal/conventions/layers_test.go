@@ -93,7 +93,7 @@ var rules = []rule{
 	{pkg: "node/outbound/local", imports: []string{"node/mail", "proto/", "store/directory", "store/maildir"}},
 	{pkg: "node/outbound/hostusers", imports: []string{"internal/nameless", "node/mail"}},
 	{pkg: "node/outbound/report", imports: []string{"node/border/authenticate", "node/mail", "node/mail/codec", "node/mail/header", "node/mail/rewrite", "node/mail/srs", "node/outbound/badmail", "node/outbound/dsn", "proto/", "store/counts", "store/directory", "store/spool"}},
-	{pkg: "node/outbound/dsn", imports: []string{"node/mail", "node/mail/header", "node/mail/codes", "node/mail/rewrite"}, not: impure},
+	{pkg: "node/outbound/dsn", imports: []string{"internal/syntax", "node/mail", "node/mail/header", "node/mail/codes", "node/mail/rewrite"}, not: impure},
 	{pkg: "node/outbound/failed", imports: []string{"node/border/mailrule", "node/mail", "node/mail/codec", "node/mail/codes", "store/safefile", "node/mail/header", "node/mail/rewrite", "store/directory"}},
 	{pkg: "node/outbound/badmail", imports: []string{"node/mail", "store/safefile"}},
 	{pkg: "node/outbound/signin", imports: []string{"internal/envproxy", "internal/container", "node/mail/cure", "internal/clientauth", "node/mail", "node/mail/provider", "node/mail/codes", "store/secretfile"}},

@@ -2,8 +2,9 @@ package convert
 
 import (
 	"fmt"
-	"slices"
 	"strings"
+
+	"github.com/postroad/postroad/internal/syntax"
 )
 
 // Verdict is what became of a setting of the source.
@@ -112,19 +113,6 @@ const lineWidth = 110
 // wrap breaks text into lines. Every kind of line end counts as a space, so that text from the
 // source cannot leave a comment.
 func wrap(text, first, rest string) string {
-	lines := []string{first}
-	empty := true
-	for _, word := range strings.Fields(strings.ToValidUTF8(strings.Map(printable, text), "?")) {
-		last := &lines[len(lines)-1]
-		switch {
-		case empty:
-			*last += word
-		case len(*last)+1+len(word) > lineWidth:
-			lines = append(lines, rest+word)
-		default:
-			*last += " " + word
-		}
-		empty = false
-	}
-	return strings.Join(slices.Concat(lines, []string{""}), "\n")
+	words := strings.Fields(strings.ToValidUTF8(strings.Map(printable, text), "?"))
+	return strings.Join(syntax.Wrap(words, first, rest, lineWidth), "\n") + "\n"
 }

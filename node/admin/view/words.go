@@ -88,19 +88,7 @@ func withStatus(status, text string) string {
 // does a pipeline between backticks, which could not be pasted from several lines.
 func Wrap(indent, text string) string {
 	const width = 78
-	var lines strings.Builder
-	line := indent
-	for _, word := range unbreakable(text) {
-		if len(line) > len(indent) && len(line)+1+len(word) > width {
-			lines.WriteString(line + "\n")
-			line = indent
-		}
-		if len(line) > len(indent) {
-			line += " "
-		}
-		line += word
-	}
-	return lines.String() + line + "\n"
+	return strings.Join(syntax.Wrap(unbreakable(text), indent, indent, width), "\n") + "\n"
 }
 
 // unbreakable splits a text into its words, and keeps each pipeline between backticks in one piece.

@@ -3,6 +3,8 @@ package dsn
 import (
 	"fmt"
 	"strings"
+
+	"github.com/postroad/postroad/internal/syntax"
 )
 
 // width of the human part, in characters.
@@ -30,18 +32,11 @@ func (t *text) quoted(s string) { t.wrap("      ", s) }
 
 // wrap writes words into lines; what is not blank in first stands in the first alone.
 func (t *text) wrap(first, s string) {
-	line := first
-	indent := strings.Repeat(" ", len(first))
-	for word := range strings.FieldsSeq(s) {
-		word = cut(word)
-		if len(line) > len(indent) && len(line)+1+len(word) > width {
-			t.line("%s", line)
-			line = indent
-		}
-		if len(line) > len(indent) {
-			line += " "
-		}
-		line += word
+	words := strings.Fields(s)
+	for i := range words {
+		words[i] = cut(words[i])
 	}
-	t.line("%s", line)
+	for _, line := range syntax.Wrap(words, first, strings.Repeat(" ", len(first)), width) {
+		t.line("%s", line)
+	}
 }
