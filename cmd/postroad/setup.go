@@ -210,8 +210,8 @@ func readToken(file string) (string, error) {
 		return "", err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(f), 64<<10))
-	return string(text), err
+	text, err := io.ReadAll(io.LimitReader(f, 64<<10))
+	return string(textfile.Unmark(text)), err
 }
 
 // hostFlags adds the flags that init and join share. The result describes the host once the command runs.

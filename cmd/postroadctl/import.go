@@ -76,7 +76,7 @@ has the result.`,
 	f.StringVar(&opt.Group, "group", "", "import the rows as the members of the distribution group with this `ADDRESS`")
 	f.StringArrayVar(&opt.Columns, "column", nil, "read a field from a column or attribute, as `FIELD=HEADER`; FIELD= leaves the field out; may be repeated")
 	f.StringVar(&opt.Format, "format", "", "format of the file: csv, ldif, aliases or virtual (default: detected from the content)")
-	f.StringVar(&opt.Encoding, "encoding", "", "character set of the file, such as windows-1250 (default: UTF-8 or UTF-16, otherwise Windows-1252)")
+	f.StringVar(&opt.Encoding, "encoding", "", "character set of the file, such as windows-1250 (default: UTF-8, or UTF-16 with a byte-order mark)")
 	reasonFlag(cmd, &req.Reason)
 	return cmd
 }

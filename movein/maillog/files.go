@@ -246,7 +246,7 @@ func decompress(raw io.Reader) (content io.Reader, release func(), err error) {
 	return content, func() {}, err
 }
 
-// toUTF8 converts UTF-16 and passes other text through. It refuses tar archives and binary journals with advice.
+// toUTF8 follows a byte-order mark, and passes other text through. It refuses tar archives and binary journals with advice.
 // Unlike textfile.NewReader it lets broken characters pass: they are common in logs, and spoil only their own line.
 func toUTF8(content io.Reader) (io.Reader, error) {
 	const headSize = tarMagicOffset + len(tarMagic)
@@ -259,12 +259,6 @@ func toUTF8(content io.Reader) (io.Reader, error) {
 		return nil, errors.New("this is a tar archive; unpack it, and name the folder")
 	case bytes.HasPrefix(head, []byte(journalMagic)):
 		return nil, errors.New("this is a binary journal; pass the output of 'journalctl --file FILE' instead")
-	case textfile.IsUTF16(head):
-		order := unicode.LittleEndian
-		if head[0] == 0xFE || head[0] == 0 { // This begins a big-endian byte-order mark or ASCII character.
-			order = unicode.BigEndian
-		}
-		return transform.NewReader(in, unicode.UTF16(order, unicode.IgnoreBOM).NewDecoder()), nil
 	}
-	return in, nil
+	return transform.NewReader(in, unicode.BOMOverride(transform.Nop)), textfile.CheckMark(head)
 }

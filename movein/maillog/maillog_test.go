@@ -120,7 +120,7 @@ func TestAnyWayOfSaving(t *testing.T) {
 		"copytruncate": func(b []byte) []byte { return append(make([]byte, 5000), b...) },
 		"no last end":  bytes.TrimSpace,
 		"utf-16le":     encoded(unicode.LittleEndian, unicode.UseBOM),
-		"utf-16be":     encoded(unicode.BigEndian, unicode.IgnoreBOM),
+		"utf-16be":     encoded(unicode.BigEndian, unicode.UseBOM),
 		"gzip utf-16":  func(b []byte) []byte { return gzipped(encoded(unicode.LittleEndian, unicode.UseBOM)(b)) },
 		"gzip twice":   func(b []byte) []byte { return append(gzipped(b[:100]), gzipped(b[100:])...) },
 		"xz":           func(b []byte) []byte { return packed(b, xz.NewWriter) },
@@ -138,6 +138,15 @@ func TestAnyWayOfSaving(t *testing.T) {
 	}
 	if got, _ := read(t, nil, "testdata/one.log.bz2"); !strings.Contains(got, "<x@example.net> refused") {
 		t.Errorf("bzip2: %s", got)
+	}
+}
+
+func TestBadOctetsSpoilOnlyTheirLine(t *testing.T) {
+	want, plain := read(t, sample(t, "postfix.log"), "-")
+	for _, line := range []string{"caf\xe9\n", "\uFEFFcaf\xe9\n", "x\x00yz\n"} {
+		if got, s := read(t, append([]byte(line), sample(t, "postfix.log")...), "-"); got != want || s.NotUnderstood != plain.NotUnderstood+1 {
+			t.Errorf("%q: %+v\n%s", line, s, got)
+		}
 	}
 }
 
@@ -237,10 +246,11 @@ func TestRotatedFilesInAnyOrder(t *testing.T) {
 func TestBadFiles(t *testing.T) {
 	for want, content := range map[string]string{
 		"select Client IP Address, Method, URI Query": "#Fields: time cs-method cs-uri-stem sc-status\n",
-		"SMTP send log": "#Log-type: SMTP Send Protocol Log\n#Fields: date-time,session-id,remote-endpoint,event,data\n",
-		"tar archive":   strings.Repeat("x", 257) + "ustar",
-		"journalctl":    "LPKSHHRH",
-		"name its file": zipMagic,
+		"SMTP send log":    "#Log-type: SMTP Send Protocol Log\n#Fields: date-time,session-id,remote-endpoint,event,data\n",
+		"tar archive":      strings.Repeat("x", 257) + "ustar",
+		"journalctl":       "LPKSHHRH",
+		"name its file":    zipMagic,
+		"save it as UTF-8": "M\x00a\x00y\x00",
 	} {
 		if _, err := Read(t.Context(), Input{Paths: []string{"-"}, Stdin: strings.NewReader(content)}, func(*Message) {}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", want, err)

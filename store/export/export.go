@@ -45,7 +45,7 @@ func Read(data []byte, opt Options) (*File, error) {
 		return nil, fmt.Errorf("--column: %w", err)
 	}
 	f := &File{Format: strings.ToLower(opt.Format)}
-	text, warnings, err := f.decode(data, opt.Encoding)
+	text, err := f.decode(data, opt.Encoding)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func Read(data []byte, opt Options) (*File, error) {
 	}
 	// Lists are never null in JSON.
 	f.Columns = append([]people.Column{}, f.Columns...)
-	f.Warnings = append(append([]string{}, warnings...), f.Warnings...)
+	f.Warnings = append([]string{}, f.Warnings...)
 	return f, nil
 }
 

@@ -87,8 +87,9 @@ func TestFormatsInEncodings(t *testing.T) {
 				{unicode.UTF8BOM, "", "UTF-8"},
 				{unicode.UTF8BOM, "latin1", "UTF-8"},
 				{unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), "", "UTF-16"},
-				{unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM), "", "UTF-16"},
-				{charmap.Windows1252, "", "Windows-1252"},
+				{unicode.UTF16(unicode.BigEndian, unicode.UseBOM), "latin1", "UTF-16"},
+				{unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM), "utf-16be", "utf-16be"},
+				{charmap.Windows1252, "windows-1252", "windows-1252"},
 				{charmap.CodePage850, "cp850", "cp850"},
 			} {
 				for _, end := range []string{"\n", "\r\n", "\r"} {
@@ -97,8 +98,7 @@ func TestFormatsInEncodings(t *testing.T) {
 						t.Fatal(err)
 					}
 					f := read(t, saved, Options{Encoding: c.flag})
-					guessed := strings.Contains(fmt.Sprint(f.Warnings), "guessed")
-					if got := dump(t, f); got != string(want) || f.Encoding != c.said || guessed != (c.said == "Windows-1252") {
+					if got := dump(t, f); got != string(want) || f.Encoding != c.said {
 						t.Fatalf("%v with %q: %s, %q\n%s\nwant\n%s", c.Encoding, end, f.Encoding, f.Warnings, got, want)
 					}
 				}
@@ -133,7 +133,6 @@ func TestLines(t *testing.T) {
 		{"title", "Email list\nby admin@x\n\nName;Email\n;\nAda;a@x\nName;Email\n# end", Options{}, "6 Ada a@x"},
 		{"sep", "sep=~\nName~Email\nByron, Ada~a@x", Options{}, "3 Byron, Ada a@x"},
 		{"German", "Name;Vorname;E-Mail-Adresse\nByron;Ada;a@x", Options{}, "2 Ada Byron a@x"},
-		{"mixed encodings", "name,email\nZoë,z@x\nRen\xe9,r@x", Options{}, "2 Zoë z@x|3 René r@x"},
 		{"open quote", "name,email\n\"Ada,a@x\nBo,b@x\n\"Cy\",c@x", Options{}, "2! has a quote…|3 Bo b@x|4 Cy c@x"},
 		{"bare quote", "name,email\nRobert \"Bo\" S,b@x\nCy,c@x", Options{}, `2 Robert "Bo" S b@x|3 Cy c@x`},
 		{"long row", "name,email\nByron, Ada,a@x\nBo,b@x,,", Options{}, "2! has 3 cells…|3 Bo b@x"},
@@ -211,6 +210,10 @@ func TestRefusals(t *testing.T) {
 		{"root: ada", Options{}, "--domain"},
 		{"root: ada", Options{Group: "g@x"}, "is for tables"},
 		{"email\n\xe9@x", Options{Encoding: "utf-8"}, "line 2 is not UTF-8"},
+		{"name,email\nZoë,z@x\nRen\xe9,r@x", Options{}, "line 3 is not UTF-8"},
+		{"name,email\n\xa3ukasz,l@x", Options{}, "save the file as UTF-8, or name its character set with --encoding"},
+		{"\uFEFFname,email\nRen\xe9,r@x", Options{Encoding: "latin1"}, "line 2 is not UTF-8"},
+		{"a\x00@\x00x\x00", Options{}, "UTF-16 without a byte-order mark; save the file as UTF-8, or name its character set with --encoding"},
 		{"email", Options{Encoding: "morse"}, "is unknown"},
 		{"email", Options{Format: "xml"}, "must be one of"},
 		{"email", Options{Columns: []string{"city=Town"}}, `no column "Town"`},

@@ -10,6 +10,8 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
+const mark = "\uFEFF"
+
 func recode(t testing.TB, text string, e unicode.Endianness, b unicode.BOMPolicy) string {
 	t.Helper()
 	out, err := unicode.UTF16(e, b).NewEncoder().String(text)
@@ -28,8 +30,6 @@ func TestReader(t *testing.T) {
 		"UTF-8, mark":           mark + want,
 		"UTF-16LE, mark":        recode(t, want, unicode.LittleEndian, unicode.UseBOM),
 		"UTF-16BE, mark":        recode(t, want, unicode.BigEndian, unicode.UseBOM),
-		"UTF-16LE":              recode(t, want, unicode.LittleEndian, unicode.IgnoreBOM),
-		"UTF-16BE":              recode(t, want, unicode.BigEndian, unicode.IgnoreBOM),
 		"CRLF":                  strings.ReplaceAll(want, "\n", "\r\n"),
 		"CR":                    strings.ReplaceAll(want, "\n", "\r"),
 		"UTF-16LE, CRLF":        recode(t, strings.ReplaceAll(want, "\n", "\r\n"), unicode.LittleEndian, unicode.UseBOM),
@@ -55,6 +55,10 @@ func TestReaderRefuses(t *testing.T) {
 		{strings.Repeat("ä\n", 5000) + "\x93x\x94", `line 5001 is not UTF-8: it has the octet 0x93, which is '“'`},
 		{"a\nb \xc3", "line 2 is not UTF-8"},
 		{"\xff\xfe\x00\x00k\x00\x00\x00", "line 1 has a NUL character"},
+		{recode(t, "é: a", unicode.LittleEndian, unicode.IgnoreBOM), "line 1 is not UTF-8"},
+		{recode(t, "kind: a", unicode.LittleEndian, unicode.IgnoreBOM), "UTF-16 without a byte-order mark; save the file as UTF-8"},
+		{recode(t, "kind: a", unicode.BigEndian, unicode.IgnoreBOM), "UTF-16 without a byte-order mark; save the file as UTF-8"},
+		{mark + "a\rb\r\n\xeb", "line 3 is not UTF-8"},
 	} {
 		for _, r := range []io.Reader{strings.NewReader(c.text), iotest.OneByteReader(strings.NewReader(c.text))} {
 			if _, err := io.ReadAll(NewReader(r)); err == nil || !strings.Contains(err.Error(), c.want) {
@@ -68,14 +72,26 @@ func TestUnmark(t *testing.T) {
 	for text, want := range map[string]string{
 		"secret\r\n":        "secret\r\n",
 		mark + "secret\r\n": "secret\r\n",
-		recode(t, "secret", unicode.LittleEndian, unicode.UseBOM): "secret",
-		recode(t, "secret", unicode.BigEndian, unicode.IgnoreBOM): "secret",
+		recode(t, "secret", unicode.LittleEndian, unicode.UseBOM):     "secret",
+		recode(t, "secret", unicode.BigEndian, unicode.IgnoreBOM):     "secret",
+		recode(t, "s\u4e2d", unicode.LittleEndian, unicode.IgnoreBOM): "s\u4e2d",
 		"Zo\xeb": "Zo\xeb",
 		"":       "",
 		"\xef":   "\xef",
 	} {
 		if got := Unmark([]byte(text)); string(got) != want {
 			t.Errorf("%q: %q", text, got)
+		}
+	}
+}
+
+func TestCheckMark(t *testing.T) {
+	for head, refused := range map[string]bool{
+		"M\x00a\x00y\x00": true, "\x00M\x00a": true,
+		"": false, "M\x00": false, "\xff\xfeM\x00": false, "\x00May": false, "\x00\x00\x00\x00May": false, "\x07\x00\x00\x00": false,
+	} {
+		if err := CheckMark([]byte(head)); (err != nil) != refused {
+			t.Errorf("%q: %v", head, err)
 		}
 	}
 }

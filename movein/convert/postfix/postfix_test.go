@@ -91,13 +91,13 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		}
 	}
 	for name, save := range map[string]func([]byte) []byte{
-		"CRLF":                crlf,
-		"byte-order mark":     func(b []byte) []byte { return append([]byte("\uFEFF"), b...) },
-		"UTF-16":              utf16(unicode.LittleEndian, unicode.UseBOM),
-		"UTF-16 without mark": utf16(unicode.BigEndian, unicode.IgnoreBOM),
-		"Latin-1 comment":     func(b []byte) []byte { return append(b, "# ge\xe4ndert\n"...) },
-		"no last line end":    bytes.TrimSpace,
-		"trailing blanks":     func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("\n"), []byte(" \t\n")) },
+		"CRLF":               crlf,
+		"byte-order mark":    func(b []byte) []byte { return append([]byte("\uFEFF"), b...) },
+		"UTF-16":             utf16(unicode.LittleEndian, unicode.UseBOM),
+		"UTF-16, big-endian": utf16(unicode.BigEndian, unicode.UseBOM),
+		"Latin-1 comment":    func(b []byte) []byte { return append(b, "# ge\xe4ndert\n"...) },
+		"no last line end":   bytes.TrimSpace,
+		"trailing blanks":    func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("\n"), []byte(" \t\n")) },
 	} {
 		for _, sample := range []string{"testdata/provider", "testdata/by-sender"} {
 			folder := t.TempDir()
@@ -234,6 +234,7 @@ func TestSettings(t *testing.T) {
 func TestBadInput(t *testing.T) {
 	for source, want := range map[string]string{
 		"-- other --\nx":                            "has no main.cf",
+		"a\x00=\x00b\x00":                           "UTF-16 without a byte-order mark; save it as UTF-8",
 		"# nothing":                                 "sets no parameter",
 		usual + "secret words":                      "line 4 is neither NAME = VALUE nor a service",
 		usual + "relayhost = \xff":                  "line 4 is neither UTF-8 nor UTF-16",

@@ -1,9 +1,12 @@
 package postfix
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/postroad/postroad/store/textfile"
 )
 
 // setting is a parameter that main.cf, or an option -o in master.cf, gives a value.
@@ -48,7 +51,7 @@ type source struct {
 // parse reads the lines of main.cf and master.cf, and those of postconf -P, in any mixture.
 func (s *source) parse(file []byte) error {
 	lines, err := logicalLines(file)
-	if err != nil {
+	if err = cmp.Or(textfile.CheckMark(file), err); err != nil {
 		return err
 	}
 	for _, l := range lines {

@@ -79,14 +79,16 @@ func (w world) refused(to string) {
 func staff(n int) string {
 	text := "Staff;;\r\n;;\r\nName;E-Mail;Aliases\r\n"
 	for i := range n {
-		text += fmt.Sprintf("Zo\xeb %[1]d;p%[1]d@example.test;q%[1]d@example.test\r\n", i)
+		text += fmt.Sprintf("Zoë %[1]d;p%[1]d@example.test;q%[1]d@example.test\r\n", i)
 	}
 	return text
 }
 
 func TestMailFollowsTheFile(t *testing.T) {
 	w := world{t, harness.Up(t, organization)}
-	w.imports(staff(30), "--source hr --dry-run", 0, "Windows-1252", "displayName: Zoë 7", "30 created")
+	inWindows1252 := strings.ReplaceAll(staff(30), "ë", "\xeb")
+	w.imports(inWindows1252, "--source hr", 2, "line 4 is not UTF-8", "--encoding")
+	w.imports(inWindows1252, "--source hr --dry-run --encoding windows-1252", 0, "windows-1252", "displayName: Zoë 7", "30 created")
 	w.refused("p7")
 	w.imports(staff(30)+"Bad;bad@;\r\nAlice;alice@example.test;\r\n", "--source hr", 1, "30 created", "skipped: line 34", "skipped: line 35")
 	w.arrives("q7", "p7")
