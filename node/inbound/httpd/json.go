@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/go-json-experiment/json/jsontext"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	submissionv1 "github.com/postroad/postroad/proto/postroad/submission/v1"
@@ -42,7 +42,7 @@ func isUTF16(text []byte) bool {
 
 // jsonReader reads JSON into a message whose values are strings, bytes and messages. It follows the
 // schema, so the text cannot make it nest. Its methods take the path of their value, such as
-// attachments[0].content, with which each error begins.
+// attachments[0].content, with which each error begins. A [jsontext.Decoder] would refuse base64 in lines.
 type jsonReader struct{ rest []byte }
 
 func fieldError(path, format string, args ...any) error {
@@ -281,46 +281,21 @@ func closingQuote(text []byte) int {
 	return -1
 }
 
-// unescape follows RFC 8259 section 7. The text does not end within the first two characters of an escape.
+// unescape decodes the escapes of a string that has no other fault. It drops the literal line breaks of base64.
 func unescape(path string, text []byte) ([]byte, error) {
-	const letters, meanings = `"\/bfnrt`, "\"\\/\b\f\n\r\t"
-	plain := make([]byte, 0, len(text))
-	for {
-		i := bytes.IndexByte(text, '\\')
-		if i < 0 {
-			return append(plain, text...), nil
-		}
-		plain = append(plain, text[:i]...)
-		text = text[i:]
-		if n := strings.IndexByte(letters, text[1]); n >= 0 {
-			plain = append(plain, meanings[n])
-			text = text[2:]
-			continue
-		}
-		c, rest, found := cutCodeUnit(text)
-		if !found {
+	plain := make([]byte, 0, len(text)+len(`""`))
+	for line := range bytes.FieldsFuncSeq(text, func(c rune) bool { return c == '\n' || c == '\r' }) {
+		quoted := jsontext.Value(slices.Concat([]byte(`"`), line, []byte(`"`)))
+		var err error
+		switch plain, err = jsontext.AppendUnquote(plain, quoted); {
+		case err == nil:
+		case quoted.IsValid(jsontext.AllowInvalidUTF8(true)):
+			return nil, fieldError(path, `has half of a surrogate pair like \ud83d\ude00; do not cut a text within a character`)
+		default:
 			return nil, fieldError(path, `has a backslash that begins no escape of JSON; write a backslash as \\`)
 		}
-		if utf16.IsSurrogate(c) {
-			var second rune
-			second, rest, _ = cutCodeUnit(rest)
-			if c = utf16.DecodeRune(c, second); c == utf8.RuneError {
-				return nil, fieldError(path, `has half of a surrogate pair like \ud83d\ude00; do not cut a text within a character`)
-			}
-		}
-		plain = utf8.AppendRune(plain, c)
-		text = rest
 	}
-}
-
-// cutCodeUnit takes an escape like \u00e9 off the text.
-func cutCodeUnit(text []byte) (unit rune, rest []byte, found bool) {
-	const size = len(`\u0000`)
-	if len(text) < size || !bytes.HasPrefix(text, []byte(`\u`)) {
-		return 0, text, false
-	}
-	n, err := strconv.ParseUint(string(text[2:size]), 16, 16)
-	return rune(n), text[size:], err == nil
+	return plain, nil
 }
 
 // decodeBase64 takes both alphabets of RFC 4648, with or without padding and line breaks. It refuses a

@@ -18,7 +18,7 @@ func TestBase64InLinesOfAnyLength(t *testing.T) {
 	for size := range 240 {
 		file := bytes.Repeat([]byte{0xfb, 0xff, byte(size)}, size)[:size]
 		for _, encoding := range encodings {
-			for _, lineEnd := range []string{`\n`, `\r\n`, "\n", "\r\n"} {
+			for _, lineEnd := range []string{`\n`, `\r\n`, "\n", "\r\n", `\r` + "\n"} {
 				var text string
 				for line := range slices.Chunk(encoding.AppendEncode(nil, file), 76) {
 					text += string(line) + lineEnd
@@ -66,6 +66,7 @@ var wrongJSON = map[string]string{
 	`{"attachments":[{"content":"YQ o"}]}`: "attachments[0].content: must be base64, but is damaged or cut off at character 3",
 	`{"raw":"data:text/plain;base64,YQ"}`:  "raw: must be base64",
 	`{"raw":"YQ==YQ=="}`:                   "raw: must be base64",
+	"{\"raw\":\"YWJj\\\nnWJj\"}":           "raw: has a backslash",
 	`{"raw":"YWJjZ"}`:                      "raw: must be base64",
 }
 

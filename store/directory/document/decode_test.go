@@ -120,6 +120,7 @@ func TestDecodeDocuments(t *testing.T) {
 		"JSON, one behind another": {ja + jb, "a b"},
 		"JSON between YAML":        {ja + "\n---\n" + b, "a b"},
 		"braces of YAML":           {"{kind: RoutingGroup, name: a}\n---\n[{kind: RoutingGroup, name: b},]\n", "a b"},
+		"YAML with a backslash":    {`{"spec": {"description": \ud83d}, kind: RoutingGroup, name: a}`, "a"},
 		"JSON with tabs, escapes":  {"{\n\t\"kind\": \"RoutingGroup\",\n\t\"name\": \"a\", \"revision\": 3.0,\n\t\"spec\": {\"description\": \"\\/ \\ud83d\\ude00\"}\n}", "a / " + smile},
 	} {
 		objs, err := DecodeYAML(strings.NewReader(c.text), "x")
@@ -159,8 +160,11 @@ func TestDecodeErrors(t *testing.T) {
 		{`{"kind":"Server","name":"a","spec":{"weight":-Infinity}}`, "-Infinity is no value"},
 		{"kind: Server\nname: a\nspec: {weight: .nan}", "NaN and infinity are no values"},
 		{`{"kind":"RoutingGroup","name":"a","spec":{"description":"Zo\udceb"}}`, "has a half of a character"},
-		{`[{"kind":"RoutingGroup","name":"a"},` + "\n", "the text ends before its last bracket"},
+		{`[{"kind":"RoutingGroup","name":"a"},` + "\n", "line 1: the text ends before its last bracket"},
 		{`{"kind":"RoutingGroup" "name":"a"}`, "is not JSON: line 1: invalid character"},
+		{`{"kind":"Account","spec":{"password":"a\uhush"}}`, "is not JSON: line 1: invalid character in string"},
+		{`{"kind":"Account","spec":{"password":"a\q"}}`, "is not JSON: line 1: invalid character in string"},
+		{`{"kind":"Account",` + "\n" + `"spec":{"password":"a"'h"}}`, "is not JSON: line 2: invalid character after object value"},
 		{"kind: Server\nname: a\nspec: {drain: medium}\n", "Server/a: drain: must be one of soft, hard"},
 		{"kind: Server\nname: a\nspec: {fqdn: no}\n", "Server/a: fqdn: must be text, which YAML reads as false; put it into quotes"},
 		{"kind: Organization\nname: a\nspec: {linkState: {keepalive: 5}}\n", "Organization/a: linkState.keepalive: must be a time with its unit"},

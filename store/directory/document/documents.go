@@ -3,6 +3,7 @@ package document
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,8 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
+	"github.com/go-json-experiment/json/jsontext"
 	"go.yaml.in/yaml/v2"
 	yamlv3 "go.yaml.in/yaml/v3"
 
@@ -220,119 +221,66 @@ func values(text []byte, aliases *aliasBudget) iter.Seq2[any, error] {
 			yamlValues(text, aliases, yield)
 			return
 		}
-		r := jsonReader{text: text, dec: json.NewDecoder(bytes.NewReader(text))}
-		r.dec.UseNumber()
-		var all []any
-		for {
-			v, err := r.value()
-			if errors.As(err, new(*json.SyntaxError)) {
-				// YAML has braces too, with fewer quotes.
-				yamlValues(text, aliases, func(v any, wrong error) bool {
-					if wrong != nil && !isExcess(wrong) && quotedKey().Match(text) {
-						wrong = r.fail("%s%s", quotedCharacter().ReplaceAllString(err.Error(), "character"), syntax.Foreign(text))
-					}
-					return yield(v, wrong)
-				})
-				return
-			}
-			if err != nil && err != io.EOF {
-				yield(nil, err)
-				return
-			}
-			if err == io.EOF {
-				break
-			}
-			all = append(all, v)
-		}
-		for _, v := range all {
-			if !yield(v, nil) {
-				return
+		mayBeYAML, err := checkJSON(text)
+		switch {
+		case mayBeYAML: // YAML has braces too, with fewer quotes.
+			yamlValues(text, aliases, func(v any, wrong error) bool {
+				if wrong != nil && !isExcess(wrong) && quotedKey().Match(text) {
+					wrong = err
+				}
+				return yield(v, wrong)
+			})
+		case err != nil:
+			yield(nil, err)
+		default:
+			dec := json.NewDecoder(bytes.NewReader(text))
+			for dec.UseNumber(); dec.More(); {
+				var v any
+				if err := dec.Decode(&v); !yield(v, err) || err != nil {
+					return
+				}
 			}
 		}
 	}
+}
+
+// checkJSON also refuses what encoding/json would take for something else: a repeated key, or half of a character.
+func checkJSON(text []byte) (mayBeYAML bool, err error) {
+	dec := jsontext.NewDecoder(bytes.NewBuffer(text))
+	for err == nil && dec.StackDepth() <= maxDepth {
+		_, err = dec.ReadToken()
+	}
+	wrong, isWrong := errors.AsType[*jsontext.SyntacticError](err)
+	switch {
+	case err == io.EOF:
+		return false, nil
+	case !isWrong:
+		return false, cmp.Or(err, errTooDeep)
+	}
+	end := min(int(wrong.ByteOffset), len(bytes.TrimRight(text, " \t\n")))
+	line := 1 + bytes.Count(text[:end], []byte("\n"))
+	at := func(format string, args ...any) error {
+		return syntaxError{"JSON", fmt.Sprintf("line %d: ", line) + fmt.Sprintf(format, args...)}
+	}
+	switch word := notNumber().FindSubmatch(text[dec.InputOffset():]); {
+	case word != nil:
+		return false, at("%s is no value; leave the field out", word[1])
+	case wrong.Err == jsontext.ErrDuplicateName:
+		return false, at("%q is there twice; keep one", wrong.JSONPointer.LastToken())
+	case wrong.Err == io.ErrUnexpectedEOF:
+		return false, at("the text ends before its last bracket; take the whole file")
+	case halfRune().MatchString(wrong.Err.Error()):
+		return false, at("a text has a half of a character, such as \\ud83d without its other half; write the whole text in UTF-8")
+	}
+	return true, at("%s%s", quotedText().ReplaceAllString(wrong.Err.Error(), "invalid character"), syntax.Foreign(text))
 }
 
 var (
 	quotedKey = lazyregexp.New(`^[\s[]*\{\s*"`)
-	// quotedCharacter is the part of a JSON error that may be a letter of a password.
-	quotedCharacter = lazyregexp.New(`character '.[^']*'`)
-)
-
-// jsonReader reads what encoding/json reads, and refuses what that would take for something else.
-type jsonReader struct {
-	text  []byte
-	dec   *json.Decoder
-	depth int // of the brackets that are open
-}
-
-func (r *jsonReader) fail(format string, args ...any) error {
-	line := 1 + bytes.Count(r.text[:r.dec.InputOffset()], []byte("\n"))
-	return syntaxError{"JSON", fmt.Sprintf("line %d: ", line) + fmt.Sprintf(format, args...)}
-}
-
-// value is io.EOF if there is none.
-func (r *jsonReader) value() (any, error) {
-	from := r.dec.InputOffset()
-	t, err := r.dec.Token()
-	if err != nil {
-		if m := notNumber().FindSubmatch(r.text[r.dec.InputOffset():]); m != nil {
-			return nil, r.fail("%s is no value; leave the field out", m[1])
-		}
-		return nil, err
-	}
-	if t == json.Delim('{') || t == json.Delim('[') {
-		if r.depth++; r.depth > maxDepth {
-			return nil, errTooDeep
-		}
-		defer func() { r.depth-- }()
-	}
-	switch t {
-	case json.Delim('{'):
-		m := map[string]any{}
-		for r.dec.More() {
-			key, err := r.inner()
-			if err != nil {
-				return nil, err
-			}
-			if _, twice := m[key.(string)]; twice {
-				return nil, r.fail("%q is there twice; keep one", key)
-			}
-			if m[key.(string)], err = r.inner(); err != nil {
-				return nil, err
-			}
-		}
-		_, err := r.inner()
-		return m, err
-	case json.Delim('['):
-		list := []any{}
-		for r.dec.More() {
-			v, err := r.inner()
-			if err != nil {
-				return nil, err
-			}
-			list = append(list, v)
-		}
-		_, err := r.inner()
-		return list, err
-	}
-	if s, ok := t.(string); ok && strings.ContainsRune(s, utf8.RuneError) && halfRune().Match(r.text[from:r.dec.InputOffset()]) {
-		return nil, r.fail("a text has a half of a character, such as \\ud83d without its other half; write the whole text in UTF-8")
-	}
-	return t, nil
-}
-
-// inner is a value where one must follow.
-func (r *jsonReader) inner() (any, error) {
-	v, err := r.value()
-	if err == io.EOF || err == io.ErrUnexpectedEOF {
-		err = r.fail("the text ends before its last bracket; take the whole file")
-	}
-	return v, err
-}
-
-var (
-	notNumber = lazyregexp.New(`^[\s:,]*(NaN|-?Infinity)\b`)
-	halfRune  = lazyregexp.New(`\\u[dD][89a-fA-F]`)
+	// quotedText is the part of a JSON error that may quote letters of a password.
+	quotedText = lazyregexp.New(`^invalid (character '.[^']*'+|escape sequence .*[\x60"])`)
+	notNumber  = lazyregexp.New(`^[\s:,]*(NaN|-?Infinity)\b`)
+	halfRune   = lazyregexp.New(`^invalid (surrogate pair|escape sequence .\\+u[dD][89a-fA-F])`)
 )
 
 func yamlValues(text []byte, aliases *aliasBudget, yield func(any, error) bool) {
