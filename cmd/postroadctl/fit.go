@@ -5,10 +5,9 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"unicode"
 
+	"github.com/mattn/go-runewidth"
 	"golang.org/x/sys/unix"
-	"golang.org/x/text/width"
 
 	"github.com/postroad/postroad/cmd/render"
 	"github.com/postroad/postroad/node/mail"
@@ -32,7 +31,7 @@ func fitTable(rows [][]string, room int) (text string, shortened bool) {
 	for _, row := range rows {
 		for i := range row {
 			row[i] = string(mail.Visible([]byte(row[i]))) // escapes take room too
-			natural[i] = max(natural[i], textWidth(row[i]))
+			natural[i] = max(natural[i], screen.StringWidth(row[i]))
 		}
 	}
 	if lineWidth(natural) <= room {
@@ -52,7 +51,7 @@ func fitTable(rows [][]string, room int) (text string, shortened bool) {
 		line := ""
 		for i, cell := range row[:min(len(row), len(widths))] {
 			cell = cut(cell, widths[i])
-			line += cell + strings.Repeat(" ", widths[i]-textWidth(cell)+columnGap)
+			line += cell + strings.Repeat(" ", widths[i]-screen.StringWidth(cell)+columnGap)
 		}
 		for i, first := len(widths), true; n > 0 && i < len(row); i++ {
 			if row[i] == "" || row[i] == "-" {
@@ -64,9 +63,9 @@ func fitTable(rows [][]string, room int) (text string, shortened bool) {
 				fitted = func(s string, _ int) string { return s }
 			}
 			field = fitted(field, foldLines*(room-len(foldIndent)))
-			wrap := first || textWidth(line+field) > room
+			wrap := first || screen.StringWidth(line+field) > room
 			for word := range strings.FieldsSeq(field) {
-				if word = fitted(word, room-len(foldIndent)); wrap || textWidth(line+word) > room {
+				if word = fitted(word, room-len(foldIndent)); wrap || screen.StringWidth(line+word) > room {
 					out.WriteString(strings.TrimRight(line, " ") + "\n")
 					line, wrap = foldIndent, false
 				}
@@ -121,40 +120,26 @@ func lineWidth(widths []int) int {
 // shorten replaces the middle of a long text by an ellipsis. The end stays, because an error ends
 // with its cause and an address with its domain.
 func shorten(s string, room int) string {
-	if textWidth(s) <= room {
+	if screen.StringWidth(s) <= room {
 		return s
 	}
 	runes := []rune(s)
 	front := 0
 	back := len(runes)
-	for room--; room >= runeWidth(runes[back-1]); {
-		if front < len(runes)-back && room >= runeWidth(runes[front]) {
-			room = room - runeWidth(runes[front])
+	for room--; room >= screen.RuneWidth(runes[back-1]); {
+		if front < len(runes)-back && room >= screen.RuneWidth(runes[front]) {
+			room = room - screen.RuneWidth(runes[front])
 			front = front + 1
 		} else {
-			room = room - runeWidth(runes[back-1])
+			room = room - screen.RuneWidth(runes[back-1])
 			back = back - 1
 		}
 	}
 	return string(runes[:front]) + "…" + string(runes[back:])
 }
 
-func textWidth(s string) (cells int) {
-	for _, r := range s {
-		cells += runeWidth(r)
-	}
-	return cells
-}
-
-func runeWidth(r rune) int {
-	switch kind := width.LookupRune(r).Kind(); {
-	case unicode.Is(unicode.Mn, r):
-		return 0
-	case kind == width.EastAsianWide, kind == width.EastAsianFullwidth:
-		return 2
-	}
-	return 1
-}
+// screen measures text in character cells. The library's own functions would follow the locale.
+var screen = runewidth.Condition{StrictEmojiNeutral: true}
 
 // terminalColumns returns the width of the terminal to which w writes, or 0 for anything else.
 func terminalColumns(w io.Writer) int {

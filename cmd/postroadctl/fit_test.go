@@ -6,9 +6,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mattn/go-runewidth"
 	"golang.org/x/sys/unix"
 
 	"github.com/postroad/postroad/node/admin/view"
+	"github.com/postroad/postroad/node/mail"
 )
 
 const longReason = "quick retry 1 of 3 at 2026-12-21 02:54:39Z: mx.partner.example [198.51.100.20]:25: the host is not responding: connection refused"
@@ -30,7 +32,7 @@ func TestTablesFitTheTerminal(t *testing.T) {
 	for columns := 50; columns < 300; columns++ {
 		out := printedQueues(t, "table", columns)
 		for line := range strings.Lines(out) {
-			if textWidth(line)-1 > columns {
+			if screen.StringWidth(line) > columns {
 				t.Fatalf("a line is wider than %d columns:\n%s", columns, out)
 			}
 		}
@@ -53,6 +55,28 @@ func TestTablesFitTheTerminal(t *testing.T) {
 	if out := printedQueues(t, "table", 84); !strings.HasPrefix(out, want) {
 		t.Errorf("got\n%swant\n%s", out, want)
 	}
+}
+
+// In a Japanese locale, the library would give two cells to an ellipsis or a Cyrillic letter.
+func TestWidthIgnoresTheLocale(t *testing.T) {
+	runewidth.DefaultCondition.EastAsianWidth = true
+	defer func() { runewidth.DefaultCondition.EastAsianWidth = runewidth.EastAsianWidth }()
+	if got := shorten("Жанна Петрова", 9); got != "Жанн…рова" {
+		t.Errorf("got %q", got)
+	}
+}
+
+// fitTable pads by the difference of two widths, so a cell that stays too wide would panic.
+func FuzzShorten(f *testing.F) {
+	for _, s := range []string{"日本語x日本語", "e\u0301e\u0301e\u0301", "👩\u200d👩\u200d👧 🇩🇪🇫🇷 ❤\ufe0f❤\ufe0f", "\u1112\u1161\u11ab\u1100\u1173\u11af"} {
+		f.Add(s, uint8(2))
+	}
+	f.Fuzz(func(t *testing.T, s string, n uint8) {
+		room := 1 + int(n)
+		if short := shorten(string(mail.Visible([]byte(s))), room); screen.StringWidth(short) > room {
+			t.Errorf("%q in %d cells: %q", s, room, short)
+		}
+	})
 }
 
 func TestRepliesAreNeverCut(t *testing.T) {
