@@ -42,6 +42,7 @@ type sighting struct {
 	began    time.Time // at MAIL
 	at       time.Time
 	security security
+	from     string // in angle brackets; empty at RCPT
 	to       []string
 	content  string // empty at RCPT
 	accepted bool   // the content

@@ -201,7 +201,7 @@ func (s *session) finish() {
 	heard := s.pause(atDot, r)
 	agrees := r.reply == "" && !r.disconnects
 	accepted := r.keeps || agrees && (heard || r.until == nil)
-	s.log(sighting{to: s.to, content: s.content.String(), accepted: accepted})
+	s.log(sighting{from: s.from, to: s.to, content: s.content.String(), accepted: accepted})
 	if accepted {
 		label := s.label()
 		if s.host.offered.Load() != nil {

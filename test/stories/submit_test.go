@@ -16,6 +16,8 @@ type draft struct {
 	to            []string
 	large, urgent bool
 	node          int
+	header        string            // further fields
+	parameters    string            // of MAIL, each after a space
 	notify        map[string]string // by recipient, in place of the usual value
 }
 
@@ -49,6 +51,7 @@ func (w *world) offer(d draft) (name, refusal string) {
 	if d.large {
 		text = strings.Replace(text, "A page.\r\n", strings.Repeat("A page.\r\n", 2400), 1)
 	}
+	text = d.header + text
 	if d.urgent {
 		text = "Importance: high\r\n" + text
 	}
@@ -69,7 +72,7 @@ func (w *world) offer(d draft) (name, refusal string) {
 		return code < 400
 	}
 	var accepted []string
-	if agrees("EHLO scanner.example.com", to...) && agrees("MAIL FROM:<"+from+">", to...) {
+	if agrees("EHLO scanner.example.com", to...) && agrees("MAIL FROM:<"+from+">"+d.parameters, to...) {
 		for _, a := range to {
 			if agrees("RCPT TO:<"+a+"> NOTIFY="+cmp.Or(d.notify[a], notify), a) {
 				accepted = append(accepted, a)

@@ -1,0 +1,40 @@
+package stories
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// Each case is an organisation for which a prediction was wrong. It has the mailbox m0, and the connectors c1 and c2 for all domains.
+func TestPredictionsOfHardCases(t *testing.T) {
+	for name, c := range map[string]struct {
+		// rules are named r0, r1 and so on.
+		rules             []string
+		virtualServer, c2 string
+		objects           string
+		// The message is by default from alias0@corp.example to x@far.example.
+		from, to string
+		client   int
+	}{
+		"no rules": {client: trustedClient},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				w := newWorld(t)
+				o := newOrganisation(w, "outbound")
+				o.add("Recipient", "m0", "addresses: [m0@corp.example, alias0@corp.example], mailbox: {homeServer: relay}")
+				const connector = "routingGroup: office, localBridgeheads: [relay], smartHosts: [h%d.example], addressSpaces: ['SMTP:*;%[1]d'], %s"
+				o.add("SMTPConnector", "c1", connector, 1, "")
+				o.add("SMTPConnector", "c2", connector, 2, c.c2)
+				for i, rule := range c.rules {
+					o.add("MailRule", fmt.Sprint("r", i), "%s", rule)
+				}
+				w.virtualServer += c.virtualServer
+				w.moreObjects = o.objects.String() + strings.ReplaceAll(c.objects, "{kind:", "\n- {kind:")
+				startPredicting(w).compare(draft{from: cmp.Or(c.from, "alias0@corp.example"), to: []string{cmp.Or(c.to, "x@far.example")}}, c.client)
+			})
+		})
+	}
+}
