@@ -92,22 +92,8 @@ func rewriteNew(conf *directory.Configuration, required *mailrule.RequirementsCa
 	if !slices.Equal(res.Header, m.Header) {
 		e.Required = e.Required.With(required.Of(conf).HiddenBy(m, res))
 	}
-	e.RewriteTrail = res.Trail(m)
-	e.Rewritten = &mail.Rewritten{From: e.From, Recipients: old, Summary: res.Summary()}
-	e.From = res.Sender
-	e.ReportsTo = res.ReportsTo
-	e.Recipients = slices.Clone(e.Recipients)
+	res.ApplyTo(e, m)
 	d.Header = res.Header
-	for i, a := range res.Recipients {
-		r := &e.Recipients[i]
-		if a != r.Address && r.Original == "" { // A bounce must name the address that the sender knows.
-			r.Original = r.Address.Original()
-		}
-		if a != r.Address {
-			r.OriginalTo = r.Address
-		}
-		r.Address = a
-	}
 }
 
 // serverName returns the name of this node's Server object.

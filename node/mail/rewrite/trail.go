@@ -25,6 +25,29 @@ type change struct{ from, to mail.Address }
 // maxTrail keeps an envelope small, whatever the header that the rules removed.
 const maxTrail = 16 << 10
 
+// ApplyTo gives e the addresses that the arrival rules have made of its message m. The envelope keeps the old addresses too,
+// for require rules, tracking and bounces. It gets a new list of recipients, so that a copy of e keeps the old list.
+func (r *Result) ApplyTo(e *mail.Envelope, m Message) {
+	if len(r.Steps) == 0 {
+		return
+	}
+	e.RewriteTrail = r.Trail(m)
+	e.Rewritten = &mail.Rewritten{From: e.From, Recipients: m.Recipients, Summary: r.Summary()}
+	e.From = r.Sender
+	e.ReportsTo = r.ReportsTo
+	e.Recipients = slices.Clone(e.Recipients)
+	for i, a := range r.Recipients {
+		to := &e.Recipients[i]
+		if a != to.Address && to.Original == "" { // A bounce must name the address that the sender knows.
+			to.Original = to.Address.Original()
+		}
+		if a != to.Address {
+			to.OriginalTo = to.Address
+		}
+		to.Address = a
+	}
+}
+
 // Trail is the value for [mail.Envelope.RewriteTrail] of the message m, of which r is the result.
 func (r *Result) Trail(m Message) string {
 	if len(r.Steps) == 0 {
