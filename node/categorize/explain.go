@@ -26,7 +26,7 @@ type Message struct {
 
 // Question describes the message that an explanation is for.
 type Question struct {
-	// Envelope has no recipients.
+	// Envelope has at most one recipient, which tells what the address was before rewriting.
 	Envelope mail.Envelope
 	// Anybody: the sender is not given. It is one who may write to all, and whom no list of a
 	// connector names.
@@ -39,8 +39,9 @@ type Question struct {
 // be of any type, "X400:c=us;...". The error is Resolve's, or says that the
 // address cannot be read; Lines has the steps up to it.
 func (c *Categorizer) Explain(address string, q Question) (x Explanation, err error) {
-	env := &q.Envelope
+	env, given := &q.Envelope, q.Envelope.Recipients
 	env.Recipients = make([]mail.Recipient, 1)
+	copy(env.Recipients, given)
 	r := newRun(c, env)
 	r.say = func(format string, args ...any) { x.Lines = append(x.Lines, fmt.Sprintf(format, args...)) }
 	r.anybody, r.trusted = q.Anybody, q.Trusted

@@ -1,8 +1,6 @@
 package simulate
 
 import (
-	"slices"
-
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/mail"
@@ -10,8 +8,8 @@ import (
 	"github.com/postroad/postroad/node/mail/rewrite"
 )
 
-// rewritten applies the rewrite rules of a stage to an envelope.
-func (s *Server) rewritten(stage rewrite.Stage, env *mail.Envelope, to []mail.Address, hop *mail.Hop) rewrite.Result {
+// rewritable describes an envelope for the rewrite rules.
+func (s *Server) rewritable(env *mail.Envelope, to []mail.Address, hop *mail.Hop) rewrite.Message {
 	conf := s.cluster.conf
 	var fields header.Fields
 	if s.cluster.options.PlainHeader && !env.Null() {
@@ -24,7 +22,12 @@ func (s *Server) rewritten(stage rewrite.Stage, env *mail.Envelope, to []mail.Ad
 	if env.Size == 0 {
 		m.Unknown = append(m.Unknown, filter.Size)
 	}
-	res := conf.Rewrites().Apply(stage, m)
+	return m
+}
+
+// rewritten applies the rewrite rules of a stage.
+func (s *Server) rewritten(stage rewrite.Stage, m rewrite.Message) rewrite.Result {
+	res := s.cluster.conf.Rewrites().Apply(stage, m)
 	for _, rule := range res.Open {
 		s.cluster.Undecided[rule.Name] = true
 	}
@@ -41,15 +44,9 @@ func (s *Server) rewriteAtArrival(env *mail.Envelope) (reportsBy string) {
 	for i, r := range env.Recipients {
 		to[i] = r.Address
 	}
-	res := s.rewritten(rewrite.Arrival, env, to, new(mail.Hop))
-	env.From, env.RewriteTrail = res.Sender, mail.TrailLost+env.From.String() // Require rules also match the addresses that the client gave.
-	env.Recipients = slices.Clone(env.Recipients)
-	for i, a := range res.Recipients {
-		if a != to[i] {
-			env.Recipients[i].Address, env.Recipients[i].OriginalTo = a, to[i]
-		}
-	}
-	env.ReportsTo = res.ReportsTo
+	m := s.rewritable(env, to, new(mail.Hop))
+	res := s.rewritten(rewrite.Arrival, m)
+	res.ApplyTo(env, m)
 	for _, rule := range res.Applied {
 		if !res.ReportsTo.IsZero() && rule.ReportsTo == res.ReportsTo {
 			reportsBy = rule.Name
@@ -62,6 +59,6 @@ func (s *Server) rewriteAtDeparture(env *mail.Envelope, to mail.Address, hop *ma
 	if !s.cluster.conf.Rewrites().Has(rewrite.Departure) {
 		return env.From, to
 	}
-	res := s.rewritten(rewrite.Departure, env, []mail.Address{to}, hop)
+	res := s.rewritten(rewrite.Departure, s.rewritable(env, []mail.Address{to}, hop))
 	return res.Sender, res.Recipients[0]
 }

@@ -159,7 +159,7 @@ func scannerIn(relay *directoryv1.RelayPolicy, ip netip.Addr) (netip.Addr, bool)
 
 // acting returns the departure rules that change a message, or would if its header and its size were right.
 func (s *Server) acting(env *mail.Envelope, to mail.Address, hop *mail.Hop) map[*rewrite.Rule]bool {
-	res := s.rewritten(rewrite.Departure, env, []mail.Address{to}, hop)
+	res := s.rewritten(rewrite.Departure, s.rewritable(env, []mail.Address{to}, hop))
 	acts := map[*rewrite.Rule]bool{}
 	for _, rule := range slices.Concat(res.Applied, res.Open) {
 		// A policy matches all mail of its connector, so only its steps show whom it exempts.

@@ -19,6 +19,11 @@ func TestPredictionsOfHardCases(t *testing.T) {
 		client   int
 	}{
 		"no rules": {client: trustedClient},
+		"a require rule matches the sender before rewriting": {client: trustedClient, rules: []string{
+			"action: rewrite, addresses: [{to: new@corp.example}]", "match: sender = alias0@corp.example, action: require, connectors: [c2]"}},
+		"a require rule matches the recipient before rewriting": {client: trustedClient, rules: []string{
+			"action: rewrite, fields: [recipient], addresses: [{address: x@far.example, to: y@other.example}]",
+			"match: recipient = x@far.example, action: require, connectors: [c2]"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {

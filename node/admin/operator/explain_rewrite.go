@@ -213,8 +213,8 @@ func (e *entrance) arrive(env *mail.Envelope, address string) (string, []*topolo
 	m := e.message(env, to)
 	res := e.rules.Apply(rewrite.Arrival, m)
 	list, lines := e.describe(res, m, "at arrival, ")
-	env.From = res.Sender
-	env.ReportsTo = res.ReportsTo
+	env.Recipients = []mail.Recipient{{Address: to}}
+	res.ApplyTo(env, m)
 	e.header = res.Header
 	if a := res.Recipients[0]; a != to {
 		address = a.String()
