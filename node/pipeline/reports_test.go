@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"github.com/postroad/postroad/internal/testnode"
+	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
 	"github.com/postroad/postroad/node/mail/rewrite"
 	"github.com/postroad/postroad/node/outbound/deliver"
 	"github.com/postroad/postroad/node/outbound/dsn"
-	"github.com/postroad/postroad/node/queue"
 )
 
 const reportingOrganization = `
@@ -170,7 +170,7 @@ func TestAnUntrustedSenderSeesOnlyTheAddressThatItWroteTo(t *testing.T) {
 	other.Address.Local = "hidden2"
 	accepted := []mail.Recipient{{Address: public}}
 	passedOn := []mail.Recipient{{Address: private.Address, Original: private.Original}}
-	redirected := queue.Redirection(&mail.Envelope{From: ann, Recipients: accepted}, mail.Target{Address: public}, private.Address)
+	redirected := mailrule.Redirection(&mail.Envelope{From: ann, Recipients: accepted}, mail.Target{Address: public}, private.Address)
 	const text = "Received: from a by b\r\n\tfor <hidden@home.test>; Sat, 9 Jan 2027 12:00:00 +0000\r\nX-Envelope-To: hidden@home.test\r\n" +
 		"To: hidden@home.test\r\nSubject: Offer\r\nMessage-ID: <1@far.test>\r\n\r\nHello\r\n"
 	o := refusedAt("mx.home.test [192.0.2.7]:25", "550 5.2.2 <hidden@home.test> is full")

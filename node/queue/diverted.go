@@ -1,10 +1,10 @@
 package queue
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
+	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -65,7 +65,7 @@ func (c *Config) redirections(env *mail.Envelope, list []diversion, stay []mail.
 		var in spool.Incoming
 		protected, err := c.forRedirect(env, list, to)
 		if err == nil {
-			in, err = c.Copy(Redirection(protected, d.targets[0], to), &content{store: c.Store, id: spool.ID(env.ID), size: env.Size})
+			in, err = c.Copy(mailrule.Redirection(protected, d.targets[0], to), &content{store: c.Store, id: spool.ID(env.ID), size: env.Size})
 		}
 		if err != nil {
 			discard(copies)
@@ -75,30 +75,6 @@ func (c *Config) redirections(env *mail.Envelope, list []diversion, stay []mail.
 		copies = append(copies, in)
 	}
 	return copies, nil
-}
-
-// Redirection returns the envelope with which a rule sends a target's mail to another address. The lifetime starts again,
-// because the message may have been held for weeks.
-func Redirection(env *mail.Envelope, t mail.Target, to mail.Address) *mail.Envelope {
-	e := *env
-	// A report of success would tell the sender where the mail has gone.
-	e.Recipients = []mail.Recipient{{Address: to, Original: cmp.Or(t.Original, mail.OriginalRecipient("rfc822", t.Address.String())),
-		Notify: t.Notify.WithoutSuccess()}}
-	e.Redirected = true
-	e.Resolved = false
-	e.Split = false
-	e.Notified = false
-	e.TakenOver = false
-	e.Entry = env.Source()
-	e.FromNode = mail.GUID{}
-	e.ClientHost = ""
-	e.ClientName = ""
-	e.Created = time.Time{}
-	e.Visited = nil
-	e.Connector = mail.GUID{}
-	e.Inherited = nil
-	e.Quarantine = ""
-	return &e
 }
 
 // event returns the tracking event for the diversion.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/categorize"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue"
@@ -16,7 +17,7 @@ func (x *explainer) diverted(env *mail.Envelope, t mail.Target, o *queue.Action)
 		return &topologyv1.Route{Result: "discarded"}
 	}
 	if !slices.ContainsFunc(x.redirected, func(e *mail.Envelope) bool { return e.Recipients[0].Address.Key() == o.Address.Key() }) {
-		e := queue.Redirection(env, t, o.Address)
+		e := mailrule.Redirection(env, t, o.Address)
 		e.Created, e.Visited = env.Created, env.Visited
 		x.redirected = append(x.redirected, e)
 	}

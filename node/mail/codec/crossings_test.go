@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
-	"github.com/postroad/postroad/node/queue"
 	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
@@ -66,7 +66,7 @@ func checkCrossing(t *testing.T, name string, row crossing) {
 	field := reflect.ValueOf(before).Elem().FieldByName(name)
 	fill(t, field, name)
 	to := mail.Address{Local: "a", Domain: "example.test"}
-	after, err := codec.DecodeEnvelope(codec.EncodeEnvelope(queue.Redirection(before, mail.Target{Address: to}, to)))
+	after, err := codec.DecodeEnvelope(codec.EncodeEnvelope(mailrule.Redirection(before, mail.Target{Address: to}, to)))
 	if err != nil {
 		t.Fatal(err)
 	}
