@@ -60,6 +60,8 @@ type Placement struct {
 	Failed *mail.Outcome
 	// Diverted is the order of a rule that discards the message, or sends it to another address.
 	Diverted *Action
+	// Required has the require rules that the message for that address keeps.
+	Required mail.Names
 	// Spread is set if a message in another bucket may get a different placement.
 	Spread bool
 	// Met has the rules that match the recipient, or may match it.
@@ -74,6 +76,9 @@ func (h *Rehearsal) Place(env *mail.Envelope, sender mail.Sender, t mail.Target,
 	switch groups, _ := h.planner.group(env, &p, &details{c: h.planner.c}); {
 	case len(p.diverted) > 0:
 		at.Diverted = p.diverted[0].action
+		h.planner.ruleSet.met = nil
+		outside := ondisk.Key{Destination: mail.Destination{Place: mail.PlaceForeign}} // The mail of a mailbox may leave now.
+		at.Required = h.planner.ruleSet.required(outside, env, t, &details{c: h.planner.c})
 	case len(groups) == 0:
 		at.Failed = &p.Failed[0].Outcome
 	default:

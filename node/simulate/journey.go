@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/border/scanticket"
@@ -139,15 +140,11 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 	var o Outcome
 	switch {
 	case rule != nil && rule.Effect == mailrule.Redirect:
-		env := *j.env
-		env.Recipients = []mail.Recipient{{Address: rule.Address}}
-		env.Entry, env.Redirected = env.Source(), true
+		env := mailrule.Redirection(j.env, t, rule.Address)
 		env.Required = env.Required.With(s.required(j, t))
-		env.Resolved = false
-		env.Connector = mail.GUID{}
-		env.Visited = []mail.GUID{s.group}
+		env.Created, env.Visited = time.Now(), []mail.GUID{s.group}
 		first := len(list)
-		list = s.resolve(list, journey{env: &env, stored: j.stored})
+		list = s.resolve(list, journey{env: env, stored: j.stored})
 		for i := range list[first:] {
 			if o := &list[first+i]; o.Rule == "" || o.Fate.Arrives() { // A redirect to a route may follow.
 				o.Rule = rule.Name

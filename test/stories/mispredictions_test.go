@@ -24,6 +24,10 @@ func TestPredictionsOfHardCases(t *testing.T) {
 		"a require rule matches the recipient before rewriting": {client: trustedClient, rules: []string{
 			"action: rewrite, fields: [recipient], addresses: [{address: x@far.example, to: y@other.example}]",
 			"match: recipient = x@far.example, action: require, connectors: [c2]"}},
+		"a require rule follows a redirect to an address": {client: trustedClient, rules: []string{
+			"match: recipient = x@far.example, action: redirect, to: y@other.example", "match: recipient = x@far.example, action: require, connectors: [c2]"}},
+		"a require rule follows the mail of a mailbox": {client: trustedClient, to: "m0@corp.example", rules: []string{
+			"match: recipient = m0@corp.example, action: redirect, to: y@other.example", "match: recipient = m0@corp.example, action: require, connectors: [c2]"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {

@@ -200,7 +200,7 @@ func (x *explainer) way(m categorize.Message, t mail.Target, bucket uint8) (r *t
 	case p.Failed != nil:
 		r = failed(name, *p.Failed)
 	case p.Diverted != nil:
-		r = x.diverted(m.Envelope, t, p.Diverted)
+		r = x.diverted(m.Envelope, t, p)
 		r.Recipient = name
 	case p.Key.Hold != "":
 		r = &topologyv1.Route{Recipient: name, Result: "held"}

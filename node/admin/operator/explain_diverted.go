@@ -12,16 +12,19 @@ import (
 )
 
 // diverted is the route of a target whose mail a rule discards or sends to another address.
-func (x *explainer) diverted(env *mail.Envelope, t mail.Target, o *queue.Action) *topologyv1.Route {
-	if o.Address.IsZero() {
+func (x *explainer) diverted(env *mail.Envelope, t mail.Target, p queue.Placement) *topologyv1.Route {
+	to := p.Diverted.Address
+	if to.IsZero() {
 		return &topologyv1.Route{Result: "discarded"}
 	}
-	if !slices.ContainsFunc(x.redirected, func(e *mail.Envelope) bool { return e.Recipients[0].Address.Key() == o.Address.Key() }) {
-		e := mailrule.Redirection(env, t, o.Address)
+	i := slices.IndexFunc(x.redirected, func(e *mail.Envelope) bool { return e.Recipients[0].Address.Key() == to.Key() })
+	if i < 0 {
+		e := mailrule.Redirection(env, t, to)
 		e.Created, e.Visited = env.Created, env.Visited
-		x.redirected = append(x.redirected, e)
+		i, x.redirected = len(x.redirected), append(x.redirected, e)
 	}
-	return &topologyv1.Route{Result: "redirected", NextHop: o.Address.String()}
+	x.redirected[i].Required = x.redirected[i].Required.With(p.Required)
+	return &topologyv1.Route{Result: "redirected", NextHop: to.String()}
 }
 
 // redirections adds the routes of the messages that rules make for other addresses.
