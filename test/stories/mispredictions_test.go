@@ -28,6 +28,10 @@ func TestPredictionsOfHardCases(t *testing.T) {
 			"match: recipient = x@far.example, action: redirect, to: y@other.example", "match: recipient = x@far.example, action: require, connectors: [c2]"}},
 		"a require rule follows the mail of a mailbox": {client: trustedClient, to: "m0@corp.example", rules: []string{
 			"match: recipient = m0@corp.example, action: redirect, to: y@other.example", "match: recipient = m0@corp.example, action: require, connectors: [c2]"}},
+		"a redirect to another member makes no copy": {client: trustedClient, to: "g@corp.example",
+			rules: []string{"match: recipient = x@far.example, action: redirect, to: m0@corp.example"},
+			objects: "{kind: Recipient, name: k, spec: {addresses: [k@corp.example], contact: {targetAddress: x@far.example}}}" +
+				"{kind: Recipient, name: g, spec: {addresses: [g@corp.example], group: {members: [k, m0]}}}"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {

@@ -73,10 +73,11 @@ func (tp *topology) Explain(req *topologyv1.ExplainRequest) (*topologyv1.Explain
 	if line != "" && !(matters && tp.catalog.Config().SenderLists().Empty()) {
 		out.Category = append(out.Category, line)
 	}
+	var redirected []*mail.Envelope
 	for _, m := range category.Messages {
-		x.message(m, out)
+		redirected = append(redirected, x.message(m, out)...)
 	}
-	if err := x.redirections(q, out); err != nil {
+	if err := x.redirections(redirected, q, out); err != nil {
 		return nil, err
 	}
 	if !x.past {
@@ -120,7 +121,7 @@ type explainer struct {
 	entrance  *entrance
 	rules     *ruleWatch
 	rehearsal *queue.Rehearsal
-	// redirected are the messages that rules make for other addresses.
+	// redirected are the messages that rules make of the present message for other addresses.
 	redirected []*mail.Envelope
 }
 
@@ -137,11 +138,16 @@ func (tp *topology) newExplainer(then live.Instant, q categorize.Question, e *en
 	return x
 }
 
-// message adds the journal reports and the routes of the message itself, or of a list's copy.
-func (x *explainer) message(m categorize.Message, out *topologyv1.ExplainResponse) {
+// message adds the journal reports and the routes of the message itself, or of a list's copy. It returns the messages
+// that rules make of it. As in the queues, an address that stays a target gets none.
+func (x *explainer) message(m categorize.Message, out *topologyv1.ExplainResponse) (redirected []*mail.Envelope) {
 	journals := x.rehearsal.Journals(m.Envelope, pipeline.PlanOf(m.Result))
+	x.redirected = nil
+	stays := map[string]bool{}
 	for _, t := range m.Targets {
-		out.Routes = append(out.Routes, x.ways(m, t))
+		r := x.ways(m, t)
+		stays[t.Address.Key()] = !slices.Contains([]string{"redirected", "discarded", "failed"}, r.GetResult())
+		out.Routes = append(out.Routes, r)
 	}
 	if !x.past && !m.Envelope.System && slices.ContainsFunc(m.Targets, func(t mail.Target) bool { return t.Destination.Inside() }) {
 		journals = x.rules.later(m.Envelope, m.Targets[0], nil, true)
@@ -155,6 +161,7 @@ func (x *explainer) message(m categorize.Message, out *topologyv1.ExplainRespons
 	for _, f := range m.Failed {
 		out.Routes = append(out.Routes, failed(f.Address.String(), f.Outcome))
 	}
+	return slices.DeleteFunc(x.redirected, func(e *mail.Envelope) bool { return stays[e.Recipients[0].Address.Key()] })
 }
 
 // ways is the route of a target, with all the others that spreading gives its messages.

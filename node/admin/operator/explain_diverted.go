@@ -28,8 +28,8 @@ func (x *explainer) diverted(env *mail.Envelope, t mail.Target, p queue.Placemen
 }
 
 // redirections adds the routes of the messages that rules make for other addresses.
-func (x *explainer) redirections(q categorize.Question, out *topologyv1.ExplainResponse) error {
-	for _, env := range x.redirected {
+func (x *explainer) redirections(redirected []*mail.Envelope, q categorize.Question, out *topologyv1.ExplainResponse) error {
+	for _, env := range redirected {
 		to := env.Recipients[0].Address.String()
 		category, err := x.stages.Category.Explain(to, categorize.Question{Envelope: *env, Anybody: q.Anybody, Trusted: q.Trusted})
 		out.Category = append(out.Category, category.Lines...)
