@@ -32,6 +32,8 @@ func TestPredictionsOfHardCases(t *testing.T) {
 			rules: []string{"match: recipient = x@far.example, action: redirect, to: m0@corp.example"},
 			objects: "{kind: Recipient, name: k, spec: {addresses: [k@corp.example], contact: {targetAddress: x@far.example}}}" +
 				"{kind: Recipient, name: g, spec: {addresses: [g@corp.example], group: {members: [k, m0]}}}"},
+		"the primary address chooses the connector": {
+			client: trustedClient, virtualServer: "senderPolicy: {usePrimaryAddress: true}", c2: "senders: [m0@corp.example]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {

@@ -37,6 +37,7 @@ func (tp *topology) Explain(req *topologyv1.ExplainRequest) (*topologyv1.Explain
 		return nil, err
 	}
 	address, completed := entrance.complete(&q.Envelope, req.GetAddress(), tp.catalog.Lookup)
+	completed = append(completed, entrance.usePrimary(&q.Envelope, address, tp.catalog)...)
 	address, rewritings, rewritten := entrance.arrive(&q.Envelope, address)
 	category, err := tp.stages.Category.Explain(address, q)
 	out := &topologyv1.ExplainResponse{

@@ -16,6 +16,7 @@ import (
 	"github.com/postroad/postroad/node/mail/rewrite"
 	"github.com/postroad/postroad/node/outbound/report"
 	"github.com/postroad/postroad/node/queue"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -161,22 +162,24 @@ func (e *entrance) message(env *mail.Envelope, to mail.Address) rewrite.Message 
 	return m
 }
 
-// complete applies completeAddresses to the question, if all virtual servers that the client may use have that
-// setting. It returns the recipient, and what it has done in words.
-func (e *entrance) complete(env *mail.Envelope, address string, lookup func(string) (*directory.Object, bool, error)) (_ string, lines []string) {
-	e.written = env.From
-	signedIn := env.Local || env.Account != ""
-	mayRelay := env.Trusted || e.submitter == ""
+// isOwnClientWith says whether the client is a user or may relay, and all virtual servers that it may use have a setting.
+func (e *entrance) isOwnClientWith(env *mail.Envelope, has func(*directoryv1.VirtualServer) bool) bool {
 	servers := e.servers
-	if !signedIn {
+	if !env.Authenticated() {
 		servers = withoutSignIn(servers)
 	}
-	leavesAlone := func(v directory.VirtualServer) bool {
-		isScanner := !signedIn && v.Spec.GetRelay().GetScanner() != 0
-		return isScanner || !v.Spec.GetCompleteAddresses()
+	isOwnClient := !env.System && (env.Ours() || e.submitter == "")
+	return isOwnClient && len(servers) > 0 && !slices.ContainsFunc(servers, func(v directory.VirtualServer) bool { return !has(v.Spec) })
+}
+
+// complete applies completeAddresses to the question. It returns the recipient, and what it has done in words.
+func (e *entrance) complete(env *mail.Envelope, address string, lookup func(string) (*directory.Object, bool, error)) (_ string, lines []string) {
+	e.written = env.From
+	completes := func(v *directoryv1.VirtualServer) bool {
+		isScanner := !env.Authenticated() && v.GetRelay().GetScanner() != 0
+		return v.GetCompleteAddresses() && !isScanner
 	}
-	isOwnClient := !env.System && (signedIn || mayRelay)
-	if !isOwnClient || len(servers) == 0 || slices.ContainsFunc(servers, leavesAlone) {
+	if !e.isOwnClientWith(env, completes) {
 		return address, nil
 	}
 	env.From.Domain = e.conf.HostDomain(e.server, env.From.Domain)
@@ -190,6 +193,19 @@ func (e *entrance) complete(env *mail.Envelope, address string, lookup func(stri
 		}
 	}
 	return address, lines
+}
+
+// usePrimary applies senderPolicy.usePrimaryAddress to the question, and returns what it has done in words.
+func (e *entrance) usePrimary(env *mail.Envelope, to string, dir vserver.Directory) []string {
+	if !e.isOwnClientWith(env, func(v *directoryv1.VirtualServer) bool { return v.GetSenderPolicy().GetUsePrimaryAddress() }) {
+		return nil
+	}
+	alias := env.From
+	env.From, _ = vserver.PrimaryOf(dir, alias, !mail.IsASCII(alias.String()+to)) // The dialogue reports a failed lookup.
+	if env.From == alias {
+		return nil
+	}
+	return []string{fmt.Sprintf("usePrimaryAddress changes the sender %s to %s", alias, env.From)}
 }
 
 // arrive applies the arrival rules to the question. It returns the address to resolve, and what it

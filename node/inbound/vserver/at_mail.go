@@ -258,7 +258,7 @@ func (s *session) usePrimaryAddress(r *rules) (err error) {
 	if !s.mail.usesPrimary {
 		return nil
 	}
-	s.mail.sender, err = primaryOf(s.v.deps.Directory, s.mail.sender, s.mail.options.UTF8)
+	s.mail.sender, err = PrimaryOf(s.v.deps.Directory, s.mail.sender, s.mail.options.UTF8)
 	if err != nil {
 		return denyDirectoryDown(err)
 	}

@@ -12,10 +12,10 @@ import (
 // This file implements senderPolicy.usePrimaryAddress, which replaces a sender's alias by the primary address of the
 // same mailbox. A tag is the part after the separator in an address such as ann+news@example.com.
 
-// primaryOf returns the primary address of the mailbox that has the address a. It returns a itself if a is no alias of
+// PrimaryOf returns the primary address of the mailbox that has the address a. It returns a itself if a is no alias of
 // a mailbox, or if the primary address would need SMTPUTF8 and allowUTF8 is false. A tag is kept if the primary address
 // with that tag leads to the same mailbox.
-func primaryOf(dir Directory, a mail.Address, allowUTF8 bool) (mail.Address, error) {
+func PrimaryOf(dir Directory, a mail.Address, allowUTF8 bool) (mail.Address, error) {
 	if a.IsZero() || a.Local == "*" { // The local part "*" would find a catch-all.
 		return a, nil
 	}
@@ -57,7 +57,7 @@ func (s *session) withPrimary(content io.Reader) io.Reader {
 			return "", false
 		}
 		return rewriteList(value, func(m header.Mailbox) header.Mailbox {
-			m.Address, _ = primaryOf(s.v.deps.Directory, m.Address, s.env.UTF8)
+			m.Address, _ = PrimaryOf(s.v.deps.Directory, m.Address, s.env.UTF8)
 			return m
 		})
 	})
