@@ -34,6 +34,9 @@ func TestPredictionsOfHardCases(t *testing.T) {
 				"{kind: Recipient, name: g, spec: {addresses: [g@corp.example], group: {members: [k, m0]}}}"},
 		"the primary address chooses the connector": {
 			client: trustedClient, virtualServer: "senderPolicy: {usePrimaryAddress: true}", c2: "senders: [m0@corp.example]"},
+		"a scanner returns mail": {client: scannerClient, rules: []string{"match: submitter != scanner, action: redirect, to: '192.0.2.1:25'"}},
+		"returned mail is not rewritten or refused again": {client: scannerClient, rules: []string{
+			"action: rewrite, fields: [recipient], addresses: [{address: x@far.example, to: y@other.example}]", "match: size > 10, action: refuse"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {

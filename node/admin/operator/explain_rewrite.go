@@ -92,6 +92,10 @@ func newEntrance(conf *directory.Configuration, server string, isOwn func(netip.
 		e.given = append(e.given, filter.Client)
 		if trusted, known := trusts(conf, servers, ip, e.atOwnAddress); known && !env.Local {
 			env.Trusted = trusted
+			if kind := scannerOf(servers); trusted && kind != 0 && req.GetAccount() == "" {
+				env.Scanned, env.Resolved = true, true
+				env.Trusted = kind == directoryv1.Scanner_SCANNER_OUTBOUND
+			}
 			e.submitter = env.Submitter()
 			e.given = append(e.given, filter.Account)
 		}
@@ -120,6 +124,16 @@ func trusts(conf *directory.Configuration, servers []directory.VirtualServer, ip
 		trusted = is
 	}
 	return trusted, len(servers) > 0
+}
+
+// scannerOf says which kind of scanner the trusted clients are. It is zero unless all the virtual servers agree.
+func scannerOf(servers []directory.VirtualServer) directoryv1.Scanner {
+	servers = withoutSignIn(servers)
+	kind := servers[0].Spec.GetRelay().GetScanner()
+	if slices.ContainsFunc(servers, func(v directory.VirtualServer) bool { return v.Spec.GetRelay().GetScanner() != kind }) {
+		return 0
+	}
+	return kind
 }
 
 // withoutSignIn returns the virtual servers that count for a client that has not signed in. One that demands a
@@ -168,7 +182,7 @@ func (e *entrance) isOwnClientWith(env *mail.Envelope, has func(*directoryv1.Vir
 	if !env.Authenticated() {
 		servers = withoutSignIn(servers)
 	}
-	isOwnClient := !env.System && (env.Ours() || e.submitter == "")
+	isOwnClient := !env.System && (env.Ours() || env.Scanned || e.submitter == "")
 	return isOwnClient && len(servers) > 0 && !slices.ContainsFunc(servers, func(v directory.VirtualServer) bool { return !has(v.Spec) })
 }
 
@@ -223,7 +237,7 @@ func (e *entrance) arrive(env *mail.Envelope, address string) (string, []*topolo
 	if e.header != nil && !to.IsZero() {
 		e.header = append(e.header, header.RawField("To: <"+to.String()+">\r\n"))
 	}
-	if env.System {
+	if env.System || env.Scanned {
 		return address, nil, nil
 	}
 	m := e.message(env, to)
