@@ -1,11 +1,14 @@
 package simulate
 
 import (
+	"slices"
+
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/header"
 	"github.com/postroad/postroad/node/mail/rewrite"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // rewritable describes an envelope for the rewrite rules.
@@ -55,8 +58,14 @@ func (s *Server) rewriteAtArrival(env *mail.Envelope) (reportsBy string) {
 	return reportsBy
 }
 
+// Departs reports whether mail leaves the organisation over a hop. Mail that is redirected to a scanner does not, because it returns.
+func Departs(conf *directory.Configuration, hop *mail.Hop) bool {
+	toScanner := hop.ByHand && slices.ContainsFunc(hop.Hosts, func(host string) bool { return conf.IsScanner(addressOf(host)) })
+	return hop.Kind == mail.HopMX || hop.Kind == mail.HopSmartHost && !toScanner
+}
+
 func (s *Server) rewriteAtDeparture(env *mail.Envelope, to mail.Address, hop *mail.Hop) (sender, recipient mail.Address) {
-	if !s.cluster.conf.Rewrites().Has(rewrite.Departure) {
+	if !s.cluster.conf.Rewrites().Has(rewrite.Departure) || !Departs(s.cluster.conf, hop) {
 		return env.From, to
 	}
 	res := s.rewritten(rewrite.Departure, s.rewritable(env, []mail.Address{to}, hop))

@@ -37,6 +37,8 @@ func TestPredictionsOfHardCases(t *testing.T) {
 		"a scanner returns mail": {client: scannerClient, rules: []string{"match: submitter != scanner, action: redirect, to: '192.0.2.1:25'"}},
 		"returned mail is not rewritten or refused again": {client: scannerClient, rules: []string{
 			"action: rewrite, fields: [recipient], addresses: [{address: x@far.example, to: y@other.example}]", "match: size > 10, action: refuse"}},
+		"mail to a scanner does not depart": {client: trustedClient, rules: []string{
+			"match: submitter != scanner, action: redirect, to: '192.0.2.1:25'", "action: rewrite, stage: departure, addresses: [{to: new@corp.example}]"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/postroad/postroad/node/mail/rewrite"
 	"github.com/postroad/postroad/node/outbound/report"
 	"github.com/postroad/postroad/node/queue"
+	"github.com/postroad/postroad/node/simulate"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -267,7 +268,7 @@ func (e *entrance) asWritten(it queue.Item) queue.Item {
 
 // depart adds to a route what the departure rules do, here or on the server that hands the mail over.
 func (e *entrance) depart(env *mail.Envelope, t mail.Target, hop mail.Hop, r *topologyv1.Route) {
-	leaves := (hop.Kind == mail.HopMX || hop.Kind == mail.HopSmartHost) && !e.leadsToScanner(hop)
+	leaves := simulate.Departs(e.conf, &hop)
 	leavesLater := r.GetResult() == "node" && t.Destination.Place == mail.PlaceForeign
 	if f := e.conf.FormatFor(t.Address.Domain); f.Spec.GetUnpackTnef() && (leaves || leavesLater) {
 		r.Reasons = append(r.Reasons, fmt.Sprintf("at departure, MessageFormat/%s unpacks a winmail.dat into ordinary attachments", f.Name))
@@ -302,13 +303,6 @@ func (e *entrance) depart(env *mail.Envelope, t mail.Target, hop mail.Hop, r *to
 	list, more := e.describe(e.rules.Apply(rewrite.Departure, m), m, when)
 	r.Rewritings = list
 	r.Reasons = slices.Concat(r.Reasons, lines, more)
-}
-
-func (e *entrance) leadsToScanner(hop mail.Hop) bool {
-	return hop.ByHand && slices.ContainsFunc(hop.Hosts, func(host string) bool {
-		at, err := netip.ParseAddrPort(host)
-		return err == nil && e.conf.IsScanner(at.Addr())
-	})
 }
 
 // describe gives the steps of the rules in the form of the API and in words. The question has no
