@@ -164,8 +164,7 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 		return next.route(list, j.onTo(next), handedOver(t, next, hop))
 	default:
 		if o = outcomeOf(&hop); o.Fate == Sent {
-			o.leavesBy = s.GUID
-			o.LeavesFrom, o.LeavesTo = s.rewriteAtDeparture(j.env, t.Address, &hop)
+			s.depart(j.env, t.Address, &o)
 		}
 		if rule == nil && !j.withoutRules {
 			o.Backups = s.backups(j, t, &hop)

@@ -60,6 +60,8 @@ type Outcome struct {
 	Backups []string
 	// LeavesFrom and LeavesTo are the envelope that the next host gets.
 	LeavesFrom, LeavesTo mail.Address
+	// Unmasked is LeavesFrom, unless only masqueradeDomain has changed the sender. That setting limits no client.
+	Unmasked mail.Address
 	// Ticket is the ENVID that the next host gets if it is a scanner.
 	Ticket string
 	// Filter is the socket of a program that the mail has passed through.

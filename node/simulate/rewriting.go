@@ -64,10 +64,42 @@ func Departs(conf *directory.Configuration, hop *mail.Hop) bool {
 	return hop.Kind == mail.HopMX || hop.Kind == mail.HopSmartHost && !toScanner
 }
 
-func (s *Server) rewriteAtDeparture(env *mail.Envelope, to mail.Address, hop *mail.Hop) (sender, recipient mail.Address) {
-	if !s.cluster.conf.Rewrites().Has(rewrite.Departure) || !Departs(s.cluster.conf, hop) {
-		return env.From, to
+// Masquerade applies masqueradeDomain to a message that departs over a hop, and reports whether the setting concerns its sender.
+func Masquerade(conf *directory.Configuration, hop *mail.Hop, m *rewrite.Message) bool {
+	domain := conf.SendsBy(m.Server, *hop).Spec.GetOutbound().GetMasqueradeDomain()
+	if domain == "" {
+		return false
 	}
-	res := s.rewritten(rewrite.Departure, s.rewritable(env, []mail.Address{to}, hop))
-	return res.Sender, res.Recipients[0]
+	if ours, _ := conf.Domain(m.Sender.Domain); !ours {
+		return false
+	}
+	m.Sender.Domain = domain
+	if m.Header != nil {
+		others := slices.DeleteFunc(slices.Clone(m.Header), func(f header.RawField) bool { return f.Is("From") })
+		m.Header = append(header.Fields{header.RawField("From: <" + m.Sender.String() + ">\r\n")}, others...)
+	}
+	return true
+}
+
+// depart fills in the envelope with which the next host gets the mail of an outcome.
+func (s *Server) depart(env *mail.Envelope, to mail.Address, o *Outcome) {
+	conf := s.cluster.conf
+	o.leavesBy = s.GUID
+	o.LeavesFrom, o.LeavesTo, o.Unmasked = env.From, to, env.From
+	if !Departs(conf, &o.Hop) {
+		return
+	}
+	if !conf.Rewrites().Has(rewrite.Departure) {
+		m := rewrite.Message{Server: s.Name, Sender: env.From}
+		Masquerade(conf, &o.Hop, &m)
+		o.LeavesFrom = m.Sender
+		return
+	}
+	m := s.rewritable(env, []mail.Address{to}, &o.Hop)
+	Masquerade(conf, &o.Hop, &m)
+	res := s.rewritten(rewrite.Departure, m)
+	o.LeavesFrom, o.LeavesTo = res.Sender, res.Recipients[0]
+	if res.Sender != m.Sender {
+		o.Unmasked = res.Sender
+	}
 }

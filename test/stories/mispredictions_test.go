@@ -39,6 +39,8 @@ func TestPredictionsOfHardCases(t *testing.T) {
 			"action: rewrite, fields: [recipient], addresses: [{address: x@far.example, to: y@other.example}]", "match: size > 10, action: refuse"}},
 		"mail to a scanner does not depart": {client: trustedClient, rules: []string{
 			"match: submitter != scanner, action: redirect, to: '192.0.2.1:25'", "action: rewrite, stage: departure, addresses: [{to: new@corp.example}]"}},
+		"the sender is masqueraded before departure rules": {client: trustedClient, virtualServer: "outbound: {masqueradeDomain: masked.example}",
+			rules: []string{"action: rewrite, stage: departure, addresses: [{address: alias0@masked.example, to: new@corp.example}]"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {

@@ -290,11 +290,7 @@ func (e *entrance) depart(env *mail.Envelope, t mail.Target, hop mail.Hop, r *to
 		return
 	default:
 		m.Connector = hop.ConnectorName
-		by, _ := e.conf.VirtualServer(hop.VirtualServerName)
-		if ours, _ := e.conf.Domain(env.From.Domain); ours && by.Spec.GetOutbound().GetMasqueradeDomain() != "" {
-			m.Sender.Domain = by.Spec.GetOutbound().GetMasqueradeDomain()
-			m.Header = append(header.Fields{header.RawField("From: <" + m.Sender.String() + ">\r\n")},
-				slices.DeleteFunc(slices.Clone(m.Header), func(f header.RawField) bool { return f.Is("From") })...)
+		if simulate.Masquerade(e.conf, &hop, &m) {
 			lines = append(lines, fmt.Sprintf("%smasqueradeDomain changes %s to %s", when, env.From, m.Sender))
 		}
 	}
