@@ -17,7 +17,6 @@ import (
 // Recipients are resolved one by one, so that each has all of its targets.
 func (s *Server) Accept(env *mail.Envelope) [][]Outcome {
 	outcomes := make([][]Outcome, len(env.Recipients))
-	written := *env
 	if !env.Local && !env.Scanned {
 		if o, refused := s.refusedAfterContent(env); refused {
 			for i := range outcomes {
@@ -31,11 +30,7 @@ func (s *Server) Accept(env *mail.Envelope) [][]Outcome {
 	all := env.Recipients
 	for i := range outcomes {
 		env.Recipients = all[i : i+1]
-		j := journey{env: env, reportsBy: reportsBy}
-		if env.Local {
-			j.written = &mail.Envelope{Local: true, Size: env.Size, From: written.From, Recipients: written.Recipients[i : i+1]}
-		}
-		outcomes[i] = s.resolve(nil, j)
+		outcomes[i] = s.resolve(nil, journey{env: env, reportsBy: reportsBy, unscreened: env.Local})
 	}
 	return outcomes
 }
@@ -57,10 +52,10 @@ func (s *Server) Exit(sender mail.Sender, t mail.Target) Outcome {
 // journey is a message for one recipient on its way through the organisation.
 type journey struct {
 	env *mail.Envelope
-	// written is the envelope before any rewriting, while refuse rules have yet to judge it.
-	written *mail.Envelope
-	sender  mail.Sender
-	servers int // that it has passed
+	// unscreened says that the message had no SMTP dialogue, so refuse rules have yet to judge it.
+	unscreened bool
+	sender     mail.Sender
+	servers    int // that it has passed
 	// stored says that the envelope is that of a real message in a queue, so all of its fields are known.
 	stored bool
 	// queued says that the message has a queue on this server already.
@@ -188,7 +183,7 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 // onTo is the journey at the next server.
 func (j journey) onTo(next *Server) journey {
 	j = j.at(next)
-	j.written = nil
+	j.unscreened = false
 	j.servers++
 	return j
 }

@@ -138,8 +138,8 @@ func (s *Server) firstRule(j *journey, t *mail.Target, class mail.Class, hop *ma
 		return nil
 	}
 	var written *filtered
-	if j.written != nil {
-		written = s.filtered(j.written, j.written.Recipients[0].Address)
+	if j.unscreened {
+		written = s.filtered(j.env, j.env.Recipients[0].Address)
 	}
 	queued := s.filtered(j.env, t.Address)
 	over := *hop

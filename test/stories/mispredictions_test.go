@@ -41,6 +41,8 @@ func TestPredictionsOfHardCases(t *testing.T) {
 			"match: submitter != scanner, action: redirect, to: '192.0.2.1:25'", "action: rewrite, stage: departure, addresses: [{to: new@corp.example}]"}},
 		"the sender is masqueraded before departure rules": {client: trustedClient, virtualServer: "outbound: {masqueradeDomain: masked.example}",
 			rules: []string{"action: rewrite, stage: departure, addresses: [{address: alias0@masked.example, to: new@corp.example}]"}},
+		"a refuse rule judges local mail after rewriting": {client: localProgram, rules: []string{
+			"action: rewrite, addresses: [{to: new@corp.example}]", "match: sender = new@corp.example, action: refuse"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
