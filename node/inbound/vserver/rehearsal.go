@@ -101,12 +101,14 @@ type Refusal struct {
 type Answer struct {
 	// Refused is the refusal of the whole attempt, or nil.
 	Refused *Refusal
-	// Recipients has an entry for each recipient of the attempt: its refusal, or nil.
+	// Recipients has an entry for each recipient of the attempt: its refusal, or nil. A check that stops the message
+	// after RCPT is the refusal of all that were accepted.
 	Recipients []*Refusal
 	// Envelope has the accepted recipients, in their order.
 	Envelope *mail.Envelope
-	// Held says why a check puts the message on hold. Only a recorded session gets that far, and has Doubts.
-	Held   string
+	// Held says why a check puts the message on hold.
+	Held string
+	// Doubts are only those of a recorded session.
 	Doubts []Doubt
 }
 
@@ -139,10 +141,7 @@ func (rehearsal *Rehearsal) Try(ctx context.Context, a *Attempt) Answer {
 	for i, to := range a.Recipients {
 		answer.Recipients[i] = rehearsal.refusalOf(dialogue.Rcpt(to))
 	}
-	if s.filter != nil {
-		return Answer{Refused: filterRefusal(s.filter)}
-	}
-	return answer
+	return rehearsal.finish(s, a.Size, answer)
 }
 
 // markUnknownFields tells the conditions of checks and rules which facts the attempt lacks, so that they do not take

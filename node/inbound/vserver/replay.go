@@ -1,6 +1,7 @@
 package vserver
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -149,17 +150,10 @@ func (rehearsal *Rehearsal) replay(ctx context.Context, a *Attempt) Answer {
 	for i, to := range a.Recipients {
 		answer.Recipients[i] = rehearsal.refusalOf(dialogue.Rcpt(to))
 	}
-	if len(s.env.Recipients) == 0 {
-		return answer
+	if answer = rehearsal.finish(s, a.Size, answer); answer.Refused == nil && len(s.env.Recipients) > 0 {
+		rehearsal.doubtClient(s, a)
+		answer.Doubts = p.doubts
 	}
-	if refused := rehearsal.replayContent(s, a.Size); refused != nil {
-		return Answer{Refused: refused}
-	}
-	if s.checkRun != nil {
-		answer.Held = s.checkRun.holdReason
-	}
-	rehearsal.doubtClient(s, a)
-	answer.Doubts = p.doubts
 	return answer
 }
 
@@ -286,28 +280,38 @@ func noSignIn(setting, text string) *Refusal {
 	return r
 }
 
-// replayContent gives the verdict that follows RCPT, as far as it does not need the content.
-func (rehearsal *Rehearsal) replayContent(s *session, size int64) *Refusal {
+// finish adds the verdict that follows RCPT, as far as it does not need the content.
+func (rehearsal *Rehearsal) finish(s *session, size int64, answer Answer) Answer {
+	if len(s.env.Recipients) == 0 {
+		return answer
+	}
 	if s.filter != nil {
-		return filterRefusal(s.filter)
+		return Answer{Refused: filterRefusal(s.filter)}
 	}
 	if refused := rehearsal.refusalOf(rehearsal.dialogue.Content(size)); refused != nil {
-		return refused
+		return Answer{Refused: refused}
 	}
 	run := s.checkRun
 	if run == nil {
-		return nil
+		return answer
 	}
-	for _, stage := range []directoryv1.CheckStage{stageData, stageEnd} {
-		if d := run.firstDenial(stage, mail.Address{}); d != nil {
-			status := mail.Status{Class: uint16(d.EnhancedCode[0]), Subject: uint16(d.EnhancedCode[1]), Detail: uint16(d.EnhancedCode[2])}
-			return &Refusal{Reply: mail.Reply{Code: d.Code, Status: status, Lines: []string{d.Message}}, Reason: d.reason, Setting: d.setting}
-		}
+	var refused *Refusal
+	if err := run.runStage(stageData, mail.Address{}); err != nil {
+		refused = refusalBy("", err)
+	} else if err := run.runStage(stageEnd, mail.Address{}); err != nil {
+		refused = refusalBy("", err)
+	} else if run.discardReason != "" {
+		refused = &Refusal{Reply: mail.Reply{Code: 250, Lines: []string{"a check drops it"}}, Reason: reasonCheck, Setting: run.discardedBy}
 	}
-	if run.discardReason != "" {
-		return &Refusal{Reply: mail.Reply{Code: 250, Lines: []string{"a check drops it"}}, Reason: reasonCheck, Setting: run.discardedBy}
+	if refused == nil {
+		answer.Held = run.holdReason
+		return answer
 	}
-	return nil
+	for i, earlier := range answer.Recipients {
+		answer.Recipients[i] = cmp.Or(earlier, refused)
+	}
+	s.env.Recipients = nil
+	return answer
 }
 
 // doubtClient notes the settings that judge only some clients by DNS or by the content.
