@@ -101,6 +101,9 @@ const maxServers = 64
 
 // route appends the outcome of one target, which may be decided by a later server.
 func (s *Server) route(list []Outcome, j journey, t mail.Target) []Outcome {
+	if why := j.env.Quarantine; why != "" { // Rules and routing wait for the release.
+		return append(list, Outcome{Fate: Held, Reason: ReasonCheck, Text: why, Final: cmp.Or(t.Foreign, t.Address.String())})
+	}
 	class := s.classOf(j, t)
 	if j.stored {
 		class.Bucket = s.Routes.Bucket(t.Destination, class, j.env.Visited, j.env.Origin)

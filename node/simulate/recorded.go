@@ -72,14 +72,3 @@ func (c *Cluster) doubt(d vserver.Doubt) {
 		*c.doubts = append(*c.doubts, d)
 	}
 }
-
-// onHold puts the mail on hold that would otherwise arrive.
-func onHold(accepted [][]Outcome, why string) {
-	for _, outcomes := range accepted {
-		for i, o := range outcomes {
-			if o.Fate.Arrives() {
-				outcomes[i] = Outcome{Fate: Held, Reason: ReasonCheck, Text: why, Final: o.Final}
-			}
-		}
-	}
-}

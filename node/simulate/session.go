@@ -84,11 +84,11 @@ func (s *Server) TryAt(ctx context.Context, e *Entrance, session Session) *Trial
 		t.Doubts = answer.Doubts
 		s.cluster.doubts = &t.Doubts
 	}
+	if !s.cluster.options.Scans { // A scanner gets the mail once it is released.
+		env.Quarantine = answer.Held
+	}
 	accepted := s.Accept(env)
 	s.cluster.doubts = nil
-	if answer.Held != "" {
-		onHold(accepted, answer.Held)
-	}
 	for i, r := range answer.Recipients {
 		if r == nil {
 			t.Outcomes[i], accepted = accepted[0], accepted[1:]

@@ -43,9 +43,10 @@ func TestPredictionsOfHardCases(t *testing.T) {
 			rules: []string{"action: rewrite, stage: departure, addresses: [{address: alias0@masked.example, to: new@corp.example}]"}},
 		"a refuse rule judges local mail after rewriting": {client: localProgram, rules: []string{
 			"action: rewrite, addresses: [{to: new@corp.example}]", "match: sender = new@corp.example, action: refuse"}},
-		"a check discards":        {client: trustedClient, virtualServer: "checks: [{action: DISCARD}]"},
-		"a check holds":           {client: trustedClient, virtualServer: "checks: [{action: HOLD}]"},
-		"a check refuses at DATA": {client: trustedClient, virtualServer: "checks: [{stage: data, action: REJECT}]"},
+		"a check discards":                        {client: trustedClient, virtualServer: "checks: [{action: DISCARD}]"},
+		"a check holds":                           {client: trustedClient, virtualServer: "checks: [{action: HOLD}]"},
+		"a check refuses at DATA":                 {client: trustedClient, virtualServer: "checks: [{stage: data, action: REJECT}]"},
+		"no rule acts on mail that a check holds": {client: trustedClient, virtualServer: "checks: [{action: HOLD}]", rules: []string{"match: size > 10, action: discard"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
