@@ -15,7 +15,10 @@ import (
 
 // Accept does what follows the content of a message, and returns the outcomes of each recipient. It changes env.
 // Recipients are resolved one by one, so that each has all of its targets.
-func (s *Server) Accept(env *mail.Envelope) [][]Outcome {
+func (s *Server) Accept(env *mail.Envelope) [][]Outcome { return s.accept(env, mail.Address{}) }
+
+// accept is Accept for a message that a check may have redirected. Each recipient then has the outcomes of that one copy.
+func (s *Server) accept(env *mail.Envelope, redirect mail.Address) [][]Outcome {
 	outcomes := make([][]Outcome, len(env.Recipients))
 	if !env.Local && !env.Scanned {
 		if o, refused := s.refusedAfterContent(env); refused {
@@ -24,6 +27,9 @@ func (s *Server) Accept(env *mail.Envelope) [][]Outcome {
 			}
 			return outcomes
 		}
+	}
+	if !redirect.IsZero() {
+		env.Recipients = slices.Repeat([]mail.Recipient{{Address: redirect, OriginalTo: env.Recipients[0].Address}}, len(outcomes))
 	}
 	reportsBy := s.rewriteAtArrival(env)
 	env.Visited = []mail.GUID{s.group}

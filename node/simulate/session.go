@@ -87,7 +87,7 @@ func (s *Server) TryAt(ctx context.Context, e *Entrance, session Session) *Trial
 	if !s.cluster.options.Scans { // A scanner gets the mail once it is released.
 		env.Quarantine = answer.Held
 	}
-	accepted := s.Accept(env)
+	accepted := s.accept(env, answer.Redirect)
 	s.cluster.doubts = nil
 	for i, r := range answer.Recipients {
 		if r == nil {

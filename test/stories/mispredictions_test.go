@@ -47,6 +47,7 @@ func TestPredictionsOfHardCases(t *testing.T) {
 		"a check holds":                           {client: trustedClient, virtualServer: "checks: [{action: HOLD}]"},
 		"a check refuses at DATA":                 {client: trustedClient, virtualServer: "checks: [{stage: data, action: REJECT}]"},
 		"no rule acts on mail that a check holds": {client: trustedClient, virtualServer: "checks: [{action: HOLD}]", rules: []string{"match: size > 10, action: discard"}},
+		"a check redirects":                       {client: trustedClient, virtualServer: "checks: [{action: REDIRECT y@other.example}]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {

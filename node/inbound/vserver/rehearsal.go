@@ -108,6 +108,8 @@ type Answer struct {
 	Envelope *mail.Envelope
 	// Held says why a check puts the message on hold.
 	Held string
+	// Redirect is the address that a check puts in the place of all recipients, or zero.
+	Redirect mail.Address
 	// Doubts are only those of a recorded session.
 	Doubts []Doubt
 }

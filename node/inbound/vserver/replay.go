@@ -304,7 +304,7 @@ func (rehearsal *Rehearsal) finish(s *session, size int64, answer Answer) Answer
 		refused = &Refusal{Reply: mail.Reply{Code: 250, Lines: []string{"a check drops it"}}, Reason: reasonCheck, Setting: run.discardedBy}
 	}
 	if refused == nil {
-		answer.Held = run.holdReason
+		answer.Held, answer.Redirect = run.holdReason, run.redirect
 		return answer
 	}
 	for i, earlier := range answer.Recipients {
