@@ -62,6 +62,8 @@ type journey struct {
 	unscreened bool
 	sender     mail.Sender
 	servers    int // that it has passed
+	// targets are all that the message has, while it is on the server that has resolved it.
+	targets []mail.Target
 	// stored says that the envelope is that of a real message in a queue, so all of its fields are known.
 	stored bool
 	// queued says that the message has a queue on this server already.
@@ -83,7 +85,7 @@ func (s *Server) resolve(list []Outcome, j journey) []Outcome {
 		}
 		return append(list, stopped(Held, reason, "it waits in the queue: "+err.Error()))
 	}
-	j.sender = r.Sender
+	j.sender, j.targets = r.Sender, r.Targets
 	for _, t := range r.Targets {
 		if t.Destination.Place == mail.PlaceForeign && t.Destination.Connector.IsZero() {
 			t.Destination.Connector = j.env.Connector
@@ -143,6 +145,8 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 	}
 	var o Outcome
 	switch {
+	case rule != nil && rule.Effect == mailrule.Redirect && s.keeps(j, rule.Address):
+		return list
 	case rule != nil && rule.Effect == mailrule.Redirect:
 		env := mailrule.Redirection(j.env, t, rule.Address)
 		env.Required = env.Required.With(s.required(j, t))
@@ -192,7 +196,7 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 // onTo is the journey at the next server.
 func (j journey) onTo(next *Server) journey {
 	j = j.at(next)
-	j.unscreened = false
+	j.unscreened, j.targets = false, nil
 	j.servers++
 	return j
 }

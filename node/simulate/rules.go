@@ -158,6 +158,21 @@ func (s *Server) firstRule(j *journey, t *mail.Target, class mail.Class, hop *ma
 	return rule
 }
 
+// keeps reports whether an address is a target of the message, and stays one. A redirect to such an address makes no copy.
+func (s *Server) keeps(j journey, a mail.Address) bool {
+	i := slices.IndexFunc(j.targets, func(t mail.Target) bool { return t.Address.Key() == a.Key() })
+	if i < 0 {
+		return false
+	}
+	t := j.targets[i]
+	class := s.classOf(j, t)
+	hop := s.hop(j, t.Destination, class)
+	if rule := s.firstRule(&j, &t, class, &hop); rule != nil && rule.Effect != mailrule.Reroute {
+		return rule.Effect == mailrule.Hold
+	}
+	return hop.Kind != mail.HopFail
+}
+
 // rerouted returns the next hop over a rule's host or connector. The hop may make the mail wait for that connector.
 func (s *Server) rerouted(j journey, to mailrule.Route, dest mail.Destination, class mail.Class) (mail.Hop, error) {
 	if to.Host != "" {

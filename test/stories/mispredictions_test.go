@@ -48,6 +48,9 @@ func TestPredictionsOfHardCases(t *testing.T) {
 		"a check refuses at DATA":                 {client: trustedClient, virtualServer: "checks: [{stage: data, action: REJECT}]"},
 		"no rule acts on mail that a check holds": {client: trustedClient, virtualServer: "checks: [{action: HOLD}]", rules: []string{"match: size > 10, action: discard"}},
 		"a check redirects":                       {client: trustedClient, virtualServer: "checks: [{action: REDIRECT y@other.example}]"},
+		"a redirect takes back a forwarded copy": {client: trustedClient, to: "f@corp.example",
+			rules:   []string{"match: size > 10, action: redirect, to: f@corp.example"},
+			objects: "{kind: Recipient, name: f, spec: {addresses: [f@corp.example], mailbox: {homeServer: relay, forwardTo: y@other.example, deliverAndForward: true}}}"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
