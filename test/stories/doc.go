@@ -73,4 +73,6 @@
 // TestScreensAgreeWithTheMail plays such episodes with diagnosis, and then a workday with few or many recipients, dead addresses or
 // untrusted mail. It compares `status`, the console and the alerts with each other and with the hosts' logs. Its flags are -screens and
 // -first-episode.
+// TestPredictionsComeTrue draws recipients, groups, rules, rewriting, checks and connectors for three nodes, and compares `route explain`
+// and package simulate with what the nodes do. Its flag is -organisations.
 package stories

@@ -2,14 +2,17 @@ package stories
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/netip"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
 	"github.com/postroad/postroad/node/admin/operator"
@@ -22,6 +25,32 @@ import (
 	simulator "github.com/postroad/postroad/node/simulate"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
+
+var organisations = flag.Int("organisations", 30, "how many random organisations TestPredictionsComeTrue draws")
+
+// The review and the replay predict the whole route of a message with package simulate, and `route explain` predicts what the first
+// node does. Both are compared with what real nodes then do. The number of a subtest is its seed.
+func TestPredictionsComeTrue(t *testing.T) {
+	count := *organisations
+	if testing.Short() {
+		count /= 5
+	}
+	for seed := range count {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				w := newWorld(t)
+				o := drawOrganisation(w, rand.New(rand.NewPCG(uint64(seed), 0)))
+				p := startPredicting(w)
+				for range 30 {
+					p.compare(o.letter())
+				}
+				if t.Failed() {
+					t.Logf("virtual servers: %s\n%s", w.virtualServer, w.moreObjects)
+				}
+			})
+		})
+	}
+}
 
 // predicting compares predictions with the fates of messages. A fate is a text such as "x@far.example queued".
 type predicting struct {
@@ -51,7 +80,7 @@ func (p *predicting) compare(d draft, client int) {
 	said, err := operator.New(p.relays[d.node].Pipeline).Explain(p.questionAbout(d, client))
 	must(p.t, err)
 	first, final, returned := p.fates(d, client)
-	// A simulation follows each member of a group alone, so it counts two copies where a rule redirects one member to another.
+	// A simulation follows each member of a group alone, so it counts two copies where rules redirect two members to one address.
 	final = slices.Compact(final)
 	for _, recorded := range []*vserver.Recorded{nil, {}} {
 		if predicted := slices.Compact(p.simulated(d, client, recorded)); !slices.Equal(predicted, final) {
