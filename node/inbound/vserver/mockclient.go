@@ -3,7 +3,6 @@ package vserver
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/netip"
 	"slices"
 	"strings"
@@ -379,19 +378,6 @@ func (c *mockClient) refusedElsewhere(s *session) *Refusal {
 func listensOnLoopback(v *directoryv1.VirtualServer) bool {
 	hasProxies := len(v.GetProtocol().GetProxyNetworks())+len(v.GetProtocol().GetXclientNetworks()) > 0
 	return !hasProxies && !slices.ContainsFunc(directory.Bindings(v), func(b string) bool { return !directory.IsLoopback(b) })
-}
-
-// droppedRefusal returns the Refusal for a message that a setting drops while the client is told 250.
-func droppedRefusal(setting, reason string) *Refusal {
-	return &Refusal{Reply: mail.Reply{Code: 250, Lines: []string{"the message is dropped"}}, Reason: reason, Setting: setting}
-}
-
-// refusalBy converts err, which must be a denial, to a Refusal without passing it through the protocol engine. If
-// setting is empty, the denial's own is used.
-func refusalBy(setting string, err error) *Refusal {
-	d, _ := errors.AsType[*denial](err)
-	status := mail.Status{Class: uint16(d.EnhancedCode[0]), Subject: uint16(d.EnhancedCode[1]), Detail: uint16(d.EnhancedCode[2])}
-	return &Refusal{Reply: mail.Reply{Code: d.Code, Status: status, Lines: []string{d.Message}}, Reason: d.reason, Setting: cmp.Or(setting, d.setting), Rule: d.rule}
 }
 
 // supposedPrecheck stands in for the precheck while fact, which the real one needs, is open.

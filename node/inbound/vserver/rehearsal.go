@@ -1,6 +1,7 @@
 package vserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -144,6 +145,53 @@ func (rehearsal *Rehearsal) Try(ctx context.Context, a *Attempt) Answer {
 		answer.Recipients[i] = rehearsal.refusalOf(dialogue.Rcpt(to))
 	}
 	return rehearsal.finish(s, a.Size, answer)
+}
+
+// finish adds the verdict that follows RCPT, as far as it does not need the content.
+func (rehearsal *Rehearsal) finish(s *session, size int64, answer Answer) Answer {
+	if len(s.env.Recipients) == 0 {
+		return answer
+	}
+	if s.filter != nil {
+		return Answer{Refused: filterRefusal(s.filter)}
+	}
+	if refused := rehearsal.refusalOf(rehearsal.dialogue.Content(size)); refused != nil {
+		return Answer{Refused: refused}
+	}
+	run := s.checkRun
+	if run == nil {
+		return answer
+	}
+	var refused *Refusal
+	if err := run.runStage(stageData, mail.Address{}); err != nil {
+		refused = refusalBy("", err)
+	} else if err := run.runStage(stageEnd, mail.Address{}); err != nil {
+		refused = refusalBy("", err)
+	} else if run.discardReason != "" {
+		refused = &Refusal{Reply: mail.Reply{Code: 250, Lines: []string{"a check drops it"}}, Reason: reasonCheck, Setting: run.discardedBy}
+	}
+	if refused == nil {
+		answer.Held, answer.Redirect = run.holdReason, run.redirect
+		return answer
+	}
+	for i, earlier := range answer.Recipients {
+		answer.Recipients[i] = cmp.Or(earlier, refused)
+	}
+	s.env.Recipients = nil
+	return answer
+}
+
+// droppedRefusal returns the Refusal for a message that a setting drops while the client is told 250.
+func droppedRefusal(setting, reason string) *Refusal {
+	return &Refusal{Reply: mail.Reply{Code: 250, Lines: []string{"the message is dropped"}}, Reason: reason, Setting: setting}
+}
+
+// refusalBy converts err, which must be a denial, to a Refusal without passing it through the protocol engine. If
+// setting is empty, the denial's own is used.
+func refusalBy(setting string, err error) *Refusal {
+	d, _ := errors.AsType[*denial](err)
+	status := mail.Status{Class: uint16(d.EnhancedCode[0]), Subject: uint16(d.EnhancedCode[1]), Detail: uint16(d.EnhancedCode[2])}
+	return &Refusal{Reply: mail.Reply{Code: d.Code, Status: status, Lines: []string{d.Message}}, Reason: d.reason, Setting: cmp.Or(setting, d.setting), Rule: d.rule}
 }
 
 // markUnknownFields tells the conditions of checks and rules which facts the attempt lacks, so that they do not take

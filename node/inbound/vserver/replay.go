@@ -1,7 +1,6 @@
 package vserver
 
 import (
-	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -278,40 +277,6 @@ func noSignIn(setting, text string) *Refusal {
 	r := withoutReply(setting, text)
 	r.Reason = reasonCredentials
 	return r
-}
-
-// finish adds the verdict that follows RCPT, as far as it does not need the content.
-func (rehearsal *Rehearsal) finish(s *session, size int64, answer Answer) Answer {
-	if len(s.env.Recipients) == 0 {
-		return answer
-	}
-	if s.filter != nil {
-		return Answer{Refused: filterRefusal(s.filter)}
-	}
-	if refused := rehearsal.refusalOf(rehearsal.dialogue.Content(size)); refused != nil {
-		return Answer{Refused: refused}
-	}
-	run := s.checkRun
-	if run == nil {
-		return answer
-	}
-	var refused *Refusal
-	if err := run.runStage(stageData, mail.Address{}); err != nil {
-		refused = refusalBy("", err)
-	} else if err := run.runStage(stageEnd, mail.Address{}); err != nil {
-		refused = refusalBy("", err)
-	} else if run.discardReason != "" {
-		refused = &Refusal{Reply: mail.Reply{Code: 250, Lines: []string{"a check drops it"}}, Reason: reasonCheck, Setting: run.discardedBy}
-	}
-	if refused == nil {
-		answer.Held, answer.Redirect = run.holdReason, run.redirect
-		return answer
-	}
-	for i, earlier := range answer.Recipients {
-		answer.Recipients[i] = cmp.Or(earlier, refused)
-	}
-	s.env.Recipients = nil
-	return answer
 }
 
 // doubtClient notes the settings that judge only some clients by DNS or by the content.
