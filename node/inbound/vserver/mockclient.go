@@ -49,8 +49,6 @@ type mockClient struct {
 	*Rehearsal
 	q        Question
 	supposed *suppositions
-	// step is how far the present dialogue has come.
-	step Step
 	// unnamedUser returns the result of strictestUser, which is the same for all dialogues.
 	unnamedUser func() user
 }
@@ -97,6 +95,9 @@ func (c *mockClient) talk(ctx context.Context, script []bool) (Prospect, []suppo
 		return Prospect{Accepts: true, Actions: c.supposed.actions}, c.supposed.asked
 	}
 	text := strings.NewReplacer(anyClient, "CLIENT", anyHello, "HELO", anySender, "SENDER").Replace(refused.Reply.Text())
+	if refused.Reply.Code == 250 {
+		text = "the message is dropped"
+	}
 	refused.Reply.Lines = []string{text}
 	if text == supposedText || refused.Reply.Code == 0 {
 		refused.Reply = mail.Reply{}
@@ -121,20 +122,18 @@ func (c *mockClient) runDialogue(ctx context.Context) *Refusal {
 	if refused := c.identify(s); refused != nil {
 		return refused
 	}
-	c.step = AtMail
-	sender := anySender
+	a := &Attempt{Sender: anySender, Size: c.q.Size, Recipients: []string{c.q.Recipient}}
 	if c.q.Sender != nil {
-		sender = c.q.Sender.String()
+		a.Sender = c.q.Sender.String()
 	}
-	if refused := c.refusalOf(c.dialogue.Mail(sender, c.q.Size, !mail.IsASCII(sender+c.q.Recipient))); refused != nil {
+	answer := c.transact(s, a, c)
+	if answer.Refused != nil {
+		return answer.Refused
+	}
+	if refused := answer.Recipients[0]; refused != nil {
 		return refused
 	}
-	c.step = AtRcpt
-	if refused := c.rcpt(s); refused != nil {
-		return refused
-	}
-	c.step = AtContent
-	return c.content(s)
+	return c.refusedElsewhere(s)
 }
 
 // connect opens the connection and sends HELO. It first repeats the decisions that a real socket makes before the
@@ -269,11 +268,10 @@ func (c *mockClient) strictestUser() user {
 	return user{name: "unknown"}
 }
 
-// rcpt sends RCPT, and returns the refusal or nil. The session skips a rewrite rule whose condition depends on an open
-// fact, so rcpt supposes that rule's effect: another recipient may lift a refusal of the address, and another sender
+// supposeRewriting corrects the answer to RCPT, which is a refusal or nil. The session skips a rewrite rule whose condition
+// depends on an open fact, so its effect is supposed: another recipient may lift a refusal of the address, and another sender
 // may cause a refusal.
-func (c *mockClient) rcpt(s *session) *Refusal {
-	refused := c.refusalOf(c.dialogue.Rcpt(c.q.Recipient))
+func (c *mockClient) supposeRewriting(s *session, refused *Refusal) *Refusal {
 	conf := c.v.deps.Directory.Config()
 	rewrites := s.arrivalRules(conf)
 	to, err := parseRecipient(c.q.Recipient)
@@ -303,30 +301,6 @@ func (c *mockClient) rcpt(s *session) *Refusal {
 		}
 	}
 	return refused
-}
-
-// content takes the steps from DATA on, in the order of a real session. The question has no content, but may give its
-// size.
-func (c *mockClient) content(s *session) *Refusal {
-	if err := s.CheckData(); err != nil {
-		return refusalBy("", err)
-	}
-	if m := s.filter; m != nil {
-		if err := m.denial(); err != nil {
-			return refusalBy(m.setting(), err)
-		}
-		return droppedRefusal(m.setting(), reasonFilter)
-	}
-	if rule := c.refusingRule(s); rule != nil {
-		return refusalBy("", ruleDenial(rule))
-	}
-	if err := s.checkRun.runStage(stageEnd, mail.Address{}); err != nil {
-		return refusalBy("", err)
-	}
-	if check := c.supposed.discardedBy; check != "" {
-		return droppedRefusal(check, reasonCheck)
-	}
-	return c.refusedElsewhere(s)
 }
 
 // refusingRule returns the first of the mail rules left over from MAIL and RCPT that matches or is supposed to, or nil.

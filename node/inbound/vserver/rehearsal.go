@@ -18,7 +18,7 @@ import (
 
 // This file simulates SMTP dialogues without a network, to learn what a virtual server would answer. `postroadctl
 // replay` uses it to try the mail in another server's log against a configuration, and `route explain` uses it through
-// [Inquire].
+// [Inquire]. The three kinds of client differ in how they connect and sign in, and share [Rehearsal.transact].
 
 // Rehearsal is a virtual server for simulated clients. The real protocol engine and the real session answer them. It
 // listens nowhere, takes no content, and has one client at a time.
@@ -27,6 +27,8 @@ type Rehearsal struct {
 	spec directory.VirtualServer
 	// dialogue is large, so all attempts reuse it.
 	dialogue smtpd.Rehearsal
+	// step is how far the present transaction has come.
+	step Step
 	// replaying is nil until the first recorded session.
 	replaying     *replaying
 	hasBlockLists bool
@@ -121,69 +123,110 @@ func (rehearsal *Rehearsal) Try(ctx context.Context, a *Attempt) Answer {
 	if a.Recorded != nil {
 		return rehearsal.replay(ctx, a)
 	}
-	local := rehearsal.bind(a.Binding)
+	s, refused := rehearsal.greet(ctx, a, a.TLS || rehearsal.v.rules.Load().implicitTLS)
+	if refused == nil && (a.SignedIn || a.Account != "") {
+		refused = rehearsal.signIn(s, a.Mechanism, a.Account)
+	}
+	if refused != nil {
+		return Answer{Refused: refused}
+	}
+	return rehearsal.transact(s, a, nil)
+}
+
+// greet connects the client of an attempt, and takes the dialogue up to AUTH.
+func (rehearsal *Rehearsal) greet(ctx context.Context, a *Attempt, overTLS bool) (*session, *Refusal) {
+	engine, dialogue := rehearsal.v.engine, &rehearsal.dialogue
+	client, local := netip.AddrPortFrom(a.Client, 0), rehearsal.bind(a.Binding)
 	rehearsal.markUnknownFields(a)
 	forwarded := smtpd.Forwarded{Name: a.Name, NameUnavailable: a.NameKnown} // The name is given as if by XCLIENT.
-	dialogue := &rehearsal.dialogue
-	if refused := rehearsal.v.engine.Rehearse(ctx, dialogue, netip.AddrPortFrom(a.Client, 0), local, forwarded, a.Hello); refused != nil {
-		return Answer{Refused: rehearsal.refusalOf(refused)}
+	var refused *smtpd.Refusal
+	if a.Recorded == nil {
+		refused = engine.Rehearse(ctx, dialogue, client, local, forwarded, a.Hello)
+	} else {
+		if a.Recorded.Source == "" {
+			forwarded.Login = a.Account
+		}
+		refused = engine.Replay(ctx, dialogue, client, local, forwarded, a.Hello, a.Recorded.Habits)
+	}
+	if refused != nil {
+		return nil, rehearsal.refusalOf(refused)
 	}
 	s := sessionOf(dialogue.Conn())
-	if a.TLS || s.rules().implicitTLS {
+	if overTLS {
 		s.cipher = "TLS"
 	}
-	if a.SignedIn || a.Account != "" {
-		if refused := rehearsal.signIn(s, a.Mechanism, a.Account); refused != nil {
-			return Answer{Refused: refused}
-		}
-	}
+	return s, nil
+}
+
+// transact takes every simulated dialogue from MAIL to the end of the content. mock is nil unless facts are open.
+func (rehearsal *Rehearsal) transact(s *session, a *Attempt, mock *mockClient) Answer {
+	dialogue := &rehearsal.dialogue
+	rehearsal.step = AtMail
 	if refused := dialogue.Mail(a.Sender, a.Size, a.needsUTF8()); refused != nil {
 		return Answer{Refused: rehearsal.refusalOf(refused)}
 	}
+	if a.Recorded != nil {
+		dialogue.Crowd(a.Recorded.OtherRecipients, a.Recorded.OtherDomains)
+	}
+	rehearsal.step = AtRcpt
 	answer := Answer{Envelope: s.env, Recipients: make([]*Refusal, len(a.Recipients))}
 	for i, to := range a.Recipients {
 		answer.Recipients[i] = rehearsal.refusalOf(dialogue.Rcpt(to))
+		if mock != nil {
+			answer.Recipients[i] = mock.supposeRewriting(s, answer.Recipients[i])
+		}
 	}
-	return rehearsal.finish(s, a.Size, answer)
-}
-
-// finish adds the verdict that follows RCPT, as far as it does not need the content.
-func (rehearsal *Rehearsal) finish(s *session, size int64, answer Answer) Answer {
-	if len(s.env.Recipients) == 0 {
+	if !slices.Contains(answer.Recipients, nil) {
 		return answer
 	}
-	if s.filter != nil {
-		return Answer{Refused: filterRefusal(s.filter)}
-	}
-	if refused := rehearsal.refusalOf(rehearsal.dialogue.Content(size)); refused != nil {
+	rehearsal.step = AtContent
+	switch refused := rehearsal.content(s, a.Size, mock); {
+	case refused == nil:
+		if run := s.checkRun; run != nil {
+			answer.Held, answer.Redirect = run.holdReason, run.redirect
+		}
+	case refused.Reason == reasonFilter || refused.Reason == "": // Neither a filter nor the engine looks at the recipients.
 		return Answer{Refused: refused}
+	default:
+		for i, earlier := range answer.Recipients {
+			answer.Recipients[i] = cmp.Or(earlier, refused)
+		}
+		s.env.Recipients = nil
 	}
-	run := s.checkRun
-	if run == nil {
-		return answer
-	}
-	var refused *Refusal
-	if err := run.runStage(stageData, mail.Address{}); err != nil {
-		refused = refusalBy("", err)
-	} else if err := run.runStage(stageEnd, mail.Address{}); err != nil {
-		refused = refusalBy("", err)
-	} else if run.discardReason != "" {
-		refused = &Refusal{Reply: mail.Reply{Code: 250, Lines: []string{"a check drops it"}}, Reason: reasonCheck, Setting: run.discardedBy}
-	}
-	if refused == nil {
-		answer.Held, answer.Redirect = run.holdReason, run.redirect
-		return answer
-	}
-	for i, earlier := range answer.Recipients {
-		answer.Recipients[i] = cmp.Or(earlier, refused)
-	}
-	s.env.Recipients = nil
 	return answer
 }
 
+// content takes the steps from DATA on in the order of a real session, as far as they need only the size of the content.
+func (rehearsal *Rehearsal) content(s *session, size int64, mock *mockClient) *Refusal {
+	if err := s.checkRun.runStage(stageData, mail.Address{}); err != nil {
+		return refusalBy("", err)
+	}
+	if m := s.filter; m != nil {
+		if err := m.denial(); err != nil {
+			return refusalBy(m.setting(), err)
+		}
+		return droppedRefusal(m.setting(), reasonFilter, "dropped by message filter "+m.name)
+	}
+	if refused := rehearsal.dialogue.Content(size); refused != nil {
+		return rehearsal.refusalOf(refused)
+	}
+	if mock != nil { // For the other clients, package simulate asks these rules, and notes those that it cannot decide.
+		if rule := mock.refusingRule(s); rule != nil {
+			return refusalBy("", ruleDenial(rule))
+		}
+	}
+	if err := s.checkRun.runStage(stageEnd, mail.Address{}); err != nil {
+		return refusalBy("", err)
+	}
+	if run := s.checkRun; run != nil && run.discardedBy != "" {
+		return droppedRefusal(run.discardedBy, reasonCheck, "a check drops it")
+	}
+	return nil
+}
+
 // droppedRefusal returns the Refusal for a message that a setting drops while the client is told 250.
-func droppedRefusal(setting, reason string) *Refusal {
-	return &Refusal{Reply: mail.Reply{Code: 250, Lines: []string{"the message is dropped"}}, Reason: reason, Setting: setting}
+func droppedRefusal(setting, reason, text string) *Refusal {
+	return &Refusal{Reply: mail.Reply{Code: 250, Lines: []string{text}}, Reason: reason, Setting: setting}
 }
 
 // refusalBy converts err, which must be a denial, to a Refusal without passing it through the protocol engine. If
@@ -213,15 +256,6 @@ func (rehearsal *Rehearsal) markUnknownFields(a *Attempt) {
 // needsUTF8 reports whether an address of the attempt needs SMTPUTF8.
 func (a *Attempt) needsUTF8() bool {
 	return !mail.IsASCII(a.Sender) || slices.ContainsFunc(a.Recipients, func(to string) bool { return !mail.IsASCII(to) })
-}
-
-// filterRefusal describes how a message filter would end a message after its content.
-func filterRefusal(m *messageFilter) *Refusal {
-	reply := mail.Reply{Code: 250, Lines: []string{"dropped by message filter " + m.name}}
-	if m.denial() != nil {
-		reply = mail.Reply{Code: 554, Lines: []string{"refused by message filter " + m.name}}
-	}
-	return &Refusal{Reply: reply, Reason: reasonFilter, Setting: m.setting()}
 }
 
 // bind makes binding the only listening address of the simulated virtual server, and returns it as the connection's

@@ -17,7 +17,7 @@ import (
 )
 
 // This file rehearses a session that a node has recorded (record_session.go). Such a record tells more than another
-// server's log, so the dialogue also has the client's habits, and goes on to the end of the content.
+// server's log, so the dialogue also has the client's habits.
 
 // Recorded has the facts of an [Attempt] that only a node's own record tells.
 type Recorded struct {
@@ -134,22 +134,14 @@ func (rehearsal *Rehearsal) replay(ctx context.Context, a *Attempt) Answer {
 	defer func() { p.ownAddress = false }()
 	p.doubts = slices.Clone(p.always)
 	s, refused := rehearsal.replayGreeting(ctx, a)
-	dialogue := &rehearsal.dialogue
 	if refused == nil && a.Recorded.Source != "" {
 		refused = rehearsal.replaySignIn(s, a)
-	}
-	if refused == nil {
-		refused = rehearsal.refusalOf(dialogue.Mail(a.Sender, a.Size, a.needsUTF8()))
 	}
 	if refused != nil {
 		return Answer{Refused: refused}
 	}
-	dialogue.Crowd(a.Recorded.OtherRecipients, a.Recorded.OtherDomains)
-	answer := Answer{Envelope: s.env, Recipients: make([]*Refusal, len(a.Recipients))}
-	for i, to := range a.Recipients {
-		answer.Recipients[i] = rehearsal.refusalOf(dialogue.Rcpt(to))
-	}
-	if answer = rehearsal.finish(s, a.Size, answer); answer.Refused == nil && len(s.env.Recipients) > 0 {
+	answer := rehearsal.transact(s, a, nil)
+	if slices.Contains(answer.Recipients, nil) {
 		rehearsal.doubtClient(s, a)
 		answer.Doubts = p.doubts
 	}
@@ -165,22 +157,7 @@ func (rehearsal *Rehearsal) replayGreeting(ctx context.Context, a *Attempt) (*se
 	if refused != nil {
 		return nil, refused
 	}
-	local := rehearsal.bind(a.Binding)
-	rehearsal.markUnknownFields(a)
-	forwarded := smtpd.Forwarded{Name: a.Name, NameUnavailable: a.NameKnown}
-	if a.Recorded.Source == "" {
-		forwarded.Login = a.Account
-	}
-	dialogue := &rehearsal.dialogue
-	client := netip.AddrPortFrom(a.Client, 0)
-	if refused := rehearsal.v.engine.Replay(ctx, dialogue, client, local, forwarded, a.Hello, a.Recorded.Habits); refused != nil {
-		return nil, rehearsal.refusalOf(refused)
-	}
-	s := sessionOf(dialogue.Conn())
-	if overTLS {
-		s.cipher = "TLS"
-	}
-	return s, nil
+	return rehearsal.greet(ctx, a, overTLS)
 }
 
 // withoutReply describes a connection that fails before the client can be told why.

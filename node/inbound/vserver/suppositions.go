@@ -61,8 +61,6 @@ type suppositions struct {
 	answers map[any]bool
 	// actions are the checks that have acted without refusing. The value is false if a check only may have.
 	actions map[string]bool
-	// discardedBy names the check that drops the message, if one does.
-	discardedBy string
 }
 
 // supposition is the answer to one question, with the open facts that would really decide it.
@@ -196,9 +194,6 @@ func (s *suppositions) noteFinding(chk *check, f finding) {
 		return
 	}
 	s.actions[chk.name] = true
-	if f.Verb == access.Discard && !chk.dryRun {
-		s.discardedBy = chk.name
-	}
 }
 
 // defect supposes the result of the test for a defect. open is false if no open fact is involved, so that the session
