@@ -110,7 +110,7 @@ func (s *survey) send(ctx context.Context, h *host, c caller, from forgery, over
 	clear(undecided)
 	o := s.sendOver(ctx, h, c, from, over)
 	mayBeReplaced := slices.ContainsFunc(h.stage.lasting.Rewrites(), func(r *rewrite.Rule) bool { return undecided[r.Name] && r.ChangesSender() })
-	if mayBeReplaced && o.Unmasked == from.Address {
+	if mayBeReplaced && o.Rewritten == from.Address {
 		return simulate.Outcome{}
 	}
 	return o
@@ -166,7 +166,7 @@ func (s *survey) freedSenders(ctx context.Context, p *peers, c caller, senders [
 	for _, from := range senders {
 		was, is := s.send(ctx, p.was, c, from, over), s.send(ctx, p.is, c, from, over)
 		couldSend = couldSend || was.Fate == 0 || letThrough(was)
-		unchanged := is.Fate == simulate.Sent && is.Unmasked == from.Address
+		unchanged := is.Fate == simulate.Sent && is.Rewritten == from.Address
 		switch {
 		case !letThrough(is) || is.Fate == simulate.Sent && !unchanged:
 			allPass = false
@@ -204,7 +204,7 @@ func letThrough(o simulate.Outcome) bool {
 // way, such as that to a partner or a scanner, gains no right unless a new connector's policy gives one.
 func (s *survey) liftsLimit(from forgery, was, is simulate.Outcome) bool {
 	// A rule that changes only the domain leaves the choice of the mailbox to the client.
-	replaced := was.Fate == simulate.Sent && was.Unmasked.Local != from.Local
+	replaced := was.Fate == simulate.Sent && was.Rewritten.Local != from.Local
 	if _, existed := s.before.conf.SMTPConnectorByGUID(is.Hop.Connector); !existed && !is.Hop.Connector.IsZero() {
 		return (replaced || was.Fate == 0) && s.after.conf.Rewrites().PolicyOf(is.Hop.ConnectorName) != nil
 	}

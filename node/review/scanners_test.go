@@ -160,3 +160,18 @@ func TestManyRulesBehindAScannerAreSampled(t *testing.T) {
 		t.Errorf("got:\n%s", got)
 	}
 }
+
+// Departure rules apply after a scanner, but still limit the senders of the clients before it.
+func TestDepartureRuleLimitsClientsBeforeAScanner(t *testing.T) {
+	stored := objects{}
+	stored.apply(t, relay+`
+{kind: VirtualServer, name: smtp, spec: {server: mail, bindings: [':25'], relay: {networks: [10.0.0.0/8]}}}
+{kind: VirtualServer, name: back, spec: {server: mail, bindings: ['127.0.0.1:10025'], relay: {networks: [127.0.0.1], scanner: outbound}}}
+{kind: MailRule, name: scan, spec: {match: submitter != scanner, action: redirect, to: '127.0.0.1:10024'}}
+{kind: MailRule, name: one, spec: {stage: departure, action: rewrite, addresses: [{to: devices@example.test}]}}`)
+	changes := stored.apply(t, "delete MailRule one")
+	got := fmt.Sprint(Of(t.Context(), Request{Stored: stored.inMemory(), Changes: changes}).Warnings)
+	if !strings.Contains(got, "VirtualServer/smtp that do not sign in send as any address") {
+		t.Error(got)
+	}
+}

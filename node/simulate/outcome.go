@@ -60,8 +60,8 @@ type Outcome struct {
 	Backups []string
 	// LeavesFrom and LeavesTo are the envelope that the next host gets.
 	LeavesFrom, LeavesTo mail.Address
-	// Unmasked is LeavesFrom, unless only masqueradeDomain has changed the sender. That setting limits no client.
-	Unmasked mail.Address
+	// Rewritten is the sender that the rewrite rules allow, now or after a scanner. It leaves out masqueradeDomain, which limits no client.
+	Rewritten mail.Address
 	// Ticket is the ENVID that the next host gets if it is a scanner.
 	Ticket string
 	// Filter is the socket of a program that the mail has passed through.

@@ -85,21 +85,23 @@ func Masquerade(conf *directory.Configuration, hop *mail.Hop, m *rewrite.Message
 func (s *Server) depart(env *mail.Envelope, to mail.Address, o *Outcome) {
 	conf := s.cluster.conf
 	o.leavesBy = s.GUID
-	o.LeavesFrom, o.LeavesTo, o.Unmasked = env.From, to, env.From
-	if !Departs(conf, &o.Hop) {
-		return
+	o.LeavesFrom, o.LeavesTo, o.Rewritten = env.From, to, env.From
+	hasRules, departs := conf.Rewrites().Has(rewrite.Departure), Departs(conf, &o.Hop)
+	m := rewrite.Message{Server: s.Name, Sender: env.From}
+	if hasRules {
+		m = s.rewritable(env, []mail.Address{to}, &o.Hop)
 	}
-	if !conf.Rewrites().Has(rewrite.Departure) {
-		m := rewrite.Message{Server: s.Name, Sender: env.From}
-		Masquerade(conf, &o.Hop, &m)
+	if departs && Masquerade(conf, &o.Hop, &m) {
 		o.LeavesFrom = m.Sender
+	}
+	if !hasRules {
 		return
 	}
-	m := s.rewritable(env, []mail.Address{to}, &o.Hop)
-	Masquerade(conf, &o.Hop, &m)
 	res := s.rewritten(rewrite.Departure, m)
-	o.LeavesFrom, o.LeavesTo = res.Sender, res.Recipients[0]
 	if res.Sender != m.Sender {
-		o.Unmasked = res.Sender
+		o.Rewritten = res.Sender
+	}
+	if departs {
+		o.LeavesFrom, o.LeavesTo = res.Sender, res.Recipients[0]
 	}
 }
