@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/border/scanticket"
@@ -14,9 +15,11 @@ import (
 
 // Accept does what follows the content of a message, and returns the outcomes of each recipient. It changes env.
 // Recipients are resolved one by one, so that each has all of its targets.
-func (s *Server) Accept(env *mail.Envelope) [][]Outcome {
+func (s *Server) Accept(env *mail.Envelope) [][]Outcome { return s.accept(env, mail.Address{}) }
+
+// accept is Accept for a message that a check may have redirected. Each recipient then has the outcomes of that one copy.
+func (s *Server) accept(env *mail.Envelope, redirect mail.Address) [][]Outcome {
 	outcomes := make([][]Outcome, len(env.Recipients))
-	written := *env
 	if !env.Local && !env.Scanned {
 		if o, refused := s.refusedAfterContent(env); refused {
 			for i := range outcomes {
@@ -25,16 +28,15 @@ func (s *Server) Accept(env *mail.Envelope) [][]Outcome {
 			return outcomes
 		}
 	}
+	if !redirect.IsZero() {
+		env.Recipients = slices.Repeat([]mail.Recipient{{Address: redirect, OriginalTo: env.Recipients[0].Address}}, len(outcomes))
+	}
 	reportsBy := s.rewriteAtArrival(env)
 	env.Visited = []mail.GUID{s.group}
 	all := env.Recipients
 	for i := range outcomes {
 		env.Recipients = all[i : i+1]
-		j := journey{env: env, reportsBy: reportsBy}
-		if env.Local {
-			j.written = &mail.Envelope{Local: true, Size: env.Size, From: written.From, Recipients: written.Recipients[i : i+1]}
-		}
-		outcomes[i] = s.resolve(nil, j)
+		outcomes[i] = s.resolve(nil, journey{env: env, reportsBy: reportsBy, unscreened: env.Local})
 	}
 	return outcomes
 }
@@ -56,10 +58,12 @@ func (s *Server) Exit(sender mail.Sender, t mail.Target) Outcome {
 // journey is a message for one recipient on its way through the organisation.
 type journey struct {
 	env *mail.Envelope
-	// written is the envelope before any rewriting, while refuse rules have yet to judge it.
-	written *mail.Envelope
-	sender  mail.Sender
-	servers int // that it has passed
+	// unscreened says that the message had no SMTP dialogue, so refuse rules have yet to judge it.
+	unscreened bool
+	sender     mail.Sender
+	servers    int // that it has passed
+	// targets are all that the message has, while it is on the server that has resolved it.
+	targets []mail.Target
 	// stored says that the envelope is that of a real message in a queue, so all of its fields are known.
 	stored bool
 	// queued says that the message has a queue on this server already.
@@ -81,7 +85,7 @@ func (s *Server) resolve(list []Outcome, j journey) []Outcome {
 		}
 		return append(list, stopped(Held, reason, "it waits in the queue: "+err.Error()))
 	}
-	j.sender = r.Sender
+	j.sender, j.targets = r.Sender, r.Targets
 	for _, t := range r.Targets {
 		if t.Destination.Place == mail.PlaceForeign && t.Destination.Connector.IsZero() {
 			t.Destination.Connector = j.env.Connector
@@ -105,6 +109,9 @@ const maxServers = 64
 
 // route appends the outcome of one target, which may be decided by a later server.
 func (s *Server) route(list []Outcome, j journey, t mail.Target) []Outcome {
+	if why := j.env.Quarantine; why != "" { // Rules and routing wait for the release.
+		return append(list, Outcome{Fate: Held, Reason: ReasonCheck, Text: why, Final: cmp.Or(t.Foreign, t.Address.String())})
+	}
 	class := s.classOf(j, t)
 	if j.stored {
 		class.Bucket = s.Routes.Bucket(t.Destination, class, j.env.Visited, j.env.Origin)
@@ -138,16 +145,14 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 	}
 	var o Outcome
 	switch {
+	case rule != nil && rule.Effect == mailrule.Redirect && s.keeps(j, rule.Address):
+		return list
 	case rule != nil && rule.Effect == mailrule.Redirect:
-		env := *j.env
-		env.Recipients = []mail.Recipient{{Address: rule.Address}}
-		env.Entry, env.Redirected = env.Source(), true
+		env := mailrule.Redirection(j.env, t, rule.Address)
 		env.Required = env.Required.With(s.required(j, t))
-		env.Resolved = false
-		env.Connector = mail.GUID{}
-		env.Visited = []mail.GUID{s.group}
+		env.Created, env.Visited = time.Now(), []mail.GUID{s.group}
 		first := len(list)
-		list = s.resolve(list, journey{env: &env, stored: j.stored})
+		list = s.resolve(list, journey{env: env, stored: j.stored})
 		for i := range list[first:] {
 			if o := &list[first+i]; o.Rule == "" || o.Fate.Arrives() { // A redirect to a route may follow.
 				o.Rule = rule.Name
@@ -167,8 +172,7 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 		return next.route(list, j.onTo(next), handedOver(t, next, hop))
 	default:
 		if o = outcomeOf(&hop); o.Fate == Sent {
-			o.leavesBy = s.GUID
-			o.LeavesFrom, o.LeavesTo = s.rewriteAtDeparture(j.env, t.Address, &hop)
+			s.depart(j.env, t.Address, &o)
 		}
 		if rule == nil && !j.withoutRules {
 			o.Backups = s.backups(j, t, &hop)
@@ -192,7 +196,7 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 // onTo is the journey at the next server.
 func (j journey) onTo(next *Server) journey {
 	j = j.at(next)
-	j.written = nil
+	j.unscreened, j.targets = false, nil
 	j.servers++
 	return j
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/categorize"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue"
@@ -11,21 +12,24 @@ import (
 )
 
 // diverted is the route of a target whose mail a rule discards or sends to another address.
-func (x *explainer) diverted(env *mail.Envelope, t mail.Target, o *queue.Action) *topologyv1.Route {
-	if o.Address.IsZero() {
+func (x *explainer) diverted(env *mail.Envelope, t mail.Target, p queue.Placement) *topologyv1.Route {
+	to := p.Diverted.Address
+	if to.IsZero() {
 		return &topologyv1.Route{Result: "discarded"}
 	}
-	if !slices.ContainsFunc(x.redirected, func(e *mail.Envelope) bool { return e.Recipients[0].Address.Key() == o.Address.Key() }) {
-		e := queue.Redirection(env, t, o.Address)
+	i := slices.IndexFunc(x.redirected, func(e *mail.Envelope) bool { return e.Recipients[0].Address.Key() == to.Key() })
+	if i < 0 {
+		e := mailrule.Redirection(env, t, to)
 		e.Created, e.Visited = env.Created, env.Visited
-		x.redirected = append(x.redirected, e)
+		i, x.redirected = len(x.redirected), append(x.redirected, e)
 	}
-	return &topologyv1.Route{Result: "redirected", NextHop: o.Address.String()}
+	x.redirected[i].Required = x.redirected[i].Required.With(p.Required)
+	return &topologyv1.Route{Result: "redirected", NextHop: to.String()}
 }
 
 // redirections adds the routes of the messages that rules make for other addresses.
-func (x *explainer) redirections(q categorize.Question, out *topologyv1.ExplainResponse) error {
-	for _, env := range x.redirected {
+func (x *explainer) redirections(redirected []*mail.Envelope, q categorize.Question, out *topologyv1.ExplainResponse) error {
+	for _, env := range redirected {
 		to := env.Recipients[0].Address.String()
 		category, err := x.stages.Category.Explain(to, categorize.Question{Envelope: *env, Anybody: q.Anybody, Trusted: q.Trusted})
 		out.Category = append(out.Category, category.Lines...)

@@ -16,6 +16,8 @@ import (
 	"github.com/postroad/postroad/node/mail/rewrite"
 	"github.com/postroad/postroad/node/outbound/report"
 	"github.com/postroad/postroad/node/queue"
+	"github.com/postroad/postroad/node/simulate"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -91,6 +93,10 @@ func newEntrance(conf *directory.Configuration, server string, isOwn func(netip.
 		e.given = append(e.given, filter.Client)
 		if trusted, known := trusts(conf, servers, ip, e.atOwnAddress); known && !env.Local {
 			env.Trusted = trusted
+			if kind := scannerOf(servers); trusted && kind != 0 && req.GetAccount() == "" {
+				env.Scanned, env.Resolved = true, true
+				env.Trusted = kind == directoryv1.Scanner_SCANNER_OUTBOUND
+			}
 			e.submitter = env.Submitter()
 			e.given = append(e.given, filter.Account)
 		}
@@ -119,6 +125,16 @@ func trusts(conf *directory.Configuration, servers []directory.VirtualServer, ip
 		trusted = is
 	}
 	return trusted, len(servers) > 0
+}
+
+// scannerOf says which kind of scanner the trusted clients are. It is zero unless all the virtual servers agree.
+func scannerOf(servers []directory.VirtualServer) directoryv1.Scanner {
+	servers = withoutSignIn(servers)
+	kind := servers[0].Spec.GetRelay().GetScanner()
+	if slices.ContainsFunc(servers, func(v directory.VirtualServer) bool { return v.Spec.GetRelay().GetScanner() != kind }) {
+		return 0
+	}
+	return kind
 }
 
 // withoutSignIn returns the virtual servers that count for a client that has not signed in. One that demands a
@@ -161,22 +177,24 @@ func (e *entrance) message(env *mail.Envelope, to mail.Address) rewrite.Message 
 	return m
 }
 
-// complete applies completeAddresses to the question, if all virtual servers that the client may use have that
-// setting. It returns the recipient, and what it has done in words.
-func (e *entrance) complete(env *mail.Envelope, address string, lookup func(string) (*directory.Object, bool, error)) (_ string, lines []string) {
-	e.written = env.From
-	signedIn := env.Local || env.Account != ""
-	mayRelay := env.Trusted || e.submitter == ""
+// isOwnClientWith says whether the client is a user or may relay, and all virtual servers that it may use have a setting.
+func (e *entrance) isOwnClientWith(env *mail.Envelope, has func(*directoryv1.VirtualServer) bool) bool {
 	servers := e.servers
-	if !signedIn {
+	if !env.Authenticated() {
 		servers = withoutSignIn(servers)
 	}
-	leavesAlone := func(v directory.VirtualServer) bool {
-		isScanner := !signedIn && v.Spec.GetRelay().GetScanner() != 0
-		return isScanner || !v.Spec.GetCompleteAddresses()
+	isOwnClient := !env.System && (env.Ours() || env.Scanned || e.submitter == "")
+	return isOwnClient && len(servers) > 0 && !slices.ContainsFunc(servers, func(v directory.VirtualServer) bool { return !has(v.Spec) })
+}
+
+// complete applies completeAddresses to the question. It returns the recipient, and what it has done in words.
+func (e *entrance) complete(env *mail.Envelope, address string, lookup func(string) (*directory.Object, bool, error)) (_ string, lines []string) {
+	e.written = env.From
+	completes := func(v *directoryv1.VirtualServer) bool {
+		isScanner := !env.Authenticated() && v.GetRelay().GetScanner() != 0
+		return v.GetCompleteAddresses() && !isScanner
 	}
-	isOwnClient := !env.System && (signedIn || mayRelay)
-	if !isOwnClient || len(servers) == 0 || slices.ContainsFunc(servers, leavesAlone) {
+	if !e.isOwnClientWith(env, completes) {
 		return address, nil
 	}
 	env.From.Domain = e.conf.HostDomain(e.server, env.From.Domain)
@@ -190,6 +208,19 @@ func (e *entrance) complete(env *mail.Envelope, address string, lookup func(stri
 		}
 	}
 	return address, lines
+}
+
+// usePrimary applies senderPolicy.usePrimaryAddress to the question, and returns what it has done in words.
+func (e *entrance) usePrimary(env *mail.Envelope, to string, dir vserver.Directory) []string {
+	if !e.isOwnClientWith(env, func(v *directoryv1.VirtualServer) bool { return v.GetSenderPolicy().GetUsePrimaryAddress() }) {
+		return nil
+	}
+	alias := env.From
+	env.From, _ = vserver.PrimaryOf(dir, alias, !mail.IsASCII(alias.String()+to)) // The dialogue reports a failed lookup.
+	if env.From == alias {
+		return nil
+	}
+	return []string{fmt.Sprintf("usePrimaryAddress changes the sender %s to %s", alias, env.From)}
 }
 
 // arrive applies the arrival rules to the question. It returns the address to resolve, and what it
@@ -207,14 +238,14 @@ func (e *entrance) arrive(env *mail.Envelope, address string) (string, []*topolo
 	if e.header != nil && !to.IsZero() {
 		e.header = append(e.header, header.RawField("To: <"+to.String()+">\r\n"))
 	}
-	if env.System {
+	if env.System || env.Scanned {
 		return address, nil, nil
 	}
 	m := e.message(env, to)
 	res := e.rules.Apply(rewrite.Arrival, m)
 	list, lines := e.describe(res, m, "at arrival, ")
-	env.From = res.Sender
-	env.ReportsTo = res.ReportsTo
+	env.Recipients = []mail.Recipient{{Address: to}}
+	res.ApplyTo(env, m)
 	e.header = res.Header
 	if a := res.Recipients[0]; a != to {
 		address = a.String()
@@ -237,7 +268,7 @@ func (e *entrance) asWritten(it queue.Item) queue.Item {
 
 // depart adds to a route what the departure rules do, here or on the server that hands the mail over.
 func (e *entrance) depart(env *mail.Envelope, t mail.Target, hop mail.Hop, r *topologyv1.Route) {
-	leaves := (hop.Kind == mail.HopMX || hop.Kind == mail.HopSmartHost) && !e.leadsToScanner(hop)
+	leaves := simulate.Departs(e.conf, &hop)
 	leavesLater := r.GetResult() == "node" && t.Destination.Place == mail.PlaceForeign
 	if f := e.conf.FormatFor(t.Address.Domain); f.Spec.GetUnpackTnef() && (leaves || leavesLater) {
 		r.Reasons = append(r.Reasons, fmt.Sprintf("at departure, MessageFormat/%s unpacks a winmail.dat into ordinary attachments", f.Name))
@@ -259,11 +290,7 @@ func (e *entrance) depart(env *mail.Envelope, t mail.Target, hop mail.Hop, r *to
 		return
 	default:
 		m.Connector = hop.ConnectorName
-		by, _ := e.conf.VirtualServer(hop.VirtualServerName)
-		if ours, _ := e.conf.Domain(env.From.Domain); ours && by.Spec.GetOutbound().GetMasqueradeDomain() != "" {
-			m.Sender.Domain = by.Spec.GetOutbound().GetMasqueradeDomain()
-			m.Header = append(header.Fields{header.RawField("From: <" + m.Sender.String() + ">\r\n")},
-				slices.DeleteFunc(slices.Clone(m.Header), func(f header.RawField) bool { return f.Is("From") })...)
+		if simulate.Masquerade(e.conf, &hop, &m) {
 			lines = append(lines, fmt.Sprintf("%smasqueradeDomain changes %s to %s", when, env.From, m.Sender))
 		}
 	}
@@ -272,13 +299,6 @@ func (e *entrance) depart(env *mail.Envelope, t mail.Target, hop mail.Hop, r *to
 	list, more := e.describe(e.rules.Apply(rewrite.Departure, m), m, when)
 	r.Rewritings = list
 	r.Reasons = slices.Concat(r.Reasons, lines, more)
-}
-
-func (e *entrance) leadsToScanner(hop mail.Hop) bool {
-	return hop.ByHand && slices.ContainsFunc(hop.Hosts, func(host string) bool {
-		at, err := netip.ParseAddrPort(host)
-		return err == nil && e.conf.IsScanner(at.Addr())
-	})
 }
 
 // describe gives the steps of the rules in the form of the API and in words. The question has no

@@ -17,7 +17,7 @@ import (
 )
 
 // This file rehearses a session that a node has recorded (record_session.go). Such a record tells more than another
-// server's log, so the dialogue also has the client's habits, and goes on to the end of the content.
+// server's log, so the dialogue also has the client's habits.
 
 // Recorded has the facts of an [Attempt] that only a node's own record tells.
 type Recorded struct {
@@ -134,32 +134,17 @@ func (rehearsal *Rehearsal) replay(ctx context.Context, a *Attempt) Answer {
 	defer func() { p.ownAddress = false }()
 	p.doubts = slices.Clone(p.always)
 	s, refused := rehearsal.replayGreeting(ctx, a)
-	dialogue := &rehearsal.dialogue
 	if refused == nil && a.Recorded.Source != "" {
 		refused = rehearsal.replaySignIn(s, a)
-	}
-	if refused == nil {
-		refused = rehearsal.refusalOf(dialogue.Mail(a.Sender, a.Size, a.needsUTF8()))
 	}
 	if refused != nil {
 		return Answer{Refused: refused}
 	}
-	dialogue.Crowd(a.Recorded.OtherRecipients, a.Recorded.OtherDomains)
-	answer := Answer{Envelope: s.env, Recipients: make([]*Refusal, len(a.Recipients))}
-	for i, to := range a.Recipients {
-		answer.Recipients[i] = rehearsal.refusalOf(dialogue.Rcpt(to))
+	answer := rehearsal.transact(s, a, nil)
+	if slices.Contains(answer.Recipients, nil) {
+		rehearsal.doubtClient(s, a)
+		answer.Doubts = p.doubts
 	}
-	if len(s.env.Recipients) == 0 {
-		return answer
-	}
-	if refused := rehearsal.replayContent(s, a.Size); refused != nil {
-		return Answer{Refused: refused}
-	}
-	if s.checkRun != nil {
-		answer.Held = s.checkRun.holdReason
-	}
-	rehearsal.doubtClient(s, a)
-	answer.Doubts = p.doubts
 	return answer
 }
 
@@ -172,22 +157,7 @@ func (rehearsal *Rehearsal) replayGreeting(ctx context.Context, a *Attempt) (*se
 	if refused != nil {
 		return nil, refused
 	}
-	local := rehearsal.bind(a.Binding)
-	rehearsal.markUnknownFields(a)
-	forwarded := smtpd.Forwarded{Name: a.Name, NameUnavailable: a.NameKnown}
-	if a.Recorded.Source == "" {
-		forwarded.Login = a.Account
-	}
-	dialogue := &rehearsal.dialogue
-	client := netip.AddrPortFrom(a.Client, 0)
-	if refused := rehearsal.v.engine.Replay(ctx, dialogue, client, local, forwarded, a.Hello, a.Recorded.Habits); refused != nil {
-		return nil, rehearsal.refusalOf(refused)
-	}
-	s := sessionOf(dialogue.Conn())
-	if overTLS {
-		s.cipher = "TLS"
-	}
-	return s, nil
+	return rehearsal.greet(ctx, a, overTLS)
 }
 
 // withoutReply describes a connection that fails before the client can be told why.
@@ -284,30 +254,6 @@ func noSignIn(setting, text string) *Refusal {
 	r := withoutReply(setting, text)
 	r.Reason = reasonCredentials
 	return r
-}
-
-// replayContent gives the verdict that follows RCPT, as far as it does not need the content.
-func (rehearsal *Rehearsal) replayContent(s *session, size int64) *Refusal {
-	if s.filter != nil {
-		return filterRefusal(s.filter)
-	}
-	if refused := rehearsal.refusalOf(rehearsal.dialogue.Content(size)); refused != nil {
-		return refused
-	}
-	run := s.checkRun
-	if run == nil {
-		return nil
-	}
-	for _, stage := range []directoryv1.CheckStage{stageData, stageEnd} {
-		if d := run.firstDenial(stage, mail.Address{}); d != nil {
-			status := mail.Status{Class: uint16(d.EnhancedCode[0]), Subject: uint16(d.EnhancedCode[1]), Detail: uint16(d.EnhancedCode[2])}
-			return &Refusal{Reply: mail.Reply{Code: d.Code, Status: status, Lines: []string{d.Message}}, Reason: d.reason, Setting: d.setting}
-		}
-	}
-	if run.discardReason != "" {
-		return &Refusal{Reply: mail.Reply{Code: 250, Lines: []string{"a check drops it"}}, Reason: reasonCheck, Setting: run.discardedBy}
-	}
-	return nil
 }
 
 // doubtClient notes the settings that judge only some clients by DNS or by the content.
