@@ -94,6 +94,11 @@ type Event struct {
 	NextNode string
 	// Delays is set for an attempt by SMTP or LMTP.
 	Delays Delays
+	// TLS is that of the connection over which the message came (RECEIVE), or over which an attempt was made.
+	TLS TLS
+	// Device is the Device whose address has brought the message into the organisation, and Site the routing group in which it has
+	// entered. Every event with a Tally has them, also on later nodes. They are empty if there is none, or if it is not known.
+	Device, Site string
 	// Sent is set on one event of each message that left this server over a
 	// connector, or outside without one; it is counted, not recorded.
 	Sent *Sent

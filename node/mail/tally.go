@@ -8,6 +8,9 @@ type Tally struct {
 	// Account and Client are the user and the IP address that brought the message into the
 	// organisation. Either may be empty.
 	Account, Client string
+	// VirtualServer has accepted the message from that client, and FirstGroup is the first routing group that the message
+	// was in. Either may be zero. [Event.Site] is found from them.
+	VirtualServer, FirstGroup GUID
 	// Counts says how the event counts.
 	Counts Counts
 	// InPlaceOf is the connector whose backup has made the attempt, if any. LaterHost says that a later entry of smartHosts has made it.
@@ -35,7 +38,12 @@ const (
 
 // Tally returns the tally for an event of the message.
 func (e *Envelope) Tally(counts Counts) Tally {
-	return Tally{Account: e.Account, Client: e.Source().Client, Counts: counts}
+	source := e.Source()
+	t := Tally{Account: e.Account, Client: source.Client, VirtualServer: source.VirtualServer, Counts: counts}
+	if len(e.Visited) > 0 && !e.TakenOver && !e.Redirected { // both may begin the list again
+		t.FirstGroup = e.Visited[0]
+	}
+	return t
 }
 
 // Arrival says how the acceptance of the message on this node counts. Mail from another node or

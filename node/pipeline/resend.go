@@ -52,6 +52,7 @@ func (p *Pipeline) Resend(m *failed.Message, why string) error {
 	event := mail.Event{
 		At: e.Received, Kind: mail.EventRedirect, Source: mail.SourceResend, ID: old.ID, Origin: old.Origin, MessageID: old.MessageID,
 		Sender: old.From.String(), Recipients: m.Recipients(), Size: old.Size, Linked: e.ID, Detail: "sent again as " + e.ID.String() + " " + why,
+		Tally: old.Tally(0),
 	}
 	p.events.record(event)
 	event.Kind = mail.EventReceive

@@ -41,7 +41,7 @@ func (p *Pipeline) adopt(owner mail.GUID, why string, envelope, progress, orders
 		p.events.record(mail.Event{
 			At: e.Received, Kind: mail.EventTakeover, Source: mail.SourceKeeper, ID: e.ID, Origin: e.Origin, MessageID: e.MessageID,
 			Sender: e.From.String(), Recipients: addresses(e.Recipients), Peer: name, Size: e.Size, Detail: text, Linked: was,
-			Account: e.Account, Metadata: e.Metadata, Given: e.Given,
+			Account: e.Account, Metadata: e.Metadata, Given: e.Given, Tally: e.Tally(0),
 		})
 		p.Queues.Enqueue(e.ID, e)
 	}, nil

@@ -148,6 +148,6 @@ func (v *events) testEnds(e *mail.Envelope, hop mail.Hop, o mail.Outcome) {
 func testEvent(e *mail.Envelope, hop mail.Hop, kind mail.EventKind, source string) mail.Event {
 	return mail.Event{
 		Kind: kind, Source: source, ID: e.ID, Origin: e.Origin, MessageID: e.MessageID, Sender: e.From.String(), Recipients: addresses(e.Recipients),
-		Peer: hop.Name, Connector: hop.ConnectorName, Size: e.Size,
+		Peer: hop.Name, Connector: hop.ConnectorName, Size: e.Size, Tally: e.Tally(0),
 	}
 }

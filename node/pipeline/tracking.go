@@ -105,6 +105,7 @@ func (v *events) record(e mail.Event) {
 	if e.At.IsZero() {
 		e.At = time.Now()
 	}
+	nameEntry(&e, v.config())
 	if e.IsProbe() {
 		v.prober.Note(&e) // A probe does not count as traffic.
 	} else if e.Sent != nil {

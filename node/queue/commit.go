@@ -323,7 +323,8 @@ func (cm *committer) admit(in spool.Incoming, about mail.ID, journal *Rule) {
 		e.Source = "CATEGORIZER"
 		e.Detail = "copy for the members of a list, written by " + env.Author.String()
 	} else {
-		e.Tally = mail.Tally{Counts: mail.CountsMessage | mail.CountsRecipients}
+		e.Tally.Account, e.Tally.Client = "", ""
+		e.Tally.Counts = mail.CountsMessage | mail.CountsRecipients
 	}
 	e.Linked = about
 	for _, rcpt := range env.Recipients {
