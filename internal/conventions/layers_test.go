@@ -198,7 +198,7 @@ var rules = []rule{
 
 	// store keeps mail and the configuration.
 	{pkg: "store/catalog", imports: []string{"proto/", "store/directory", "store/safefile"}},
-	{pkg: "store/daily", imports: []string{"node/mail", "store/safefile"}},
+	{pkg: "store/daily", imports: []string{"store/safefile"}},
 	{pkg: "store/counts", imports: []string{"store/safefile"}},
 	{pkg: "store/directory", imports: []string{"node/mail/header", "filter", "node/mail", "node/mail/provider", "node/mail/access", "node/mail/rewrite", "node/mail/srs", "proto/", "store/people", "store/textfile", "internal/syntax"}, not: []string{"net/http", "context", "log/slog", "go.uber.org/zap"}},
 	{pkg: "store/directory/document", imports: []string{"proto/", "store/directory", "store/textfile", "internal/syntax", "store/secretfile"}},

@@ -1,7 +1,7 @@
-// Package daily keeps long-term history as one file for each host and UTC day: HOST-GUID/2026-05-04.SUFFIX.
+// Package daily keeps long-term history as one file for each host and UTC day.
 //
-// A node writes its own files, and adopts the files of hosts that are removed. The GUID tells a host from a
-// later host of the same name, even in the same data folder. The package knows nothing of the content.
+// A node writes its own files, such as 2026-05-04.day, and adopts the files of hosts that are removed. Those go
+// into a subfolder that is named by the host's identity. The package knows nothing of the content.
 package daily
 
 import (
@@ -12,11 +12,11 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/store/safefile"
 )
 
@@ -30,28 +30,24 @@ const (
 type Folder struct {
 	Dir    string
 	Suffix string // of the file names, with the dot
-	Self   mail.GUID
 	// MaxSize bounds a file that is read or adopted, in bytes.
 	MaxSize int
 	// Check says what is wrong with the content of a file to adopt. It must allow the torn end that a crash leaves.
 	Check func(data []byte) error
-	// Counts says whether the files of another host belong in this node's answers. They do not while that host or
-	// another node answers for them. Nil counts all hosts.
-	Counts func(host mail.GUID) bool
 
 	mu sync.Mutex // orders Adopt and Expire
 }
 
 // Entry names a file.
 type Entry struct {
-	Host mail.GUID
+	Host string    // empty for this node
 	Day  time.Time // midnight UTC
 }
 
 // Path returns the path of this node's file for a time. Its folder may not exist yet.
-func (f *Folder) Path(t time.Time) string { return f.path(Entry{f.Self, t}) }
+func (f *Folder) Path(t time.Time) string { return f.path(Entry{Day: t}) }
 
-func (f *Folder) path(e Entry) string { return filepath.Join(f.Dir, e.Host.String(), f.name(e.Day)) }
+func (f *Folder) path(e Entry) string { return filepath.Join(f.Dir, e.Host, f.name(e.Day)) }
 
 func (f *Folder) name(t time.Time) string { return t.UTC().Format(time.DateOnly) + f.Suffix }
 
@@ -60,18 +56,21 @@ func (f *Folder) dayOf(name string) (time.Time, bool) {
 	return day, err == nil && name == f.name(day)
 }
 
-// List returns the files that belong in this node's answers, ordered by host and then by day.
-func (f *Folder) List() ([]Entry, error) {
-	hosts, err := f.hosts()
+func isHost(name string) bool { return len(name) == 32 && strings.Trim(name, "0123456789abcdef") == "" }
+
+// List returns the files of this node and of the named hosts, ordered by host and then by day. The caller chooses
+// the hosts, because two nodes may have adopted the same host, and that host may still answer for itself.
+func (f *Folder) List(adopted ...string) ([]Entry, error) {
+	hosts, err := f.Hosts()
 	if err != nil {
 		return nil, err
 	}
 	var all []Entry
-	for _, host := range hosts {
-		if host != f.Self && f.Counts != nil && !f.Counts(host) {
+	for _, host := range append([]string{""}, hosts...) {
+		if host != "" && !slices.Contains(adopted, host) {
 			continue
 		}
-		names, err := namesIn(filepath.Join(f.Dir, host.String()))
+		names, err := namesIn(filepath.Join(f.Dir, host))
 		if err != nil {
 			return nil, err
 		}
@@ -105,14 +104,10 @@ func (f *Folder) Read(e Entry) ([]byte, error) {
 	return data, err
 }
 
-func (f *Folder) hosts() (hosts []mail.GUID, err error) {
+// Hosts returns the hosts of which this node has adopted files.
+func (f *Folder) Hosts() ([]string, error) {
 	names, err := namesIn(f.Dir)
-	for _, name := range names {
-		if host, bad := mail.ParseGUID(name); bad == nil && name == host.String() {
-			hosts = append(hosts, host)
-		}
-	}
-	return hosts, err
+	return slices.DeleteFunc(names, func(name string) bool { return !isHost(name) }), err
 }
 
 // namesIn returns the sorted names in a folder, which need not exist.
@@ -129,16 +124,17 @@ func namesIn(dir string) (names []string, err error) {
 
 // File is a file on its way to another node.
 type File struct {
-	Host mail.GUID // that made the file
-	Name string    // such as "2026-05-04.day"
+	Host string // that made the file: 32 hex digits, or empty for the node that yields it
+	Name string // such as "2026-05-04.day"
 	Data []byte
 }
 
-// Files yields the files of [Folder.List]. It goes on after a file that cannot be read.
+// Files yields all files, own and adopted. It goes on after a file that cannot be read.
 func (f *Folder) Files() iter.Seq2[File, error] {
 	return func(yield func(File, error) bool) {
-		all, err := f.List()
-		if err != nil {
+		hosts, unlisted := f.Hosts()
+		all, err := f.List(hosts...)
+		if err = errors.Join(unlisted, err); err != nil {
 			yield(File{}, err)
 			return
 		}
@@ -163,8 +159,8 @@ func (f *Folder) Adopt(file File) error {
 	switch {
 	case !ok:
 		return fmt.Errorf("file name %.80q: must look like 2026-05-04%s", file.Name, f.Suffix)
-	case file.Host.IsZero(), file.Host == f.Self:
-		return fmt.Errorf("%s: the file must come from another host", file.Name)
+	case !isHost(file.Host):
+		return fmt.Errorf("host %.80q: must be 32 hex digits", file.Host)
 	case len(file.Data) > f.MaxSize:
 		return fmt.Errorf("%s: the file has more than %d bytes", file.Name, f.MaxSize)
 	}
@@ -186,7 +182,7 @@ func (f *Folder) makeRoom(path string) error {
 		return nil
 	}
 	names, unlisted := namesIn(filepath.Dir(path))
-	hosts, err := f.hosts()
+	hosts, err := f.Hosts()
 	switch {
 	case err != nil, unlisted != nil:
 		return errors.Join(err, unlisted)

@@ -24,16 +24,16 @@ const (
 func (f *Folder) Expire(now time.Time) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	hosts, err := f.hosts()
-	if len(hosts) == 0 {
+	if names, err := namesIn(f.Dir); len(names) == 0 {
 		return err
 	}
 	today, err := f.believedDate(now)
 	if err != nil {
 		return err
 	}
-	for _, host := range hosts {
-		err = errors.Join(err, f.removeBefore(filepath.Join(f.Dir, host.String()), today.Add(-Keep), host != f.Self))
+	hosts, err := f.Hosts()
+	for _, host := range append(hosts, "") {
+		err = errors.Join(err, f.removeBefore(filepath.Join(f.Dir, host), today.Add(-Keep), host != ""))
 	}
 	return err
 }
