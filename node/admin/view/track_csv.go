@@ -1,8 +1,6 @@
 package view
 
 import (
-	"bytes"
-	"encoding/csv"
 	"slices"
 	"strings"
 	"time"
@@ -16,18 +14,9 @@ import (
 // SummariesCSV has a row for each outcome of each message. Each gap becomes a last row with the
 // state "incomplete", because a file is read without the page or the terminal that it came from.
 func SummariesCSV(messages []*trackingv1.MessageSummary, gaps []string) []byte {
-	file := bytes.NewBufferString("\ufeff") // without this mark, Excel does not read UTF-8
-	w := csv.NewWriter(file)
-	w.UseCRLF = true
 	head := []string{"time", "state", "reply", "sender", "recipients", "subject", "client", "device", "account", "node", "peer", "message_id", "origin_id"}
-	add := func(cells ...string) {
-		row := make([]string, len(head))
-		for i, c := range cells {
-			row[i] = csvText(c)
-		}
-		_ = w.Write(row) // a buffer takes everything
-	}
-	add(head...)
+	var rows [][]string
+	add := func(cells ...string) { rows = append(rows, cells) }
 	for _, m := range messages {
 		outcomes := m.GetOutcomes()
 		if m.GetGap() != nil {
@@ -44,8 +33,7 @@ func SummariesCSV(messages []*trackingv1.MessageSummary, gaps []string) []byte {
 	for _, gap := range gaps {
 		add("", "incomplete", strings.TrimSpace(gap))
 	}
-	w.Flush()
-	return file.Bytes()
+	return CSV(head, rows)
 }
 
 // maxCell keeps a cell below Excel's limit of 32,767 characters, beyond which the rest spills into a new row.
