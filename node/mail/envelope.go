@@ -163,6 +163,8 @@ type Envelope struct {
 	// APIKey names the account's key with which the client has signed in. It is not stored and does not
 	// travel: tracking keeps it.
 	APIKey string
+	// TLS is that of the client's connection. It is not stored and does not travel: tracking keeps it.
+	TLS TLS
 	// Metadata comes from the application's request, and goes back to the application only.
 	Metadata Metadata
 	// Given lets any node recognise the recipients of the application's request. It is empty for other mail.

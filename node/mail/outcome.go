@@ -41,6 +41,8 @@ type Outcome struct {
 	Text string
 	// Remote is the host that gave the reply, "mx.example.com [192.0.2.1]:25".
 	Remote string
+	// TLS is that of the connection to Remote. It is empty if none was open.
+	TLS TLS
 	// Command is the one that Reply refuses, or at which the connection has ended, if that is MAIL or RCPT.
 	Command Command
 	// Relayed: delivered to a host that does not send success reports itself

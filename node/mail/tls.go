@@ -42,7 +42,15 @@ const (
 const maxVerifiedName = 253
 
 // Encrypted describes a connection whose other host was not verified. version is that of crypto/tls.
-func Encrypted(version uint16) TLS { return TLS(LevelEncrypted + " " + versionWord(version)) }
+func Encrypted(version uint16) TLS {
+	switch version { // each request to the submission API asks, so the usual versions allocate nothing
+	case tls.VersionTLS13:
+		return LevelEncrypted + " 1.3"
+	case tls.VersionTLS12:
+		return LevelEncrypted + " 1.2"
+	}
+	return TLS(LevelEncrypted + " " + versionWord(version))
+}
 
 // Verified describes a connection whose other host has proved a name. The name may come from a certificate, so only visible
 // ASCII is kept of it.

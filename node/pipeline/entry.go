@@ -31,3 +31,9 @@ func siteOf(t *mail.Tally, conf *directory.Configuration) string {
 	group, _ := conf.GroupByGUID(t.FirstGroup)
 	return group.Name
 }
+
+// refused records the refusal of a client, whose site is that of this node.
+func (p *Pipeline) refused(e mail.Event) {
+	e.Tally.FirstGroup = p.Catalog.Config().GroupOf(p.Self.GUID)
+	p.events.record(e)
+}

@@ -298,7 +298,7 @@ func (p *Pipeline) wireIn() (err error) {
 		Milters:       p.milters.Set,
 		Discarded:     p.events.discarded,
 		NoteDiscarded: p.noteDiscarded,
-		Refused:       p.events.record,
+		Refused:       p.refused,
 		Top:           c.Top,
 		Devices:       c.Devices,
 		IsOwnAddress:  p.OwnAddresses.Has,

@@ -139,6 +139,7 @@ func (v *events) testEnds(e *mail.Envelope, hop mail.Hop, o mail.Outcome) {
 		end.Tally.Passage = e.Passage(hop.Path(), &o) // A failed test does not count, because its error may be temporary.
 	}
 	end.Peer = cmp.Or(o.Remote, hop.Name)
+	end.TLS = o.TLS
 	end.Status = o.Status.String()
 	end.Detail = o.Text
 	end.Tally.Counts = e.Arrival()

@@ -133,7 +133,16 @@ func (v *events) received(e *mail.Envelope) {
 		Sender: e.From.String(), Recipients: addresses(e.Recipients), Peer: peer, Size: e.Size, Detail: e.Authentication,
 		Tally:   e.Tally(e.Arrival()),
 		Account: e.Account, APIKey: e.APIKey, Metadata: e.Metadata, Given: e.Given, Subject: e.Subject, VirtualServer: taker.Name,
+		TLS: arrivalTLS(e),
 	})
+}
+
+// arrivalTLS is the TLS of the hop that has brought a message. A file in a folder may name a client of long ago.
+func arrivalTLS(e *mail.Envelope) mail.TLS {
+	if e.UserID != "" || e.ClientHost == "" && e.FromNode.IsZero() {
+		return mail.NoNetwork
+	}
+	return e.TLS
 }
 
 func addresses(list []mail.Recipient) []string {

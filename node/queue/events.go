@@ -40,7 +40,8 @@ func events(d *delivery, p part, outcomes []mail.Outcome, hop mail.Hop) []mail.E
 		// Consecutive recipients with the same outcome share an event.
 		if len(list) > 0 {
 			last := &list[len(list)-1]
-			if last.Kind == kind && last.Status == status && last.Peer == peer && last.Detail == o.Text {
+			sameConnection := last.Peer == peer && last.TLS == o.TLS
+			if sameConnection && last.Kind == kind && last.Status == status && last.Detail == o.Text {
 				last.Recipients = append(last.Recipients, addressOf(d.Targets[i]))
 				continue
 			}
@@ -48,6 +49,7 @@ func events(d *delivery, p part, outcomes []mail.Outcome, hop mail.Hop) []mail.E
 		e := eventOf(d.Envelope, kind, "QUEUE", o.At)
 		e.Recipients = []string{addressOf(d.Targets[i])}
 		e.Peer = peer
+		e.TLS = o.TLS
 		e.Connector = hop.ConnectorName
 		e.Status = status
 		e.Detail = o.Text

@@ -162,7 +162,7 @@ func (c *Conn) turn(verb string, domains []string) reply {
 		return c.sessionReply(verb, err, reply{code: 451, enh: smtp.EnhancedCode{4, 3, 0}, text: "Unable to process " + verb + " request now"})
 	}
 	r := ok(250, smtp.EnhancedCode{2, 0, 0}, "OK now reversing the connection")
-	return c.handOver(r, func(ctx context.Context, nc net.Conn) { reversal(ctx, &reversed{nc, &c.in}) })
+	return c.handOver(r, func(ctx context.Context, nc net.Conn) { reversal(ctx, &reversed{nc, &c.in, c.tls}) })
 }
 
 // turnedGrace is how long a message on a turned connection may take to come to its end
@@ -224,7 +224,16 @@ func (c *Conn) handOver(last reply, take func(context.Context, net.Conn)) reply 
 // reversed is a connection of which a part may have been read already.
 type reversed struct {
 	net.Conn
-	in *input
+	in  *input
+	tls *tls.Conn // nil without TLS
+}
+
+// ConnectionState is zero without TLS.
+func (r *reversed) ConnectionState() tls.ConnectionState {
+	if r.tls == nil {
+		return tls.ConnectionState{}
+	}
+	return r.tls.ConnectionState()
 }
 
 func (r *reversed) Read(p []byte) (int, error) {

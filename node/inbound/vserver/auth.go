@@ -209,6 +209,7 @@ func (s *session) authNode(identity string) error {
 	// The connection is aborted if the certificate is withdrawn, and the watch ends with the connection. A message
 	// that is cut off was not acknowledged, so it stays with its sender.
 	state, _ := s.conn.TLSConnectionState()
+	s.protection = mail.Verified(state.Version, mail.VerifiedByCluster, state.PeerCertificates[0].Subject.CommonName)
 	stopWatching := s.v.deps.Connections.Watch(state.PeerCertificates, s.conn.Abort)
 	context.AfterFunc(s.conn.Context(), stopWatching)
 	s.v.nodes.note(guid, s.client.ip)

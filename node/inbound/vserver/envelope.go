@@ -34,6 +34,7 @@ func (s *session) newEnvelope(sender mail.Address, o *smtp.MailOptions) *mail.En
 		Account:    s.client.account,
 		API:        apiOf(s.conn),
 		APIKey:     s.credential.apiKey.GetName(),
+		TLS:        s.protection,
 		FromNode:   s.node,
 		Trusted:    s.trusted && !s.client.isNode && !s.conn.Turned(),
 

@@ -36,6 +36,7 @@ type session struct {
 	attemptedName  string            // This is the name of the last attempt to sign in, as records may show it.
 	node           mail.GUID         // This is zero unless the client is a node.
 	cipher         string            // The TLS version and cipher go into the Received field. They are empty without TLS.
+	protection     mail.TLS          // Tracking records it for each message.
 	hostName       string            // The client's verified name goes into the Received field, if reverseLookup is set.
 	acceptedOctets int64             // This is the size of all accepted messages.
 	listSearch     *listSearch       // This is nil unless the client is looked up in block lists.
@@ -83,10 +84,11 @@ type session struct {
 // newSession returns the session for a connection. If a trusted proxy has named a user by XCLIENT, the session is
 // signed in as that user.
 func newSession(v *virtual, c *smtpd.Conn) *session {
-	s := &session{v: v, conn: c, client: v.clientOf(c)}
+	s := &session{v: v, conn: c, client: v.clientOf(c), protection: mail.ClearText}
 	s.log = v.log.WithLazy(zap.Stringer("client", c.RemoteAddr())) // Most sessions log nothing.
 	if state, ok := c.TLSConnectionState(); ok {
 		s.cipher = strings.ReplaceAll(tls.VersionName(state.Version), " ", "") + " " + tls.CipherSuiteName(state.CipherSuite)
+		s.protection = mail.Encrypted(state.Version)
 	}
 	if name := c.Forwarded().Login; name != "" {
 		if account, ok := v.deps.Directory.Config().Account(name); ok {

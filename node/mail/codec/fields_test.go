@@ -16,6 +16,7 @@ var notStored = map[string]string{
 	"UserID":    "the Received field and tracking keep it",
 	"Split":     "only the event of acceptance needs it",
 	"APIKey":    "tracking keeps it",
+	"TLS":       "tracking keeps it",
 	"Subject":   "tracking keeps it",
 	"Rewritten": "tracking keeps it",
 }
@@ -41,6 +42,7 @@ var local = map[string]string{
 	"VirtualServer": "describes this connection; Entry has that of the first node",
 	"ClientName":    "describes this connection",
 	"FromNode":      "describes this connection",
+	"TLS":           "describes this connection",
 	"API":           "is about the way into this node",
 	"APIKey":        "is about the way into this node",
 	"UserID":        "means a user of this host",

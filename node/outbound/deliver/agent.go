@@ -286,7 +286,8 @@ func (a *Agent) ServeConn(ctx context.Context, conn net.Conn, hop mail.Hop, feed
 	hop.Options.Joins = false
 	p := newPeer(hop, at, conn, a.limits(&set, hop), a.record(ctx, &set, hop, at))
 	p.set = set
-	_, p.tls = conn.(*tls.Conn)
+	p.protection = turnedProtection(conn)
+	p.tls = p.protection != mail.ClearText
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
 	if err := a.greet(ctx, p); err != nil {
@@ -304,7 +305,7 @@ func (a *Agent) giveBack(feed mail.Feed, list []*delivery, err error) {
 	o, now := outcomeOf(err), a.opts.Clock()
 	for _, d := range list {
 		for i := range d.t.Targets {
-			d.decide(i, d.outcomeWithout(o), "", now)
+			d.decide(i, d.outcomeWithout(o), "", "", now)
 		}
 		feed.Done(d.t, d.outcomes)
 	}

@@ -48,9 +48,11 @@ func TestMaildirConcurrency(t *testing.T) {
 				m.Envelope.ID = mail.NewID(time.UnixMilli(1), [10]byte{byte(w), byte(i)})
 				list = append(list, m)
 			}
-			if err := a.Serve(t.Context(), mail.Hop{Kind: mail.HopLocal}, newFeed(t, list...)); err != nil {
+			feed := newFeed(t, list...)
+			if err := a.Serve(t.Context(), mail.Hop{Kind: mail.HopLocal}, feed); err != nil {
 				t.Error(err)
 			}
+			feed.expectTLS(len(feed.got), mail.NoNetwork)
 		})
 	}
 	wg.Wait()

@@ -29,14 +29,14 @@ func newDelivery(t *mail.Transaction) *delivery {
 	return &delivery{t: t, outcomes: make([]mail.Outcome, len(t.Targets)), decided: make([]bool, len(t.Targets))}
 }
 
-func (d *delivery) decide(target int, o mail.Outcome, remote string, now time.Time) {
+func (d *delivery) decide(target int, o mail.Outcome, remote string, protection mail.TLS, now time.Time) {
 	if d.decided[target] {
 		return
 	}
 	if o.Remote == "" {
 		o.Remote = remote
 	}
-	o.At = now
+	o.TLS, o.At = protection, now
 	d.outcomes[target], d.decided[target] = o, true
 }
 

@@ -54,7 +54,7 @@ func (c *graphClient) deliver(ctx context.Context, t *mail.Transaction) []mail.O
 	d := newDelivery(t)
 	decide := func(targets []int, o mail.Outcome) {
 		for _, i := range targets {
-			d.decide(i, o, c.remote(), c.agent.opts.Clock())
+			d.decide(i, o, c.remote(), c.protection, c.agent.opts.Clock())
 		}
 	}
 	var claim *budget.Claim

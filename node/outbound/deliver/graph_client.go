@@ -38,6 +38,7 @@ type graphClient struct {
 	transport *http.Transport
 	line      atomic.Pointer[graphLine] // the transport dials in a goroutine of its own
 
+	tlsVersion       uint16 // of the last answer
 	roundTrip        time.Duration
 	sent, lastAnswer time.Time // when the last upload had left, and when the last answer came
 	failed           error     // why the client takes no more mail
@@ -131,6 +132,7 @@ func (c *graphClient) reach(ctx context.Context) (err error) {
 
 // hear reads a response, and shows it to the tap.
 func (c *graphClient) hear(response *http.Response, token string) graph.Answer {
+	c.noteProtection(response.TLS)
 	answer := graph.ReadAnswer(response, token, c.agent.opts.Clock())
 	c.tap.Say(dialog.Reply, answer.String())
 	return answer

@@ -146,6 +146,7 @@ func (a *Agent) secure(ctx context.Context, p *peer, limit time.Duration) error 
 	if err != nil {
 		return err
 	}
+	p.askedNames = p.namesAskedBy(stranger)
 	conf := a.tlsForMember(p, stranger)
 	if conf == nil {
 		return nil
@@ -345,6 +346,7 @@ func (a *Agent) handshake(ctx context.Context, p *peer, conf *tls.Config, plain 
 	}
 	p.tls = true
 	p.verified = p.node || p.verified || !conf.InsecureSkipVerify || p.hop.Options.TLS == mail.TLSVerified
+	p.protection = p.protectionAfter(conn.ConnectionState())
 	p.wrap()
 	return nil
 }

@@ -29,6 +29,7 @@ func (a *Agent) beginWithTLS(ctx context.Context, p *peer, limit time.Duration) 
 	if err != nil {
 		return err
 	}
+	p.askedNames = p.namesAskedBy(conf)
 	a.resume(p, conf)
 	err = a.handshake(ctx, p, conf, false, limit)
 	var failed *ConnectError

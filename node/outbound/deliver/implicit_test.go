@@ -59,6 +59,14 @@ func TestImplicitTLS(t *testing.T) {
 				return
 			}
 			feed.expect(map[string]string{"u0@x.example": "delivered 2.0.0"})
+			switch {
+			case c.speaks == "clear":
+				feed.expectTLS(1, mail.ClearText)
+			case c.trusted:
+				feed.expectTLS(1, "verified 1.3 ca smart.example")
+			default:
+				feed.expectTLS(1, "encrypted 1.3")
+			}
 			if err != nil || slices.Contains(f.lines, "STARTTLS") != (c.speaks == "starttls") || c.speaks == "implicit" && len(f.sasl) != 1 {
 				t.Errorf("%v, dialog %q", err, f.lines)
 			}

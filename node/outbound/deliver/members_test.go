@@ -70,7 +70,8 @@ func TestNodeBehindAConnector(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := &tlsFake{conf: &tls.Config{Certificates: []tls.Certificate{c.cert}, ClientAuth: tls.RequestClientCert}, auth: c.auth}
 			hop := mail.Hop{Kind: mail.HopSmartHost, Name: "oslo", Hosts: []string{"192.0.2.2:25"}, Travel: c.travel, Options: c.options}
-			err := serveBy(t, &pipeDialer{server: f.serve, tcp: true}, hop, newFeed(t, many(1)...), func(o *Options) {
+			feed := newFeed(t, many(1)...)
+			err := serveBy(t, &pipeDialer{server: f.serve, tcp: true}, hop, feed, func(o *Options) {
 				o.Members = organization{ours, []tls.Certificate{node}, c.self}
 				o.Passport = func(*mail.Transaction, mail.Hop) string { return "cGFzcw" }
 				o.Settings = func(mail.Hop) Settings {
@@ -91,6 +92,14 @@ func TestNodeBehindAConnector(t *testing.T) {
 			}
 			if (c.want == passport) != slices.Equal(f.sasl, []string{"EXTERNAL ="}) {
 				t.Errorf("AUTH %q", f.sasl)
+			}
+			switch {
+			case !c.secure:
+				feed.expectTLS(1, mail.ClearText)
+			case c.options.Joins && c.cert.Leaf == node.Leaf:
+				feed.expectTLS(1, "verified 1.3 cluster-ca oslo-1")
+			default:
+				feed.expectTLS(1, "encrypted 1.3")
 			}
 		})
 	}

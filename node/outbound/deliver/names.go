@@ -36,7 +36,7 @@ func wantedNames(p *peer) (names []string) {
 func verifyNames(conf *tls.Config, names []string) {
 	conf.InsecureSkipVerify = true
 	conf.VerifyConnection = func(s tls.ConnectionState) error {
-		if err := verifyHost(&tls.Config{RootCAs: conf.RootCAs}, s); err != nil || hasName(s.PeerCertificates[0], names) {
+		if err := verifyHost(&tls.Config{RootCAs: conf.RootCAs}, s); err != nil || matchingName(s.PeerCertificates[0], names) != "" {
 			return err
 		}
 		return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates,
@@ -44,16 +44,17 @@ func verifyNames(conf *tls.Config, names []string) {
 	}
 }
 
-func hasName(c *x509.Certificate, names []string) bool {
+// matchingName returns the name by which a certificate meets one of the names, or "" if it meets none.
+func matchingName(c *x509.Certificate, names []string) string {
 	for _, name := range names {
 		if !strings.HasPrefix(name, ".") && c.VerifyHostname(name) == nil {
-			return true
+			return name
 		}
 		for _, has := range c.DNSNames {
 			if strings.HasPrefix(name, ".") && strings.HasSuffix(strings.ToLower(has), name) {
-				return true
+				return has
 			}
 		}
 	}
-	return false
+	return ""
 }

@@ -25,7 +25,7 @@ func TestCertificateNames(t *testing.T) {
 	} {
 		p := &peer{receiver: receiver{at: endpoint{host: "mx.hoster.test.", listed: c.smartHost}}}
 		p.hop = mail.Hop{Domain: "insurer.test", Options: mail.HopOptions{CertificateNames: strings.Fields(c.names)}}
-		if got := hasName(&x509.Certificate{DNSNames: []string{c.certificate}}, wantedNames(p)); got != c.want {
+		if got := matchingName(&x509.Certificate{DNSNames: []string{c.certificate}}, wantedNames(p)) != ""; got != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}

@@ -32,6 +32,8 @@ type peer struct {
 	// nodeName is the name in the certificate of a smart host or MX host that is a node.
 	nodeName   string
 	resumption resumption
+	// askedNames are the names of which the certificate must have one, from a trusted authority. It is nil if none is asked for.
+	askedNames []string
 	// tolerated says how the certificate fails an MTA-STS policy in testing mode.
 	tolerated *ProofError
 	// maskedGreeting says that a firewall has overwritten the greeting.
@@ -49,7 +51,7 @@ type peer struct {
 }
 
 func newPeer(hop mail.Hop, at endpoint, conn net.Conn, limits Timeouts, tap dialog.Recorder) *peer {
-	p := &peer{receiver: receiver{hop: hop, at: at}, remote: at.remote(), socket: conn, limits: limits, tap: tap}
+	p := &peer{receiver: receiver{hop: hop, at: at, protection: withoutTLS(at)}, remote: at.remote(), socket: conn, limits: limits, tap: tap}
 	p.tap.Connected(conn.RemoteAddr(), conn.LocalAddr())
 	p.wire = &wire{Conn: conn, block: limits.Block}
 	p.wrap()

@@ -33,7 +33,11 @@ func deadlineFor(env *mail.Envelope, ext *extensions, now time.Time) mail.Delive
 // storeUnlessProbe hands a transaction to a maildir or a drop directory.
 func storeUnlessProbe(t *mail.Transaction, deliver func(*mail.Transaction) []mail.Outcome) []mail.Outcome {
 	if !t.Envelope.IsProbe() {
-		return deliver(t)
+		outcomes := deliver(t)
+		for i := range outcomes {
+			outcomes[i].TLS = mail.NoNetwork
+		}
+		return outcomes
 	}
 	outcomes := make([]mail.Outcome, len(t.Targets))
 	for i := range outcomes {

@@ -230,7 +230,7 @@ func (s *session) takeRcpt(f *flight, target int, r *reply) *mail.Outcome {
 		return nil
 	}
 	o := rcptOutcome(r, s.peer.remote)
-	f.d.decide(target, s.attributed(o), s.peer.remote, s.agent.opts.Clock())
+	f.d.decide(target, s.attributed(o), s.peer.remote, s.peer.protection, s.agent.opts.Clock())
 	return nil
 }
 
@@ -315,7 +315,7 @@ func (s *session) takeQuit(r *reply) *mail.Outcome {
 func (s *session) decideNext(f *flight, r *reply) {
 	for _, t := range f.open() {
 		if !f.d.decided[t] {
-			f.d.decide(t, s.attributed(s.final(f, r)), s.peer.remote, s.agent.opts.Clock())
+			f.d.decide(t, s.attributed(s.final(f, r)), s.peer.remote, s.peer.protection, s.agent.opts.Clock())
 			return
 		}
 	}

@@ -19,6 +19,8 @@ type receiver struct {
 	verified bool
 	// node says that the host has proved to be a node of the organisation.
 	node bool
+	// protection goes into each outcome of the connection.
+	protection mail.TLS
 }
 
 // outside says whether the host is none of the organisation's nodes.

@@ -191,7 +191,7 @@ func (s *session) settle(f *flight, o mail.Outcome) {
 		if o.Result == mail.Delivered && f.d.t.Targets[t].Notify.WantsSuccess() && !f.plan.targets[t].Notify.WantsSuccess() {
 			own.Relayed = true
 		}
-		f.d.decide(t, own, s.peer.remote, now)
+		f.d.decide(t, own, s.peer.remote, s.peer.protection, now)
 	}
 }
 

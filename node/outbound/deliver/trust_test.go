@@ -186,6 +186,7 @@ func TestNode(t *testing.T) {
 			if len(c.f.bodies) != 3 || c.f.peerCert.Subject.CommonName != "paris-1" || !slices.Equal(c.f.sasl, []string{"EXTERNAL ="}) {
 				t.Errorf("%d messages from %v, AUTH %q", len(c.f.bodies), c.f.peerCert, c.f.sasl)
 			}
+			feed.expectTLS(3, "verified 1.3 cluster-ca paris-2")
 			i := slices.IndexFunc(c.f.lines, func(l string) bool { return strings.HasPrefix(l, "MAIL") })
 			if c.f.lines[i] != "MAIL FROM:<a@a.example> XPOSTROAD=cGFzcw" {
 				t.Errorf("%q", c.f.lines[i])

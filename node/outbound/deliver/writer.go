@@ -161,7 +161,7 @@ func (s *session) prepare(d *delivery) [][]int {
 		}
 		switch {
 		case o != nil:
-			d.decide(i, *o, s.peer.remote, now)
+			d.decide(i, *o, s.peer.remote, s.peer.protection, now)
 		case pl == d.plan.packed:
 			packed = append(packed, i)
 		default:
