@@ -1,6 +1,8 @@
 package top
 
 import (
+	"cmp"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
@@ -11,7 +13,7 @@ import (
 type metrics struct {
 	entered                           prometheus.Counter
 	delivered, sent, deferred, failed prometheus.Counter
-	connectors, errors                *prometheus.CounterVec
+	connectors, errors, deliveries    *prometheus.CounterVec
 	delay                             prometheus.Histogram
 }
 
@@ -31,6 +33,11 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		connectors: with.NewCounterVec(prometheus.CounterOpts{
 			Name: "postroad_connector_recipients_total", Help: "Recipients whose mail was handed over a connector.",
 		}, []string{"connector"}),
+		deliveries: with.NewCounterVec(prometheus.CounterOpts{
+			Name: "postroad_deliveries_total",
+			Help: "Recipients handed to an outside host, a mailbox or another node, by connector and by the TLS of that hop: " +
+				"none (clear text), encrypted, verified, or local (a maildir, a folder or a Unix socket).",
+		}, []string{"connector", "tls"}),
 		errors: with.NewCounterVec(prometheus.CounterOpts{
 			Name: "postroad_delivery_errors_total",
 			Help: "Recipients that failed, or were deferred at the first attempt, by the first two numbers of the status code, such as 5.1.",
@@ -55,6 +62,7 @@ func (m *metrics) count(e *mail.Event) {
 	n := float64(len(e.Recipients))
 	switch {
 	case e.Kind == mail.EventSend, e.Kind == mail.EventDeliver:
+		m.deliveries.WithLabelValues(cmp.Or(e.Connector, noConnector), e.TLS.Level()).Add(n)
 		if name := connectorOf(e); name != "" {
 			m.connectors.WithLabelValues(name).Add(n)
 		}
