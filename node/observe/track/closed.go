@@ -11,6 +11,7 @@ import (
 type segment struct {
 	blocks, pages []extent
 	events        int
+	indexesHops   bool // see [withHopKeys]
 }
 
 // readContents reads the table of contents of a closed file.
@@ -26,9 +27,11 @@ func (r *frameReader) readContents(f *io.SectionReader) (from source, segments [
 		return from, nil, errDamaged
 	}
 	all := make([]extent, len(columns[1])/binary.Size(extent{}))
-	if _, err := binary.Decode(columns[0], binary.LittleEndian, &from); err != nil {
+	used, err := binary.Decode(columns[0], binary.LittleEndian, &from)
+	if err != nil {
 		return from, nil, errDamaged
 	}
+	indexesHops := bytes.HasPrefix(columns[0][used:], []byte{withHopKeys})
 	if _, err := binary.Decode(columns[1], binary.LittleEndian, all); err != nil {
 		return from, nil, errDamaged
 	}
@@ -37,7 +40,7 @@ func (r *frameReader) readContents(f *io.SectionReader) (from source, segments [
 		if n < 0 || len(all) < n+pages {
 			return from, nil, errDamaged
 		}
-		s := segment{blocks: all[:n], pages: all[n : n+pages]}
+		s := segment{blocks: all[:n], pages: all[n : n+pages], indexesHops: indexesHops}
 		for _, b := range s.blocks {
 			s.events += int(min(b.Events, 1<<startBits+1))
 			if s.events > 1<<startBits {
@@ -84,7 +87,7 @@ func (s *search) inTime(b extent) bool { return b.Last >= s.since && b.First < s
 
 // candidates are the events that have a key of each term. nil stands for all events.
 func (s *search) candidates(f io.ReaderAt, seg segment) (all eventSet, err error) {
-	for _, keys := range s.terms {
+	for _, keys := range s.termsFor(seg) {
 		set := make(eventSet, (seg.events+63)/64)
 		for len(keys) > 0 {
 			page := keys[0].page()

@@ -83,6 +83,8 @@ func TestFilesCarryEveryField(t *testing.T) {
 			*f = mail.NewMetadata(map[string]string{name: `"é",}`})
 		case *mail.Given:
 			*f = mail.Given(name)
+		case *mail.TLS:
+			*f = mail.Verified(0x0304, mail.VerifiedByCA, `"a",}`)
 		case *mail.Delays:
 			*f = mail.NewDelays(time.Hour, time.Second, time.Millisecond, 0)
 		case *[]string:
@@ -264,7 +266,8 @@ func TestIndexIsUsed(t *testing.T) {
 	for _, b := range segmentsOf(t, closed)[0].blocks {
 		closed[b.Offset+20]++
 	}
-	for _, q := range []Query{{Sender: "*.com", Recipient: "*.com"}, {Message: "never@x"}, {Host: "192.0.2.1"}, {Code: "552"}, {Until: noon}} {
+	for _, q := range []Query{{Sender: "*.com", Recipient: "*.com"}, {Message: "never@x"}, {Host: "192.0.2.1"}, {Code: "552"}, {Until: noon},
+		{Connector: "never"}, {TLS: []string{"unknown"}}, {TLS: []string{"local"}, Connector: "internet"}} {
 		if f := foundIn(t, q, zap.NewNop(), closed); f.Damaged != nil {
 			t.Errorf("%+v has read a block", q)
 		}

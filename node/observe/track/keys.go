@@ -26,6 +26,9 @@ const (
 	wordClass      = 'w'
 	// accountClass is missing in the files that version 0.4.0 has closed.
 	accountClass = 'a'
+	// These two are only in the files that are marked with [withHopKeys].
+	connectorClass = 'n'
+	tlsClass       = 't'
 )
 
 // idKeys is how many of the lowest keys belong to IDs. A summary looks many IDs up at once,
@@ -79,6 +82,12 @@ func eachKey(e *mail.Event, add func(key)) {
 	}
 	if e.Account != "" {
 		add(keyOf(accountClass, e.Account))
+	}
+	if e.Connector != "" {
+		add(keyOf(connectorClass, e.Connector))
+	}
+	if e.Left() {
+		add(keyOf(tlsClass, e.TLS.Level()))
 	}
 	eachHost(e, func(s string) { add(keyOf(hostClass, s)) })
 	eachCode(e, func(s string) { add(keyOf(codeClass, s)) })

@@ -33,11 +33,15 @@ func (l *line) MarshalLogObject(to zapcore.ObjectEncoder) error {
 	l.id(to, "origin", e.Origin)
 	for _, f := range [...]struct{ name, value string }{
 		{"source", e.Source}, {"message_id", e.MessageID}, {"sender", e.Sender}, {"peer", e.Peer}, {"connector", e.Connector},
-		{"status", e.Status}, {"detail", e.Detail}, {"delays", string(e.Delays)},
+		{"status", e.Status}, {"detail", e.Detail}, {"delays", string(e.Delays)}, {"device", e.Device}, {"site", e.Site},
 	} {
-		if f.value != "" {
-			to.AddString(f.name, f.value)
-		}
+		addText(to, f.name, f.value)
+	}
+	if e.TLS != "" {
+		to.AddString("tls", e.TLS.Level())
+		addText(to, "tls_version", e.TLS.Version())
+		addText(to, "tls_verified_by", e.TLS.Method())
+		addText(to, "tls_verified_name", e.TLS.Name())
 	}
 	if e.Account != "" && e.Kind != mail.EventRefuse { // a refusal can have an unverified name, or a password typed in its place
 		to.AddString("account", e.Account)
@@ -56,6 +60,12 @@ func (l *line) MarshalLogObject(to zapcore.ObjectEncoder) error {
 		return nil
 	}
 	return to.AddArray("recipients", (*addresses)(&e.Recipients))
+}
+
+func addText(to zapcore.ObjectEncoder, name, value string) {
+	if value != "" {
+		to.AddString(name, value)
+	}
 }
 
 func (l *line) id(to zapcore.ObjectEncoder, name string, id mail.ID) {

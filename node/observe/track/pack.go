@@ -146,6 +146,9 @@ func (p *packer) endSegment() error {
 	return err
 }
 
+// withHopKeys follows the source in the contents of a file whose index has connectors and TLS. Older versions pass over it.
+const withHopKeys = 1
+
 // writeContents ends the file with its table of contents, and the offset of that.
 func (p *packer) writeContents(read source) error {
 	head, err := binary.Append(nil, binary.LittleEndian, read)
@@ -156,7 +159,7 @@ func (p *packer) writeContents(read source) error {
 	if err != nil {
 		return err
 	}
-	x, err := p.frames.write(contentsFrame, head, extents)
+	x, err := p.frames.write(contentsFrame, append(head, withHopKeys), extents)
 	if err != nil {
 		return err
 	}

@@ -35,6 +35,10 @@ type Query struct {
 	Clients []netip.Prefix
 	// Account is the account with which the client signed in, or failed to.
 	Account string
+	// Connector is the name of the connector over which the message goes.
+	Connector string
+	// TLS are levels of [mail.TLS], with one of which the event must hand mail to an outside host or a mailbox.
+	TLS []string
 	// Kinds are the kinds of which the event must be one.
 	Kinds []mail.EventKind
 	// AnyOf are queries of which the event must meet one. Only their conditions count, not their times.
@@ -57,9 +61,13 @@ type matcher struct {
 	conditions []func(*mail.Event) bool
 	// terms narrow a closed file down: an event that is found has a key of each.
 	terms [][]key
+	// hopTerms do the same, but only in the files that have their keys.
+	hopTerms [][]key
 	// words narrow an open file down: the line of such an event has them all, in some case.
 	words [][]byte
 	lower []byte
+	// levels are those of Query.TLS, which narrow an open file down too.
+	levels []string
 }
 
 func newMatcher(q Query) (*matcher, error) {
@@ -102,6 +110,12 @@ func newMatcher(q Query) (*matcher, error) {
 	}
 	if q.Account != "" {
 		m.account(q.Account)
+	}
+	if q.Connector != "" {
+		m.connector(q.Connector)
+	}
+	if len(q.TLS) > 0 {
+		m.leftWith(q.TLS)
 	}
 	if len(q.Kinds) == 1 {
 		m.require(func(e *mail.Event) bool { return e.Kind == q.Kinds[0] }, q.Kinds[0].String())
@@ -191,6 +205,9 @@ func (m *matcher) fits(e *mail.Event) bool {
 // match looks for the words in the raw line first, so that few lines are parsed. It skips lines
 // that are not records: a crash may leave half of one.
 func (m *matcher) match(line []byte) (mail.Event, bool) {
+	if len(m.levels) > 0 && !mayHaveLeftWith(line, m.levels) {
+		return mail.Event{}, false
+	}
 	if len(m.words) > 0 {
 		m.lower = appendLower(m.lower[:0], line)
 		for _, w := range m.words {

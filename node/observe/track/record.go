@@ -50,6 +50,9 @@ func appendRecord(b []byte, e *mail.Event) []byte {
 	b = appendField(b, "metadata", string(e.Metadata))
 	b = appendField(b, "given", string(e.Given))
 	b = appendField(b, "delays", string(e.Delays))
+	b = appendField(b, "tls", string(e.TLS))
+	b = appendField(b, "device", e.Device)
+	b = appendField(b, "site", e.Site)
 	return append(b, '}', '\n')
 }
 

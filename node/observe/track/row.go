@@ -47,6 +47,9 @@ var fields = [...]field{
 	{"metadata", func(e *mail.Event) any { return (*string)(&e.Metadata) }},
 	{"given", func(e *mail.Event) any { return (*string)(&e.Given) }},
 	{"delays", func(e *mail.Event) any { return (*string)(&e.Delays) }},
+	{"tls", func(e *mail.Event) any { return (*string)(&e.TLS) }},
+	{"device", func(e *mail.Event) any { return &e.Device }},
+	{"site", func(e *mail.Event) any { return &e.Site }},
 }
 
 const idField = 2

@@ -122,15 +122,34 @@ func (g *traffic) step(e *mail.Event, within time.Duration, kind mail.EventKind,
 	e.Peer = peer
 	e.Status = status
 	e.Detail = detail
+	e.TLS = tlsOf(kind, peer)
 	g.waiting = append(g.waiting, *e)
 	e.Account = ""
 	e.Table = 871
 }
 
+// tlsOf gives each outside host its own level. One in fifty has no TLS, and one in three is verified.
+func tlsOf(kind mail.EventKind, peer string) mail.TLS {
+	name, _, _ := strings.Cut(peer, " ")
+	switch share := keyOf(0, name) % 50; {
+	case kind == mail.EventRoute, kind == mail.EventDSN:
+		return ""
+	case kind == mail.EventDeliver:
+		return mail.NoNetwork
+	case name == "berlin-1":
+		return "verified 1.3 cluster-ca berlin-1"
+	case share == 0:
+		return mail.ClearText
+	case share < 17 && kind != mail.EventReceive:
+		return mail.TLS("verified 1.3 mta-sts " + name)
+	}
+	return "encrypted 1.3"
+}
+
 func (g *traffic) message() {
 	g.messages++
 	g.now = g.now.Add(time.Duration(g.Int64N(2 * int64(g.gap))))
-	e := mail.Event{At: g.now, ID: g.id(), Size: 2000 + g.Int64N(1<<(12+g.IntN(9)))}
+	e := mail.Event{At: g.now, ID: g.id(), Site: "paris", Size: 2000 + g.Int64N(1<<(12+g.IntN(9)))}
 	e.Origin = e.ID
 	address, domain, site := g.stranger()
 	n := 1
