@@ -31,7 +31,7 @@ var textFlags = map[repetition][]string{
 	refused: {
 		// Filters.
 		"account", "client", "code", "connector", "destination", "filter", "host", "label", "message", "next-hop", "only",
-		"peer", "queue", "recipient", "role", "sender", "server", "state", "subject", "toward",
+		"peer", "queue", "recipient", "role", "sender", "server", "state", "subject", "tls", "toward",
 		// Objects, addresses and files of which a command takes one.
 		"add", "admin", "as", "backup", "channel", "channel-to", "channel-url-file", "connect", "console", "domain",
 		"file", "from", "group", "helpdesk", "like", "member", "name", "node", "operator", "organization", "owner",

@@ -22,8 +22,8 @@ func trackFollow(c *cli) *cobra.Command {
 		Short: "Show what happened to a message, for each recipient",
 		Long: `Show what happened to a message. The output begins with one line for each recipient: the state,
 the node, the connector and the full reply. Failures come first, and at most 50 recipients are
-listed. The events of the message and its bounces on all nodes follow. If the output goes to a pipe
-or a file, the lines for the recipients go to standard error.
+listed. The events of the message and its bounces on all nodes follow, with the TLS of each hop.
+If the output goes to a pipe or a file, the lines for the recipients go to standard error.
 
 Name the message by its Message-ID header, its queue ID, or its origin ID, which is its queue ID on
 the first node.`,
@@ -49,7 +49,7 @@ the first node.`,
 
 func trackFind(c *cli) *cobra.Command {
 	req := &trackingv1.SearchRequest{}
-	var server, since, until, states string
+	var server, since, until, states, levels string
 	var asCSV bool
 	cmd := &cobra.Command{
 		Use:   "find [TEXT]",
@@ -65,10 +65,14 @@ A search for a recipient reports only that recipient, and --state then applies t
 TEXT is the search field of the console: an address, a domain, an ID, an IP address, a network, or
 the name of a device or an account. If nothing is found under TEXT, it is completed from the known
 people, devices, accounts and senders, and standard error says what was searched for. The start of
-an IP address, such as 10.9.0., is a network. TEXT, --state and --csv each imply --summary.`,
+an IP address, such as 10.9.0., is a network. TEXT, --state and --csv each imply --summary.
+
+--tls looks at the last hop, to an outside host or a mailbox: --tls none finds mail that has left in
+clear text. Together with TEXT, --client, --account or --subject, --tls and --connector imply --summary.`,
 		Example: `  postroadctl track find --summary --recipient ada@example.com --since 2d
   postroadctl track find --refused --host 192.0.2.7
   postroadctl track find --code 5xx --recipient @example.net --since 09:00 --until 12:00
+  postroadctl track find --tls none --connector internet --since 7d
   postroadctl track find 10.20.4.0/24 --state refused,failed --since 7d --csv`,
 		Args: func(cmd *cobra.Command, args []string) error { return needs()(cmd, args[min(len(args), 1):]) },
 	}
@@ -77,8 +81,11 @@ an IP address, such as 10.9.0., is a network. TEXT, --state and --csv each imply
 		if req.States, err = view.ParseStates(states); err != nil {
 			return &failure{fmt.Errorf("--state: %w", err), exitUsage}
 		}
+		if req.Tls, err = client.ParseTLSLevels(levels); err != nil {
+			return &failure{fmt.Errorf("--tls: %w", err), exitUsage}
+		}
 		req.Text = strings.Join(args, "")
-		req.Summary = req.GetSummary() || req.GetText()+states != "" || asCSV
+		req.Summary = req.GetSummary() || req.GetText()+states != "" || asCSV || client.JoinsEvents(req)
 		req.Node, req.AllNodes = c.targetNode(server)
 		if req.SinceUnixUs, req.UntilUnixUs, err = searchedTime(since, until, time.Now()); err != nil {
 			return &failure{err, exitUsage}
@@ -102,6 +109,8 @@ an IP address, such as 10.9.0., is a network. TEXT, --state and --csv each imply
 	f.StringVar(&req.Host, "host", "", "show only this client or next hop: a host name, *.domain or an IP address")
 	f.StringVar(&req.Client, "client", "", "show only this client: an IP address, a network or the name of a device")
 	f.StringVar(&req.Account, "account", "", "show only this account, with which the client authenticated or tried to")
+	f.StringVar(&req.Connector, "connector", "", "show only mail that goes over this connector")
+	f.StringVar(&levels, "tls", "", "show only mail that has left with one of these TLS levels: none, encrypted, verified, local or unknown")
 	f.StringVar(&states, "state", "", "show only messages with a recipient in one of these states, such as failed,deferred")
 	f.BoolVar(&asCSV, "csv", false, "print the summary as CSV for a spreadsheet (10000 messages unless --limit is given)")
 	f.StringVar(&req.Code, "code", "", "show only this reply: 550, 5xx, 5.1.1 or 5.x.x")
@@ -173,7 +182,7 @@ func (c *cli) search(ctx context.Context, req *trackingv1.SearchRequest) error {
 
 func findSuffices(req *trackingv1.SearchRequest) bool {
 	return req.GetHost()+req.GetCode()+req.GetSubject() == "" && req.GetUntilUnixUs() == 0 && !req.GetSummary() && !req.GetRefused() &&
-		!client.NeedsConfirmation(req)
+		!client.NeedsConfirmation(req) && !client.SearchesHops(req)
 }
 
 func searchTable(req *trackingv1.SearchRequest, m *trackingv1.SearchResponse) view.Table {

@@ -39,12 +39,13 @@ func (q *inquiry) page(req *trackingv1.SearchRequest) (*trackingv1.SearchRespons
 		each.Limit = int32(min(limit, max(maxMerged/(len(q.s.peers.list())+1), defaultEvents)))
 		others.Go(func() { answers, silent = allBut(q.ctx, q.s.peers, q.missing, searching(each)) })
 	}
-	own, err := q.s.cfg.Node.Search(each)
+	own, err := q.searchHere(each)
 	others.Wait()
 	if err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "%v", err)
 	}
 	maps.Copy(q.missing, silent)
+	q.dropUnfiltered(req, answers)
 	var events []*trackingv1.Event
 	limited := false
 	wholeFrom := int64(math.MinInt64)
@@ -67,7 +68,7 @@ func (q *inquiry) page(req *trackingv1.SearchRequest) (*trackingv1.SearchRespons
 	}
 	resp := &trackingv1.SearchResponse{
 		Events: events[max(len(events)-limit, 0):], Limited: limited || len(events) >= limit, Missing: q.missing, Incomplete: maps.Clone(q.incomplete),
-		Filtered: client.NeedsConfirmation(req),
+		Filtered: client.NeedsConfirmation(req), FilteredHops: client.SearchesHops(req),
 	}
 	if resp.Limited && len(resp.Events) < eventLimit(req) {
 		noteNoRoom(resp)

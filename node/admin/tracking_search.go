@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -20,6 +21,9 @@ func (t *trackingService) Search(ctx context.Context, req *trackingv1.SearchRequ
 	}
 	if len(req.GetStates()) > 0 && !req.GetSummary() {
 		return nil, status.Error(codes.InvalidArgument, "states: only a message has a state, not an event; set summary too")
+	}
+	if err := checkHopConditions(req); err != nil {
+		return nil, err
 	}
 	t.logSearch(ctx, req)
 	one := proto.CloneOf(req)
@@ -50,6 +54,7 @@ func (t *trackingService) logSearchBy(ctx context.Context, by string, req *track
 		{"message_id", req.GetMessage()}, {"sender", req.GetSender()}, {"recipient", req.GetRecipient()},
 		{"host", req.GetHost()}, {"reply_code", req.GetCode()}, {"subject", req.GetSubject()},
 		{"text", req.GetText()}, {"client", req.GetClient()}, {"account", req.GetAccount()},
+		{"tls", strings.Join(req.GetTls(), ",")}, {"connector", req.GetConnector()},
 	} {
 		if f[1] != "" {
 			fields = append(fields, zap.String(f[0], fmt.Sprintf("%.1000s", f[1])))

@@ -35,7 +35,10 @@ func (q *inquiry) summary(req *trackingv1.SearchRequest) (*trackingv1.SearchResp
 	if limit > maxMessages {
 		return nil, status.Errorf(codes.InvalidArgument, "limit: is %d, must be %d or less for a summary; search a shorter time", limit, maxMessages)
 	}
-	resp := &trackingv1.SearchResponse{Missing: q.missing, Incomplete: q.incomplete, Filtered: client.NeedsConfirmation(req)}
+	resp := &trackingv1.SearchResponse{
+		Missing: q.missing, Incomplete: q.incomplete, Filtered: client.NeedsConfirmation(req), FilteredHops: client.SearchesHops(req),
+	}
+	dropsMessages := len(req.GetStates()) > 0 || client.JoinsEvents(req)
 	searches := eventSearches(req)
 	began := time.Now()
 	size := min(max(limit*eventsPerMessage, defaultEvents), maxEvents)
@@ -46,20 +49,20 @@ func (q *inquiry) summary(req *trackingv1.SearchRequest) (*trackingv1.SearchResp
 			return nil, err
 		}
 		room := limit - len(resp.Messages)
-		if len(req.GetStates()) == 0 { // every message counts, so the others need not be read
+		if !dropsMessages { // every message counts, so the others need not be read
 			firsts, from = latestEvents(firsts, room, from)
 		}
 		messages, err := q.summaries(req, firsts)
 		if err != nil {
 			return nil, err
 		}
-		firsts = slices.DeleteFunc(firsts, func(e *trackingv1.Event) bool { return !inStates(messages[e], req.GetStates()) })
+		firsts = slices.DeleteFunc(firsts, func(e *trackingv1.Event) bool { return messages[e] == nil || !inStates(messages[e], req.GetStates()) })
 		firsts, until = latestEvents(firsts, room, from)
 		for _, e := range firsts {
 			resp.Messages = append(resp.Messages, messages[e])
 		}
 		looked += size
-		tired := looked >= maxSummaryEvents || proto.Size(resp) > maxSummarySize || len(req.GetStates()) > 0 && time.Since(began) > searchWithin
+		tired := looked >= maxSummaryEvents || proto.Size(resp) > maxSummarySize || dropsMessages && time.Since(began) > searchWithin
 		if until == 0 || len(resp.Messages) >= limit || tired {
 			break
 		}
@@ -74,6 +77,12 @@ func (q *inquiry) summary(req *trackingv1.SearchRequest) (*trackingv1.SearchResp
 func eventSearches(req *trackingv1.SearchRequest) (searches []*trackingv1.SearchRequest) {
 	accepted := proto.CloneOf(req)
 	accepted.Summary, accepted.States = false, nil
+	if client.JoinsEvents(req) { // summaries applies these to the other events of each message
+		accepted.Tls, accepted.Connector = nil, ""
+	}
+	if client.SearchesHops(req) {
+		return append(searches, accepted)
+	}
 	refused := proto.CloneOf(accepted)
 	refused.Refused = true
 	states := slices.DeleteFunc(slices.Clone(req.GetStates()), func(s trackingv1.State) bool { return s == trackingv1.State_STATE_REFUSED })
@@ -172,7 +181,7 @@ func latestEvents(events []*trackingv1.Event, n int, from int64) ([]*trackingv1.
 }
 
 // summaries fetches all events of the messages to which some events belong, because the last state
-// of a message need not match, nor lie in the range of time.
+// of a message need not match, nor lie in the range of time. A message that has taken no matching hop is left out.
 func (q *inquiry) summaries(req *trackingv1.SearchRequest, firsts []*trackingv1.Event) (map[*trackingv1.Event]*trackingv1.MessageSummary, error) {
 	messages := map[*trackingv1.Event]*trackingv1.MessageSummary{}
 	byOrigin := map[string]*trackingv1.Event{}
@@ -202,7 +211,10 @@ func (q *inquiry) summaries(req *trackingv1.SearchRequest, firsts []*trackingv1.
 	})
 	for id, m := range states {
 		narrow(m, eventsOf[id], req)
-		messages[byOrigin[id]] = m
+		// Unless the search joins events, the message's first event has met the conditions on hops already.
+		if !client.SearchesHops(req) || q.narrowToHops(m, eventsOf[id], req) || !client.JoinsEvents(req) {
+			messages[byOrigin[id]] = m
+		}
 	}
 	return messages, err
 }

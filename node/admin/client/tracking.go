@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -30,9 +32,13 @@ func NeedsConfirmation(req *trackingv1.SearchRequest) bool {
 	return req.GetText()+req.GetClient()+req.GetAccount() != "" || len(req.GetStates())+len(req.GetKinds()) > 0
 }
 
-// Search searches the tracking events.
+// Search searches the tracking events. It fails if the node has ignored a condition.
 func Search(ctx context.Context, conn grpc.ClientConnInterface, req *trackingv1.SearchRequest) (*trackingv1.SearchResponse, error) {
-	return trackingv1.NewTrackingServiceClient(conn).Search(ctx, req)
+	resp, err := trackingv1.NewTrackingServiceClient(conn).Search(ctx, req)
+	if err == nil && SearchesHops(req) && !resp.GetFilteredHops() {
+		return nil, status.Error(codes.FailedPrecondition, "the answer of the node is not used, because "+CannotSearchHops)
+	}
+	return resp, err
 }
 
 // EventPages returns the latest events of a search, up to its limit, one page at a time. The newest

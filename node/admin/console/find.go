@@ -43,6 +43,7 @@ const (
 type findings struct {
 	Since, Zone, Problem string
 	Periods, States      []searchChoice
+	Levels               []searchChoice // of TLS
 	Longest              searchChoice
 	Beginning            string
 	Subjects, Searched   bool
@@ -55,8 +56,8 @@ type findings struct {
 }
 
 type foundMessage struct {
-	Link, Time, Sender, Recipients, Subject, Device, Account string
-	Fates                                                    []fate // the first for each state, worst first
+	Link, Time, Sender, Recipients, Subject, Device, Account, Site string
+	Fates                                                          []fate // the first for each state, worst first
 	// Allow and Route are the links of a client that was not allowed to relay.
 	Allow, Route string
 }
@@ -93,8 +94,8 @@ func unknownOthers(m *trackingv1.MessageSummary) []fate {
 
 func findPage(r *request) (*content, error) {
 	kept := recordsOf(r)
-	f := &findings{Since: kept.within(cmp.Or(r.FormValue("since"), "1d")), States: searchStates(), NoSubjects: kept.lackSubjects(),
-		Longest: kept.longest(), Beginning: kept.beginning(r.now)}
+	f := &findings{Since: kept.within(cmp.Or(r.FormValue("since"), "1d")), States: searchStates(), Levels: searchLevels(),
+		NoSubjects: kept.lackSubjects(), Longest: kept.longest(), Beginning: kept.beginning(r.now)}
 	f.Subjects = !f.NoSubjects && r.who.Role.Includes(trust.RoleAdmin) // only administrators may see subjects
 	f.Periods = kept.periods(f.Since)
 	f.Zone = r.now.Format("MST")
@@ -141,7 +142,7 @@ func (f *findings) addResults(m *trackingv1.SearchResponse, search url.Values) (
 
 func newFoundMessage(s *trackingv1.MessageSummary) foundMessage {
 	found := foundMessage{Time: time.UnixMicro(s.GetTimeUnixUs()).Format(zonedTime), Sender: view.Sender(s.GetSender()), Subject: s.GetSubject(),
-		Recipients: view.Few(view.Recipients(s.GetOutcomes())), Device: s.GetDevice(), Account: view.SignedIn(s.GetAccount(), s.GetApiKey())}
+		Recipients: view.Few(view.Recipients(s.GetOutcomes())), Device: s.GetDevice(), Account: view.SignedIn(s.GetAccount(), s.GetApiKey()), Site: s.GetSite()}
 	if s.GetOriginId() != "" { // a refused client has left no message, and so no story
 		found.Link = storyAddress(s.GetOriginId())
 	} else if s.GetSender() == "" {

@@ -28,6 +28,11 @@ func searchStates() []searchChoice {
 		{"deferred,queued", "Queued or deferred"}, {"deferred", "Deferred"}, {"sent,delivered", "Sent or delivered"}, {"unknown", "Unknown"}}
 }
 
+func searchLevels() []searchChoice {
+	return []searchChoice{{"", "Any"}, {"none", "No TLS"}, {"encrypted", "Encrypted only"}, {"none,encrypted", "Not verified"},
+		{"verified", "Verified"}, {"local", "Local, no network"}, {"unknown", "Unknown"}}
+}
+
 // withAddresses returns the settings of a search, with the primary address for a sender or recipient that is given by name.
 func withAddresses(r *request) url.Values {
 	settings := maps.Clone(r.Form)
@@ -48,7 +53,7 @@ func withAddresses(r *request) url.Values {
 func searchOf(form url.Values, now time.Time) (req *trackingv1.SearchRequest, err error) {
 	get := func(name string) string { return strings.TrimSpace(form.Get(name)) }
 	req = &trackingv1.SearchRequest{Summary: true, AllNodes: true, Text: get("q"), Subject: get("subject"),
-		Client: get("client"), Account: get("account"), Code: get("code")}
+		Client: get("client"), Account: get("account"), Code: get("code"), Connector: get("connector")}
 	if req.Sender, err = searchedAddress("sender", get("sender")); err != nil {
 		return nil, err
 	}
@@ -58,10 +63,14 @@ func searchOf(form url.Values, now time.Time) (req *trackingv1.SearchRequest, er
 	if req.States, err = view.ParseStates(get("state")); err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "The state %v.", err)
 	}
+	if req.Tls, err = client.ParseTLSLevels(get("tls")); err != nil {
+		return nil, status.Errorf(codes.InvalidArgument, "The TLS level %v.", err)
+	}
 	if req.SinceUnixUs, req.UntilUnixUs, err = searchedPeriod(get, now); err != nil {
 		return nil, err
 	}
-	if !form.Has("q") && !form.Has("since") && !client.NeedsConfirmation(req) &&
+	filtered := client.NeedsConfirmation(req) || client.SearchesHops(req)
+	if !form.Has("q") && !form.Has("since") && !filtered &&
 		req.GetSender()+req.GetRecipient()+req.GetSubject()+req.GetCode()+get("from")+get("until")+get("day")+get("before") == "" {
 		return nil, nil
 	}

@@ -24,8 +24,9 @@ func TestTheFormBecomesOneSearch(t *testing.T) {
 	now := time.Date(2026, 5, 4, 12, 0, 0, 0, time.FixedZone("CEST", 7200))
 	ago := func(hours time.Duration) int64 { return now.Add(-hours * time.Hour).UnixMicro() }
 	for query, want := range map[string]*trackingv1.SearchRequest{
-		"since=today": {SinceUnixUs: ago(12)},
-		"q=+mfp3+":    {Text: "mfp3", SinceUnixUs: ago(24)},
+		"since=today":                     {SinceUnixUs: ago(12)},
+		"tls=none,encrypted&connector=mx": {Tls: []string{"none", "encrypted"}, Connector: "mx", SinceUnixUs: ago(24)},
+		"q=+mfp3+":                        {Text: "mfp3", SinceUnixUs: ago(24)},
 		"sender=Ada+<ada@a.test>&recipient=b.test&since=1h": {Sender: "ada@a.test", Recipient: "@b.test", SinceUnixUs: ago(1)},
 		"from=2026-05-04T08:00&until=2026-05-04T09:00":      {SinceUnixUs: ago(4), UntilUnixUs: ago(3)},
 		"until=2026-05-04T09:00&since=1h&subject=scan":      {Subject: "scan", SinceUnixUs: ago(4), UntilUnixUs: ago(3)},
@@ -38,7 +39,8 @@ func TestTheFormBecomesOneSearch(t *testing.T) {
 		}
 	}
 	r := newRig(t, fakeStory())
-	for query, says := range map[string]string{"sender=ada": "not an address", "state=lost": "must be one of", "before=x": "start of a page",
+	for query, says := range map[string]string{"sender=ada": "not an address", "state=lost": "must be one of", "tls=off": "must be one of none",
+		"before=x":  "start of a page",
 		"from=noon": "is not a time", "from=2026-05-04&until=2026-05-03": "begin after its end", "since=-1h": "not a period"} {
 		r.get(trust.RoleViewer, "/find?"+query).is(http.StatusBadRequest).has(says)
 		r.get(trust.RoleViewer, "/find.csv?"+query).is(http.StatusSeeOther)

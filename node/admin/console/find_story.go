@@ -29,7 +29,7 @@ const (
 func storyAddress(id string) string { return "/find/" + url.PathEscape(id) }
 
 type story struct {
-	ID, MessageID, Sender, Recipients, Subject, Client, Account, Accepted, Size string
+	ID, MessageID, Sender, Recipients, Subject, Client, Device, Site, Account, Accepted, Size string
 
 	NoSubjects bool // the organisation is known to record none
 
@@ -70,7 +70,7 @@ type storyHop struct {
 
 type storyMark struct{ X, Level, Title string }
 
-type storyStep struct{ Time, Later, Node, Level, Word, Recipients, Peer, Detail string }
+type storyStep struct{ Time, Later, Node, Level, Word, Recipients, Peer, TLS, Detail string }
 
 func storyPage(r *request) (*content, error) {
 	id := r.PathValue("id")
@@ -156,6 +156,8 @@ func (s *story) addSummary(m *trackingv1.MessageSummary, size int64) (waiting []
 	s.Sender = view.Sender(m.GetSender())
 	s.Subject = m.GetSubject()
 	s.Client = m.GetClient()
+	s.Device = m.GetDevice()
+	s.Site = cmp.Or(m.GetSite(), "unknown")
 	s.Account = view.SignedIn(m.GetAccount(), m.GetApiKey())
 	s.Recipients = view.Some(view.Recipients(m.GetOutcomes()), ", ")
 	s.Accepted = time.UnixMicro(m.GetTimeUnixUs()).Format(zonedTime)
@@ -270,7 +272,7 @@ func (s *story) addSteps(events []*trackingv1.Event, ahead map[string]int64) {
 	for i, row := range mailRows(view.Trace(events, ahead)) {
 		e := events[i]
 		s.Steps = append(s.Steps, storyStep{time.UnixMicro(e.GetTimeUnixUs()).Format(time.DateTime), row.Cell["LATER"], e.GetNode(),
-			stepLevel(e), view.Step(e), view.Few(e.GetRecipients()), row.Cell["PEER"],
+			stepLevel(e), view.Step(e), view.Few(e.GetRecipients()), row.Cell["PEER"], row.Cell["TLS"],
 			strings.TrimRight(row.Cell["DETAIL"], "; ")}) // a rule without a reason leaves a semicolon
 	}
 	s.Clocks = view.ClocksApart(ahead)

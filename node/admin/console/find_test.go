@@ -30,13 +30,15 @@ func fakeStory() *fake {
 		return e
 	}
 	all := []string{"ada@example.com", "bob@example.net", "eve@example.org"}
-	add(0, "paris-1", "A", "RECEIVE", hostile, "", "", all...)
-	add(15, "paris-1", "A", "SEND", "london-1", "2.0.0", "250 queued", all...)
+	arrival := add(0, "paris-1", "A", "RECEIVE", hostile, "", "", all...)
+	arrival.EntrySite, arrival.EntryDevice = "paris", "hall-mfp"
+	add(15, "paris-1", "A", "SEND", "london-1", "2.0.0", "250 queued", all...).Tls = &trackingv1.TLS{
+		Level: "verified", Version: "1.3", VerifiedBy: "cluster-ca", VerifiedName: hostile}
 	add(15, "london-1", "B", "RECEIVE", "paris-1", "", "", all...)
 	add(16, "london-1", "B", "DELIVER", "local delivery", "2.1.5", "stored in the mailbox", all[0])
 	add(20, "london-1", "B", "FAIL", "mx.example.org", "5.1.1", "550 "+hostile, all[2])
 	add(20, "london-1", "C", "DSN", "", "", "", hostile).OriginId = "C"
-	add(40, "london-1", "B", "DEFER", "mx.example.net", "4.2.2", "452 mailbox full", all[1])
+	add(40, "london-1", "B", "DEFER", "mx.example.net", "4.2.2", "452 mailbox full", all[1]).Tls = &trackingv1.TLS{Level: "none"}
 	missing := map[string]string{"oslo-1": "connection refused"}
 	sources := journey.Sources{Nodes: []string{"london-1"}, Queues: map[string]*trackingv1.WaitingResponse{
 		"london-1": {Messages: map[string]*trackingv1.WaitingMessage{"B": {Recipients: all[1:2]}, "C": {Recipients: []string{hostile}}}},
@@ -61,6 +63,8 @@ func TestTheStoryOfAMessage(t *testing.T) {
 	r := newRig(t, fakeStory())
 	r.get(trust.RoleViewer, "/find/B").is(http.StatusOK).isInert().lacks(`name="verb"`).has("oslo-1 did not answer", `href="/find/C"`,
 		"put into the mailbox on london-1", "retries automatically", "will not be tried again", "452 mailbox full", "Why it is queued on london-1", "Still queued", `<rect x="0.00%" width="2`)
+	r.get(trust.RoleViewer, "/find/A").has("<dt>Site of entry</dt><dd>paris</dd>", "<dt>Device</dt><dd>hall-mfp</dd>", "<td>verified 1.3 (cluster-ca: ",
+		"<p>TLS: none</p>", "<p>TLS: unknown</p>")
 	r.get(trust.RoleOperator, "/find/A").has(`value="london-1/q/B"`)
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/journey"
 	"github.com/postroad/postroad/node/observe/track"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -50,6 +51,7 @@ func trackingQuery(conf *directory.Configuration, req *trackingv1.SearchRequest)
 	q = track.Query{
 		Message: req.GetMessage(), Sender: req.GetSender(), Recipient: req.GetRecipient(), Host: req.GetHost(), Code: req.GetCode(),
 		Subject: req.GetSubject(), Account: req.GetAccount(), Refused: req.GetRefused(), Limit: int(req.GetLimit()),
+		Connector: req.GetConnector(), TLS: req.GetTls(),
 	}
 	if req.GetClient() != "" {
 		if q.Clients, err = clientNetworks(conf, req.GetClient()); err != nil {
@@ -91,7 +93,7 @@ func incomplete(found track.Found) string {
 }
 
 func (op *Operator) trackingEvent(e mail.Event) *trackingv1.Event {
-	return &trackingv1.Event{
+	out := &trackingv1.Event{
 		TimeUnixUs: e.At.UnixMicro(), Node: op.mailQueues.node, Kind: trackingv1.EventKind(e.Kind), Source: e.Source,
 		QueueId: idText(e.ID), OriginId: idText(e.Origin), MessageId: e.MessageID, Sender: e.Sender, Recipients: e.Recipients,
 		Peer: e.Peer, Connector: e.Connector, Status: e.Status, Detail: e.Detail, Size: e.Size, TableVersion: e.Table, LinkedId: idText(e.Linked),
@@ -102,7 +104,14 @@ func (op *Operator) trackingEvent(e mail.Event) *trackingv1.Event {
 		Metadata: e.Metadata.Values(),
 		Given:    string(e.Given),
 		Delays:   delaysOf(e.Delays),
+
+		EntryDevice: e.Device, EntrySite: e.Site,
 	}
+	if t := e.TLS; t != "" {
+		out.Tls = &trackingv1.TLS{Level: t.Level(), Version: t.Version(), VerifiedBy: t.Method(), VerifiedName: t.Name()}
+	}
+	out.Tls = journey.TLSOf(out)
+	return out
 }
 
 func delaysOf(d mail.Delays) *trackingv1.Delays {

@@ -14,7 +14,8 @@ import (
 // SummariesCSV has a row for each outcome of each message. Each gap becomes a last row with the
 // state "incomplete", because a file is read without the page or the terminal that it came from.
 func SummariesCSV(messages []*trackingv1.MessageSummary, gaps []string) []byte {
-	head := []string{"time", "state", "reply", "sender", "recipients", "subject", "client", "device", "account", "node", "peer", "message_id", "origin_id"}
+	head := []string{"time", "state", "reply", "sender", "recipients", "subject", "client", "device", "account", "node", "peer", "message_id", "origin_id",
+		"site", "connector", "tls", "tls_version", "tls_verified_by", "tls_verified_name"}
 	var rows [][]string
 	add := func(cells ...string) { rows = append(rows, cells) }
 	for _, m := range messages {
@@ -24,10 +25,11 @@ func SummariesCSV(messages []*trackingv1.MessageSummary, gaps []string) []byte {
 			outcomes = append(slices.Clip(outcomes), others)
 		}
 		for _, o := range outcomes {
-			e := o.GetEvent()
+			e, tls := o.GetEvent(), departureTLS(o)
 			add(time.UnixMicro(m.GetTimeUnixUs()).Format(time.RFC3339), Word(o.GetState().String(), "STATE_"), outcomeDetail(o), m.GetSender(),
 				strings.Join(e.GetRecipients(), ", "), m.GetSubject(), m.GetClient(), m.GetDevice(), m.GetAccount(),
-				e.GetNode(), e.GetPeer(), m.GetMessageId(), m.GetOriginId())
+				e.GetNode(), e.GetPeer(), m.GetMessageId(), m.GetOriginId(),
+				m.GetSite(), e.GetConnector(), tls.GetLevel(), tls.GetVersion(), tls.GetVerifiedBy(), tls.GetVerifiedName())
 		}
 	}
 	for _, gap := range gaps {

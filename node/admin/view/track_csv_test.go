@@ -14,7 +14,7 @@ func FuzzStrangersTextStaysTextInCSV(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		e := &trackingv1.Event{Detail: text, Recipients: []string{text}, Peer: text}
+		e := &trackingv1.Event{Detail: text, Recipients: []string{text}, Peer: text, Connector: text, Tls: &trackingv1.TLS{VerifiedName: text}}
 		file := SummariesCSV([]*trackingv1.MessageSummary{{Sender: text, Subject: text, Client: text, Account: text, MessageId: text,
 			Outcomes: []*trackingv1.Outcome{{Event: e}}}}, []string{text})
 		rows, err := csv.NewReader(bytes.NewReader(file)).ReadAll()
@@ -35,5 +35,23 @@ func TestCSVKeepsOrdinaryText(t *testing.T) {
 	const text = `Rechnung "März", Teil 1-2; ada+x@example.com`
 	if got := csvText(text); got != text {
 		t.Errorf("%q has become %q", text, got)
+	}
+}
+
+func TestCSVEndsWithTheLastHop(t *testing.T) {
+	const send, receive = trackingv1.EventKind_EVENT_KIND_SEND, trackingv1.EventKind_EVENT_KIND_RECEIVE
+	verified := &trackingv1.TLS{Level: "verified", Version: "1.3", VerifiedBy: "dane", VerifiedName: "mx.example.net"}
+	m := &trackingv1.MessageSummary{OriginId: "ID", Site: "paris"}
+	for _, e := range []*trackingv1.Event{
+		{Kind: send, Connector: "mx", Tls: verified}, {Kind: send}, {Kind: send, NextNode: "oslo-1", Tls: verified}, {Kind: receive, Tls: verified},
+	} {
+		m.Outcomes = append(m.Outcomes, &trackingv1.Outcome{Event: e})
+	}
+	rows := strings.Fields(string(SummariesCSV([]*trackingv1.MessageSummary{m}, nil)))
+	for i, want := range []string{",origin_id,site,connector,tls,tls_version,tls_verified_by,tls_verified_name",
+		",ID,paris,mx,verified,1.3,dane,mx.example.net", ",ID,paris,,unknown,,,", ",ID,paris,,,,,", ",ID,paris,,,,,"} {
+		if !strings.HasSuffix(rows[i], want) {
+			t.Errorf("row %d is %s, and must end in %s", i, rows[i], want)
+		}
 	}
 }

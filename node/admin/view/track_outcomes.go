@@ -30,6 +30,9 @@ func RecipientOutcomes(summaries []*trackingv1.MessageSummary, events []*trackin
 			indent = "  "
 		}
 		writeOutcomes(w, indent, m)
+		if entry := entryLine(m); entry != "" {
+			fmt.Fprintln(w, indent+OneLine(entry)+".")
+		}
 	}
 	for _, m := range summaries {
 		if isReport[m.GetOriginId()] {

@@ -16,6 +16,8 @@ type Whereabouts struct {
 	Word, Sentence string
 	// Reply is the reply of the other host or the reason, and Meaning explains its status code.
 	Reply, Meaning string
+	// TLS is that of the last attempt, if one is known.
+	TLS string
 }
 
 // WhereIs puts the last state of some recipients into plain words.
@@ -23,7 +25,7 @@ func WhereIs(o *trackingv1.Outcome) Whereabouts {
 	e := o.GetEvent()
 	node := e.GetNode()
 	at := time.UnixMicro(e.GetTimeUnixUs()).Format("2 January at 15:04 MST")
-	w := Whereabouts{Reply: eventDetail(e)}
+	w := Whereabouts{Reply: eventDetail(e), TLS: tlsText(departureTLS(o))}
 	say := func(word, format string, args ...any) {
 		w.Word = word
 		w.Sentence = fmt.Sprintf(format, args...)

@@ -8,10 +8,10 @@ import (
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
-// Narrow reduces the outcomes in the summary of a message to the wanted recipients. It leaves the summary whole if the
-// events name none of them. Tracking does not say which address is behind which alias, so a wanted alias or distribution
-// group stands for all addresses that may be behind one.
-func Narrow(m *trackingv1.MessageSummary, events []*trackingv1.Event, wanted func(address string) bool) {
+// Narrow reduces the outcomes in the summary of a message to the wanted recipients. If the events name none of them, it
+// leaves the summary whole and returns false. Tracking does not say which address is behind which alias, so a wanted alias or
+// distribution group stands for all addresses that may be behind one.
+func Narrow(m *trackingv1.MessageSummary, events []*trackingv1.Event, wanted func(address string) bool) bool {
 	final := map[string]bool{}
 	for _, o := range m.GetOutcomes() {
 		for _, address := range o.GetEvent().GetRecipients() {
@@ -35,4 +35,5 @@ func Narrow(m *trackingv1.MessageSummary, events []*trackingv1.Event, wanted fun
 	if len(kept) > 0 {
 		m.Outcomes = kept
 	}
+	return len(kept) > 0
 }

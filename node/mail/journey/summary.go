@@ -63,6 +63,7 @@ func Heading(events []*trackingv1.Event) *trackingv1.MessageSummary {
 	m := &trackingv1.MessageSummary{
 		TimeUnixUs: first.GetTimeUnixUs(), OriginId: first.GetOriginId(), MessageId: first.GetMessageId(), Sender: first.GetSender(),
 	}
+	recordedDevice := ""
 	for _, e := range events {
 		m.Subject = cmp.Or(m.Subject, e.GetSubject())
 		m.Account = cmp.Or(m.Account, e.GetAccount()) // it travels with the message, so the first node may be gone
@@ -74,6 +75,11 @@ func Heading(events []*trackingv1.Event) *trackingv1.MessageSummary {
 			m.Client = e.GetPeer()
 			m.Sender = e.GetSender()
 		}
+		m.Site = cmp.Or(m.Site, e.GetEntrySite())
+		recordedDevice = cmp.Or(recordedDevice, e.GetEntryDevice())
+	}
+	if kindOf(first) != mail.EventRefuse { // the fix for a refusal depends on the devices of today
+		m.Device = cmp.Or(recordedDevice, m.Device)
 	}
 	return m
 }

@@ -340,7 +340,14 @@ type Event struct {
 	// recognises them without the first node. RECEIVE and TAKEOVER events have it. Its form may change.
 	Given string `protobuf:"bytes,712,opt,name=given,proto3" json:"given,omitempty"`
 	// Where the time has gone. The events of an attempt by SMTP or LMTP have it, except those of older nodes.
-	Delays        *Delays `protobuf:"bytes,720,opt,name=delays,proto3" json:"delays,omitempty"`
+	Delays *Delays `protobuf:"bytes,720,opt,name=delays,proto3" json:"delays,omitempty"`
+	// The TLS of the connection over which the message came (RECEIVE), or over which an attempt was made. If a RECEIVE,
+	// SEND or DELIVER event of an older node lacks it, the TLS is unknown.
+	Tls *TLS `protobuf:"bytes,730,opt,name=tls,proto3" json:"tls,omitempty"`
+	// The Device that had the address from which the message entered the organisation, at the time of the event.
+	EntryDevice string `protobuf:"bytes,731,opt,name=entry_device,json=entryDevice,proto3" json:"entry_device,omitempty"`
+	// The routing group in which the message entered the organisation. It is empty if that is not known.
+	EntrySite     string `protobuf:"bytes,732,opt,name=entry_site,json=entrySite,proto3" json:"entry_site,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -564,6 +571,101 @@ func (x *Event) GetDelays() *Delays {
 	return nil
 }
 
+func (x *Event) GetTls() *TLS {
+	if x != nil {
+		return x.Tls
+	}
+	return nil
+}
+
+func (x *Event) GetEntryDevice() string {
+	if x != nil {
+		return x.EntryDevice
+	}
+	return ""
+}
+
+func (x *Event) GetEntrySite() string {
+	if x != nil {
+		return x.EntrySite
+	}
+	return ""
+}
+
+// TLS says how one hop was protected.
+type TLS struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One of "none" (clear text), "encrypted", "verified", "local" (a maildir, a folder or a Unix socket) and "unknown"
+	// (recorded by an older version).
+	Level string `protobuf:"bytes,1,opt,name=level,proto3" json:"level,omitempty"`
+	// The version of TLS, such as "1.3".
+	Version string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	// The check that the other host has passed: "ca", "dane", "mta-sts" or "cluster-ca". Only the level "verified" has it.
+	VerifiedBy string `protobuf:"bytes,3,opt,name=verified_by,json=verifiedBy,proto3" json:"verified_by,omitempty"`
+	// The name that the other host has proved.
+	VerifiedName  string `protobuf:"bytes,4,opt,name=verified_name,json=verifiedName,proto3" json:"verified_name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TLS) Reset() {
+	*x = TLS{}
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TLS) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TLS) ProtoMessage() {}
+
+func (x *TLS) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TLS.ProtoReflect.Descriptor instead.
+func (*TLS) Descriptor() ([]byte, []int) {
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *TLS) GetLevel() string {
+	if x != nil {
+		return x.Level
+	}
+	return ""
+}
+
+func (x *TLS) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *TLS) GetVerifiedBy() string {
+	if x != nil {
+		return x.VerifiedBy
+	}
+	return ""
+}
+
+func (x *TLS) GetVerifiedName() string {
+	if x != nil {
+		return x.VerifiedName
+	}
+	return ""
+}
+
 // Delays splits the time from a message's arrival on a node to the end of an attempt. All times are in milliseconds.
 type Delays struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -581,7 +683,7 @@ type Delays struct {
 
 func (x *Delays) Reset() {
 	*x = Delays{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[1]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -593,7 +695,7 @@ func (x *Delays) String() string {
 func (*Delays) ProtoMessage() {}
 
 func (x *Delays) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[1]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -606,7 +708,7 @@ func (x *Delays) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delays.ProtoReflect.Descriptor instead.
 func (*Delays) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{1}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Delays) GetWaitingMs() int64 {
@@ -648,7 +750,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[2]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -660,7 +762,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[2]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -673,7 +775,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{2}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *WaitingRequest) GetQueueIds() []string {
@@ -694,7 +796,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[3]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -706,7 +808,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[3]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -719,7 +821,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{3}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *WaitingResponse) GetMessages() map[string]*WaitingMessage {
@@ -744,7 +846,7 @@ type WaitingMessage struct {
 
 func (x *WaitingMessage) Reset() {
 	*x = WaitingMessage{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[4]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -756,7 +858,7 @@ func (x *WaitingMessage) String() string {
 func (*WaitingMessage) ProtoMessage() {}
 
 func (x *WaitingMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[4]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -769,7 +871,7 @@ func (x *WaitingMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingMessage.ProtoReflect.Descriptor instead.
 func (*WaitingMessage) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{4}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *WaitingMessage) GetRecipients() []string {
@@ -816,7 +918,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[5]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -828,7 +930,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[5]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -841,7 +943,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{5}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FindRequest) GetMessage() string {
@@ -908,7 +1010,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[6]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -920,7 +1022,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[6]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -933,7 +1035,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{6}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FindResponse) GetEvents() []*Event {
@@ -970,7 +1072,7 @@ type FollowRequest struct {
 
 func (x *FollowRequest) Reset() {
 	*x = FollowRequest{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[7]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1084,7 @@ func (x *FollowRequest) String() string {
 func (*FollowRequest) ProtoMessage() {}
 
 func (x *FollowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[7]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1097,7 @@ func (x *FollowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowRequest.ProtoReflect.Descriptor instead.
 func (*FollowRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{7}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FollowRequest) GetMessage() string {
@@ -1031,7 +1133,7 @@ type FollowResponse struct {
 
 func (x *FollowResponse) Reset() {
 	*x = FollowResponse{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[8]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1043,7 +1145,7 @@ func (x *FollowResponse) String() string {
 func (*FollowResponse) ProtoMessage() {}
 
 func (x *FollowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[8]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1056,7 +1158,7 @@ func (x *FollowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowResponse.ProtoReflect.Descriptor instead.
 func (*FollowResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{8}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FollowResponse) GetEvents() []*Event {
@@ -1132,14 +1234,19 @@ type SearchRequest struct {
 	// before its page is full, and then sets limited and next_until_unix_us.
 	States []State `protobuf:"varint,323,rep,packed,name=states,proto3,enum=postroad.tracking.v1.State" json:"states,omitempty"`
 	// The event must be of one of these kinds.
-	Kinds         []EventKind `protobuf:"varint,324,rep,packed,name=kinds,proto3,enum=postroad.tracking.v1.EventKind" json:"kinds,omitempty"`
+	Kinds []EventKind `protobuf:"varint,324,rep,packed,name=kinds,proto3,enum=postroad.tracking.v1.EventKind" json:"kinds,omitempty"`
+	// The event must hand mail to an outside host or a mailbox with one of these levels of TLS, such as "none".
+	Tls []string `protobuf:"bytes,730,rep,name=tls,proto3" json:"tls,omitempty"`
+	// The name of the connector over which the message goes. If this or tls is combined with text, client, account or
+	// subject, the request must be for a summary, and two different events of a message may meet the conditions.
+	Connector     string `protobuf:"bytes,731,opt,name=connector,proto3" json:"connector,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SearchRequest) Reset() {
 	*x = SearchRequest{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[9]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1151,7 +1258,7 @@ func (x *SearchRequest) String() string {
 func (*SearchRequest) ProtoMessage() {}
 
 func (x *SearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[9]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1164,7 +1271,7 @@ func (x *SearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchRequest.ProtoReflect.Descriptor instead.
 func (*SearchRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{9}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SearchRequest) GetMessage() string {
@@ -1300,6 +1407,20 @@ func (x *SearchRequest) GetKinds() []EventKind {
 	return nil
 }
 
+func (x *SearchRequest) GetTls() []string {
+	if x != nil {
+		return x.Tls
+	}
+	return nil
+}
+
+func (x *SearchRequest) GetConnector() string {
+	if x != nil {
+		return x.Connector
+	}
+	return ""
+}
+
 // The answer to a search.
 type SearchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1319,13 +1440,15 @@ type SearchResponse struct {
 	// If a summary is limited, the same request with this value in until_unix_us returns the next page.
 	// A message belongs to the page of its first matching event, so new mail does not shift the pages.
 	NextUntilUnixUs int64 `protobuf:"varint,321,opt,name=next_until_unix_us,json=nextUntilUnixUs,proto3" json:"next_until_unix_us,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Like filtered, for the conditions tls and connector.
+	FilteredHops  bool `protobuf:"varint,730,opt,name=filtered_hops,json=filteredHops,proto3" json:"filtered_hops,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SearchResponse) Reset() {
 	*x = SearchResponse{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[10]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1337,7 +1460,7 @@ func (x *SearchResponse) String() string {
 func (*SearchResponse) ProtoMessage() {}
 
 func (x *SearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[10]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1350,7 +1473,7 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
 func (*SearchResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{10}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SearchResponse) GetEvents() []*Event {
@@ -1402,6 +1525,13 @@ func (x *SearchResponse) GetNextUntilUnixUs() int64 {
 	return 0
 }
 
+func (x *SearchResponse) GetFilteredHops() bool {
+	if x != nil {
+		return x.FilteredHops
+	}
+	return false
+}
+
 // What became of one message on all nodes, or of one attempt that was refused.
 type MessageSummary struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1424,8 +1554,10 @@ type MessageSummary struct {
 	Account string `protobuf:"bytes,320,opt,name=account,proto3" json:"account,omitempty"`
 	// The name of the account's API key, if the client signed in with one.
 	ApiKey string `protobuf:"bytes,600,opt,name=api_key,json=apiKey,proto3" json:"api_key,omitempty"`
-	// The Device that has the client's address today.
+	// The Device that had the client's address when the message came, or else the one that has it today.
 	Device string `protobuf:"bytes,330,opt,name=device,proto3" json:"device,omitempty"`
+	// The routing group in which the message entered the organisation. It is empty if that is not known.
+	Site string `protobuf:"bytes,730,opt,name=site,proto3" json:"site,omitempty"`
 	// It is set if the events that name the recipients are missing on a node. The message may then have more recipients than the outcomes name.
 	Gap           *Gap `protobuf:"bytes,350,opt,name=gap,proto3" json:"gap,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1434,7 +1566,7 @@ type MessageSummary struct {
 
 func (x *MessageSummary) Reset() {
 	*x = MessageSummary{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[11]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1578,7 @@ func (x *MessageSummary) String() string {
 func (*MessageSummary) ProtoMessage() {}
 
 func (x *MessageSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[11]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1591,7 @@ func (x *MessageSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageSummary.ProtoReflect.Descriptor instead.
 func (*MessageSummary) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{11}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MessageSummary) GetTimeUnixUs() int64 {
@@ -1532,6 +1664,13 @@ func (x *MessageSummary) GetDevice() string {
 	return ""
 }
 
+func (x *MessageSummary) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
 func (x *MessageSummary) GetGap() *Gap {
 	if x != nil {
 		return x.Gap
@@ -1554,7 +1693,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[12]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1566,7 +1705,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[12]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1579,7 +1718,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{12}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Outcome) GetState() State {
@@ -1616,7 +1755,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[13]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1628,7 +1767,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[13]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1641,7 +1780,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{13}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Gap) GetReason() GapReason {
@@ -1669,7 +1808,7 @@ type ReceiptRequest struct {
 
 func (x *ReceiptRequest) Reset() {
 	*x = ReceiptRequest{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[14]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1681,7 +1820,7 @@ func (x *ReceiptRequest) String() string {
 func (*ReceiptRequest) ProtoMessage() {}
 
 func (x *ReceiptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[14]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1694,7 +1833,7 @@ func (x *ReceiptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiptRequest.ProtoReflect.Descriptor instead.
 func (*ReceiptRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{14}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReceiptRequest) GetName() string {
@@ -1718,7 +1857,7 @@ type ReceiptResponse struct {
 
 func (x *ReceiptResponse) Reset() {
 	*x = ReceiptResponse{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[15]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1730,7 +1869,7 @@ func (x *ReceiptResponse) String() string {
 func (*ReceiptResponse) ProtoMessage() {}
 
 func (x *ReceiptResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[15]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1743,7 +1882,7 @@ func (x *ReceiptResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiptResponse.ProtoReflect.Descriptor instead.
 func (*ReceiptResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{15}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReceiptResponse) GetReceipt() []byte {
@@ -1764,7 +1903,7 @@ var File_postroad_tracking_v1_tracking_proto protoreflect.FileDescriptor
 
 const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\n" +
-	"#postroad/tracking/v1/tracking.proto\x12\x14postroad.tracking.v1\"\x85\a\n" +
+	"#postroad/tracking/v1/tracking.proto\x12\x14postroad.tracking.v1\"\xf7\a\n" +
 	"\x05Event\x12 \n" +
 	"\ftime_unix_us\x18\x01 \x01(\x03R\n" +
 	"timeUnixUs\x12\x12\n" +
@@ -1797,10 +1936,20 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\aapi_key\x18\xd8\x04 \x01(\tR\x06apiKey\x12F\n" +
 	"\bmetadata\x18\xd9\x04 \x03(\v2).postroad.tracking.v1.Event.MetadataEntryR\bmetadata\x12\x15\n" +
 	"\x05given\x18\xc8\x05 \x01(\tR\x05given\x125\n" +
-	"\x06delays\x18\xd0\x05 \x01(\v2\x1c.postroad.tracking.v1.DelaysR\x06delays\x1a;\n" +
+	"\x06delays\x18\xd0\x05 \x01(\v2\x1c.postroad.tracking.v1.DelaysR\x06delays\x12,\n" +
+	"\x03tls\x18\xda\x05 \x01(\v2\x19.postroad.tracking.v1.TLSR\x03tls\x12\"\n" +
+	"\fentry_device\x18\xdb\x05 \x01(\tR\ventryDevice\x12\x1e\n" +
+	"\n" +
+	"entry_site\x18\xdc\x05 \x01(\tR\tentrySite\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x86\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"{\n" +
+	"\x03TLS\x12\x14\n" +
+	"\x05level\x18\x01 \x01(\tR\x05level\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1f\n" +
+	"\vverified_by\x18\x03 \x01(\tR\n" +
+	"verifiedBy\x12#\n" +
+	"\rverified_name\x18\x04 \x01(\tR\fverifiedName\"\x86\x01\n" +
 	"\x06Delays\x12\x1d\n" +
 	"\n" +
 	"waiting_ms\x18\x01 \x01(\x03R\twaitingMs\x12#\n" +
@@ -1859,7 +2008,7 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a=\n" +
 	"\x0fIncompleteEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xba\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xec\x04\n" +
 	"\rSearchRequest\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x16\n" +
 	"\x06sender\x18\x02 \x01(\tR\x06sender\x12\x1c\n" +
@@ -1881,7 +2030,9 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\x06client\x18\xc1\x02 \x01(\tR\x06client\x12\x19\n" +
 	"\aaccount\x18\xc2\x02 \x01(\tR\aaccount\x124\n" +
 	"\x06states\x18\xc3\x02 \x03(\x0e2\x1b.postroad.tracking.v1.StateR\x06states\x126\n" +
-	"\x05kinds\x18\xc4\x02 \x03(\x0e2\x1f.postroad.tracking.v1.EventKindR\x05kinds\"\x8a\x04\n" +
+	"\x05kinds\x18\xc4\x02 \x03(\x0e2\x1f.postroad.tracking.v1.EventKindR\x05kinds\x12\x11\n" +
+	"\x03tls\x18\xda\x05 \x03(\tR\x03tls\x12\x1d\n" +
+	"\tconnector\x18\xdb\x05 \x01(\tR\tconnector\"\xb0\x04\n" +
 	"\x0eSearchResponse\x123\n" +
 	"\x06events\x18\x01 \x03(\v2\x1b.postroad.tracking.v1.EventR\x06events\x12K\n" +
 	"\amissing\x18\x02 \x03(\v21.postroad.tracking.v1.SearchResponse.MissingEntryR\amissing\x12T\n" +
@@ -1891,13 +2042,14 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\bmessages\x18\x04 \x03(\v2$.postroad.tracking.v1.MessageSummaryR\bmessages\x12\x18\n" +
 	"\alimited\x18\x05 \x01(\bR\alimited\x12\x1b\n" +
 	"\bfiltered\x18\xc0\x02 \x01(\bR\bfiltered\x12,\n" +
-	"\x12next_until_unix_us\x18\xc1\x02 \x01(\x03R\x0fnextUntilUnixUs\x1a:\n" +
+	"\x12next_until_unix_us\x18\xc1\x02 \x01(\x03R\x0fnextUntilUnixUs\x12$\n" +
+	"\rfiltered_hops\x18\xda\x05 \x01(\bR\ffilteredHops\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fIncompleteEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xef\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x84\x03\n" +
 	"\x0eMessageSummary\x12 \n" +
 	"\ftime_unix_us\x18\x01 \x01(\x03R\n" +
 	"timeUnixUs\x12\x1b\n" +
@@ -1910,7 +2062,8 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\boutcomes\x18\a \x03(\v2\x1d.postroad.tracking.v1.OutcomeR\boutcomes\x12\x19\n" +
 	"\aaccount\x18\xc0\x02 \x01(\tR\aaccount\x12\x18\n" +
 	"\aapi_key\x18\xd8\x04 \x01(\tR\x06apiKey\x12\x17\n" +
-	"\x06device\x18\xca\x02 \x01(\tR\x06device\x12,\n" +
+	"\x06device\x18\xca\x02 \x01(\tR\x06device\x12\x13\n" +
+	"\x04site\x18\xda\x05 \x01(\tR\x04site\x12,\n" +
 	"\x03gap\x18\xde\x02 \x01(\v2\x19.postroad.tracking.v1.GapR\x03gap\"\x9c\x01\n" +
 	"\aOutcome\x121\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.postroad.tracking.v1.StateR\x05state\x121\n" +
@@ -1982,77 +2135,79 @@ func file_postroad_tracking_v1_tracking_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_tracking_v1_tracking_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_postroad_tracking_v1_tracking_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_postroad_tracking_v1_tracking_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_postroad_tracking_v1_tracking_proto_goTypes = []any{
 	(EventKind)(0),          // 0: postroad.tracking.v1.EventKind
 	(GapReason)(0),          // 1: postroad.tracking.v1.GapReason
 	(State)(0),              // 2: postroad.tracking.v1.State
 	(*Event)(nil),           // 3: postroad.tracking.v1.Event
-	(*Delays)(nil),          // 4: postroad.tracking.v1.Delays
-	(*WaitingRequest)(nil),  // 5: postroad.tracking.v1.WaitingRequest
-	(*WaitingResponse)(nil), // 6: postroad.tracking.v1.WaitingResponse
-	(*WaitingMessage)(nil),  // 7: postroad.tracking.v1.WaitingMessage
-	(*FindRequest)(nil),     // 8: postroad.tracking.v1.FindRequest
-	(*FindResponse)(nil),    // 9: postroad.tracking.v1.FindResponse
-	(*FollowRequest)(nil),   // 10: postroad.tracking.v1.FollowRequest
-	(*FollowResponse)(nil),  // 11: postroad.tracking.v1.FollowResponse
-	(*SearchRequest)(nil),   // 12: postroad.tracking.v1.SearchRequest
-	(*SearchResponse)(nil),  // 13: postroad.tracking.v1.SearchResponse
-	(*MessageSummary)(nil),  // 14: postroad.tracking.v1.MessageSummary
-	(*Outcome)(nil),         // 15: postroad.tracking.v1.Outcome
-	(*Gap)(nil),             // 16: postroad.tracking.v1.Gap
-	(*ReceiptRequest)(nil),  // 17: postroad.tracking.v1.ReceiptRequest
-	(*ReceiptResponse)(nil), // 18: postroad.tracking.v1.ReceiptResponse
-	nil,                     // 19: postroad.tracking.v1.Event.MetadataEntry
-	nil,                     // 20: postroad.tracking.v1.WaitingResponse.MessagesEntry
-	nil,                     // 21: postroad.tracking.v1.FindResponse.MissingEntry
-	nil,                     // 22: postroad.tracking.v1.FindResponse.IncompleteEntry
-	nil,                     // 23: postroad.tracking.v1.FollowResponse.MissingEntry
-	nil,                     // 24: postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
-	nil,                     // 25: postroad.tracking.v1.FollowResponse.IncompleteEntry
-	nil,                     // 26: postroad.tracking.v1.SearchResponse.MissingEntry
-	nil,                     // 27: postroad.tracking.v1.SearchResponse.IncompleteEntry
+	(*TLS)(nil),             // 4: postroad.tracking.v1.TLS
+	(*Delays)(nil),          // 5: postroad.tracking.v1.Delays
+	(*WaitingRequest)(nil),  // 6: postroad.tracking.v1.WaitingRequest
+	(*WaitingResponse)(nil), // 7: postroad.tracking.v1.WaitingResponse
+	(*WaitingMessage)(nil),  // 8: postroad.tracking.v1.WaitingMessage
+	(*FindRequest)(nil),     // 9: postroad.tracking.v1.FindRequest
+	(*FindResponse)(nil),    // 10: postroad.tracking.v1.FindResponse
+	(*FollowRequest)(nil),   // 11: postroad.tracking.v1.FollowRequest
+	(*FollowResponse)(nil),  // 12: postroad.tracking.v1.FollowResponse
+	(*SearchRequest)(nil),   // 13: postroad.tracking.v1.SearchRequest
+	(*SearchResponse)(nil),  // 14: postroad.tracking.v1.SearchResponse
+	(*MessageSummary)(nil),  // 15: postroad.tracking.v1.MessageSummary
+	(*Outcome)(nil),         // 16: postroad.tracking.v1.Outcome
+	(*Gap)(nil),             // 17: postroad.tracking.v1.Gap
+	(*ReceiptRequest)(nil),  // 18: postroad.tracking.v1.ReceiptRequest
+	(*ReceiptResponse)(nil), // 19: postroad.tracking.v1.ReceiptResponse
+	nil,                     // 20: postroad.tracking.v1.Event.MetadataEntry
+	nil,                     // 21: postroad.tracking.v1.WaitingResponse.MessagesEntry
+	nil,                     // 22: postroad.tracking.v1.FindResponse.MissingEntry
+	nil,                     // 23: postroad.tracking.v1.FindResponse.IncompleteEntry
+	nil,                     // 24: postroad.tracking.v1.FollowResponse.MissingEntry
+	nil,                     // 25: postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
+	nil,                     // 26: postroad.tracking.v1.FollowResponse.IncompleteEntry
+	nil,                     // 27: postroad.tracking.v1.SearchResponse.MissingEntry
+	nil,                     // 28: postroad.tracking.v1.SearchResponse.IncompleteEntry
 }
 var file_postroad_tracking_v1_tracking_proto_depIdxs = []int32{
 	0,  // 0: postroad.tracking.v1.Event.kind:type_name -> postroad.tracking.v1.EventKind
-	19, // 1: postroad.tracking.v1.Event.metadata:type_name -> postroad.tracking.v1.Event.MetadataEntry
-	4,  // 2: postroad.tracking.v1.Event.delays:type_name -> postroad.tracking.v1.Delays
-	20, // 3: postroad.tracking.v1.WaitingResponse.messages:type_name -> postroad.tracking.v1.WaitingResponse.MessagesEntry
-	3,  // 4: postroad.tracking.v1.FindResponse.events:type_name -> postroad.tracking.v1.Event
-	21, // 5: postroad.tracking.v1.FindResponse.missing:type_name -> postroad.tracking.v1.FindResponse.MissingEntry
-	22, // 6: postroad.tracking.v1.FindResponse.incomplete:type_name -> postroad.tracking.v1.FindResponse.IncompleteEntry
-	3,  // 7: postroad.tracking.v1.FollowResponse.events:type_name -> postroad.tracking.v1.Event
-	23, // 8: postroad.tracking.v1.FollowResponse.missing:type_name -> postroad.tracking.v1.FollowResponse.MissingEntry
-	24, // 9: postroad.tracking.v1.FollowResponse.clocks_ahead_us:type_name -> postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
-	25, // 10: postroad.tracking.v1.FollowResponse.incomplete:type_name -> postroad.tracking.v1.FollowResponse.IncompleteEntry
-	2,  // 11: postroad.tracking.v1.SearchRequest.states:type_name -> postroad.tracking.v1.State
-	0,  // 12: postroad.tracking.v1.SearchRequest.kinds:type_name -> postroad.tracking.v1.EventKind
-	3,  // 13: postroad.tracking.v1.SearchResponse.events:type_name -> postroad.tracking.v1.Event
-	26, // 14: postroad.tracking.v1.SearchResponse.missing:type_name -> postroad.tracking.v1.SearchResponse.MissingEntry
-	27, // 15: postroad.tracking.v1.SearchResponse.incomplete:type_name -> postroad.tracking.v1.SearchResponse.IncompleteEntry
-	14, // 16: postroad.tracking.v1.SearchResponse.messages:type_name -> postroad.tracking.v1.MessageSummary
-	15, // 17: postroad.tracking.v1.MessageSummary.outcomes:type_name -> postroad.tracking.v1.Outcome
-	16, // 18: postroad.tracking.v1.MessageSummary.gap:type_name -> postroad.tracking.v1.Gap
-	2,  // 19: postroad.tracking.v1.Outcome.state:type_name -> postroad.tracking.v1.State
-	3,  // 20: postroad.tracking.v1.Outcome.event:type_name -> postroad.tracking.v1.Event
-	16, // 21: postroad.tracking.v1.Outcome.gap:type_name -> postroad.tracking.v1.Gap
-	1,  // 22: postroad.tracking.v1.Gap.reason:type_name -> postroad.tracking.v1.GapReason
-	7,  // 23: postroad.tracking.v1.WaitingResponse.MessagesEntry.value:type_name -> postroad.tracking.v1.WaitingMessage
-	8,  // 24: postroad.tracking.v1.TrackingService.Find:input_type -> postroad.tracking.v1.FindRequest
-	10, // 25: postroad.tracking.v1.TrackingService.Follow:input_type -> postroad.tracking.v1.FollowRequest
-	12, // 26: postroad.tracking.v1.TrackingService.Search:input_type -> postroad.tracking.v1.SearchRequest
-	5,  // 27: postroad.tracking.v1.TrackingService.Waiting:input_type -> postroad.tracking.v1.WaitingRequest
-	17, // 28: postroad.tracking.v1.TrackingService.Receipt:input_type -> postroad.tracking.v1.ReceiptRequest
-	9,  // 29: postroad.tracking.v1.TrackingService.Find:output_type -> postroad.tracking.v1.FindResponse
-	11, // 30: postroad.tracking.v1.TrackingService.Follow:output_type -> postroad.tracking.v1.FollowResponse
-	13, // 31: postroad.tracking.v1.TrackingService.Search:output_type -> postroad.tracking.v1.SearchResponse
-	6,  // 32: postroad.tracking.v1.TrackingService.Waiting:output_type -> postroad.tracking.v1.WaitingResponse
-	18, // 33: postroad.tracking.v1.TrackingService.Receipt:output_type -> postroad.tracking.v1.ReceiptResponse
-	29, // [29:34] is the sub-list for method output_type
-	24, // [24:29] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	20, // 1: postroad.tracking.v1.Event.metadata:type_name -> postroad.tracking.v1.Event.MetadataEntry
+	5,  // 2: postroad.tracking.v1.Event.delays:type_name -> postroad.tracking.v1.Delays
+	4,  // 3: postroad.tracking.v1.Event.tls:type_name -> postroad.tracking.v1.TLS
+	21, // 4: postroad.tracking.v1.WaitingResponse.messages:type_name -> postroad.tracking.v1.WaitingResponse.MessagesEntry
+	3,  // 5: postroad.tracking.v1.FindResponse.events:type_name -> postroad.tracking.v1.Event
+	22, // 6: postroad.tracking.v1.FindResponse.missing:type_name -> postroad.tracking.v1.FindResponse.MissingEntry
+	23, // 7: postroad.tracking.v1.FindResponse.incomplete:type_name -> postroad.tracking.v1.FindResponse.IncompleteEntry
+	3,  // 8: postroad.tracking.v1.FollowResponse.events:type_name -> postroad.tracking.v1.Event
+	24, // 9: postroad.tracking.v1.FollowResponse.missing:type_name -> postroad.tracking.v1.FollowResponse.MissingEntry
+	25, // 10: postroad.tracking.v1.FollowResponse.clocks_ahead_us:type_name -> postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
+	26, // 11: postroad.tracking.v1.FollowResponse.incomplete:type_name -> postroad.tracking.v1.FollowResponse.IncompleteEntry
+	2,  // 12: postroad.tracking.v1.SearchRequest.states:type_name -> postroad.tracking.v1.State
+	0,  // 13: postroad.tracking.v1.SearchRequest.kinds:type_name -> postroad.tracking.v1.EventKind
+	3,  // 14: postroad.tracking.v1.SearchResponse.events:type_name -> postroad.tracking.v1.Event
+	27, // 15: postroad.tracking.v1.SearchResponse.missing:type_name -> postroad.tracking.v1.SearchResponse.MissingEntry
+	28, // 16: postroad.tracking.v1.SearchResponse.incomplete:type_name -> postroad.tracking.v1.SearchResponse.IncompleteEntry
+	15, // 17: postroad.tracking.v1.SearchResponse.messages:type_name -> postroad.tracking.v1.MessageSummary
+	16, // 18: postroad.tracking.v1.MessageSummary.outcomes:type_name -> postroad.tracking.v1.Outcome
+	17, // 19: postroad.tracking.v1.MessageSummary.gap:type_name -> postroad.tracking.v1.Gap
+	2,  // 20: postroad.tracking.v1.Outcome.state:type_name -> postroad.tracking.v1.State
+	3,  // 21: postroad.tracking.v1.Outcome.event:type_name -> postroad.tracking.v1.Event
+	17, // 22: postroad.tracking.v1.Outcome.gap:type_name -> postroad.tracking.v1.Gap
+	1,  // 23: postroad.tracking.v1.Gap.reason:type_name -> postroad.tracking.v1.GapReason
+	8,  // 24: postroad.tracking.v1.WaitingResponse.MessagesEntry.value:type_name -> postroad.tracking.v1.WaitingMessage
+	9,  // 25: postroad.tracking.v1.TrackingService.Find:input_type -> postroad.tracking.v1.FindRequest
+	11, // 26: postroad.tracking.v1.TrackingService.Follow:input_type -> postroad.tracking.v1.FollowRequest
+	13, // 27: postroad.tracking.v1.TrackingService.Search:input_type -> postroad.tracking.v1.SearchRequest
+	6,  // 28: postroad.tracking.v1.TrackingService.Waiting:input_type -> postroad.tracking.v1.WaitingRequest
+	18, // 29: postroad.tracking.v1.TrackingService.Receipt:input_type -> postroad.tracking.v1.ReceiptRequest
+	10, // 30: postroad.tracking.v1.TrackingService.Find:output_type -> postroad.tracking.v1.FindResponse
+	12, // 31: postroad.tracking.v1.TrackingService.Follow:output_type -> postroad.tracking.v1.FollowResponse
+	14, // 32: postroad.tracking.v1.TrackingService.Search:output_type -> postroad.tracking.v1.SearchResponse
+	7,  // 33: postroad.tracking.v1.TrackingService.Waiting:output_type -> postroad.tracking.v1.WaitingResponse
+	19, // 34: postroad.tracking.v1.TrackingService.Receipt:output_type -> postroad.tracking.v1.ReceiptResponse
+	30, // [30:35] is the sub-list for method output_type
+	25, // [25:30] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_postroad_tracking_v1_tracking_proto_init() }
@@ -2066,7 +2221,7 @@ func file_postroad_tracking_v1_tracking_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_tracking_v1_tracking_proto_rawDesc), len(file_postroad_tracking_v1_tracking_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

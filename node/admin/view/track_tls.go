@@ -1,0 +1,26 @@
+package view
+
+import (
+	"github.com/postroad/postroad/node/mail/journey"
+	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
+)
+
+// tlsText is "none", "encrypted 1.2" or "verified 1.3 (dane: mx.example.com)". It is empty for nil.
+func tlsText(t *trackingv1.TLS) string {
+	return t.GetLevel() + clause(" ", t.GetVersion()) + aside(t.GetVerifiedBy()+clause(": ", t.GetVerifiedName()))
+}
+
+// entryLine says where a message has entered the organisation. It is empty if that is not known.
+func entryLine(m *trackingv1.MessageSummary) string {
+	where := clause(" at site ", m.GetSite()) + clause(" from the device ", m.GetDevice())
+	return clause("Entered", where)
+}
+
+// departureTLS is the TLS of the last attempt of an outcome. It is nil before any attempt, and for mail whose record ends between two nodes.
+func departureTLS(o *trackingv1.Outcome) *trackingv1.TLS {
+	e := o.GetEvent()
+	if e.GetKind() == trackingv1.EventKind_EVENT_KIND_RECEIVE || e.GetNextNode() != "" {
+		return nil
+	}
+	return journey.TLSOf(e)
+}
