@@ -173,6 +173,20 @@ func TestProofs(t *testing.T) {
 		})
 	}
 
+	t.Run("tracked", func(t *testing.T) {
+		for domain, tls := range map[string]string{
+			"good.test":             `verified 1\.3 \(dane: mx\.good\.test\)`,
+			"second.test":           `verified 1\.3 \(dane: mx\.good\.test\)`,
+			"sts.unsigned.test":     `verified 1\.3 \(mta-sts: mx\.unsigned\.test\)`,
+			"testing.unsigned.test": `encrypted 1\.3`,
+			"unusable.test":         `encrypted 1\.3`,
+			"unsigned.test":         `encrypted 1\.3`,
+		} {
+			harness.ShowsMatch(t, patience, c.Prints("track", "follow", "first@"+domain), "SEND .* "+tls)
+		}
+		harness.Must(t, c.Ctl("track", "find", "--tls", "none").Says(0, "!SEND"))
+		harness.ShowsMatch(t, patience, c.Metrics("oslo-1"), `postroad_deliveries_total\{connector="[^"]+",tls="verified"\} [1-9]`)
+	})
 	t.Run("counted", func(t *testing.T) {
 		for _, labels := range []string{
 			`proof="dane",reason="tlsa-invalid",site="second.test"`,

@@ -34,7 +34,7 @@ func TestOnlyTheRecipientsOfAnAttemptGetTheMail(t *testing.T) {
 
 	send(t, c, "domains", "To: Pat <"+pat+">, sam@b.test\nCc: kim@c.test\nBcc: blind@d.test\n", pat, "sam@b.test", "kim@c.test", "blind@d.test")
 	harness.Has(t, w.takes(t, "domains", pat, "sam@b.test", "kim@c.test", "blind@d.test"), `To: "Pat" <`+pat+">,\r\n <sam@b.test>\r\nCc: <kim@c.test>", "!blind@", "!Original")
-	shows(t, c, "track follow domains@example.test", "handed over", "request-id")
+	shows(t, c, "track follow domains@example.test", "handed over", "request-id", "verified 1.3 (ca: ")
 
 	send(t, c, "redirect", "To: ceo@customer.test\n", "ceo@customer.test")
 	harness.Has(t, w.takes(t, "redirect", "tester@a.test"), "X-Postroad-Original-To: ceo@customer.test")

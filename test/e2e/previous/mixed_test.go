@@ -30,6 +30,7 @@ var cases = []struct {
 	{"relay", relay},
 	{"second-copies", secondCopies},
 	{"link-state", linkState},
+	{"search-by-tls", searchByTLS},
 	{"postroadctl", otherPostroadctl},
 	{"api-keys", apiKeys},
 	{"metadata", metadata},
@@ -89,6 +90,21 @@ func relay(t *testing.T, p pair) {
 		p.receives(to, id, "X-Original-To: "+to.mailbox(), "by "+from.Name+".example.test")
 		p.shows(p.there, "track follow "+id, from.Name, to.Name, "DELIVER")
 	}
+}
+
+// A node that cannot search by TLS is named, and its unfiltered events are not shown. Mail from it still has its site of entry.
+func searchByTLS(t *testing.T, p pair) {
+	const failed, partial = 1, 6
+	if p.here.release == previous {
+		harness.Must(t, p.ctl(current, p.here, "", "track find --tls none").Says(failed, "cannot search by TLS", "!RECEIVE"))
+		return
+	}
+	id := p.name("tls") + "@desk.test"
+	p.send(p.there, id, p.here.mailbox())
+	p.receives(p.here, id)
+	p.shows(p.here, "track follow "+id, "Entered at site paris", "unknown", "(cluster-ca: "+p.there.Name+")")
+	harness.Must(t, p.ask(p.here, "track find --tls local").Says(partial, id, "the search on "+p.there.Name+" is incomplete", "!RECEIVE"))
+	harness.Must(t, p.ask(p.here, "track find --connector internet --server %s", p.there.Name).Says(failed, "cannot search by TLS", "!RECEIVE"))
 }
 
 // The other release keeps the copy of waiting mail, and gives it up after the delivery.
