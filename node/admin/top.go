@@ -2,11 +2,13 @@ package admin
 
 import (
 	"context"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/observe/top"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
@@ -26,14 +28,19 @@ const liveSeconds = 3600
 
 // Top returns the counts of this node or another, or the sum of all.
 func (t *topService) Top(ctx context.Context, req *trackingv1.TopRequest) (*trackingv1.TopResponse, error) {
-	if err := top.Check(req); err != nil {
+	now := time.Now()
+	if err := top.Check(req, now); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	one := proto.CloneOf(req)
 	one.Node = ""
 	one.AllNodes = false
+	top.Pin(one, now)
 	ask := asking(trackingv1.NewTopServiceClient, trackingv1.TopServiceClient.Top, one)
 	if resp, done, err := forward(ctx, t.s, "node", req.GetNode(), searchWithin, ask); done {
+		if err == nil && client.CheckTopPeriod(one, resp) != nil {
+			return nil, status.Errorf(codes.FailedPrecondition, "%s: %v", req.GetNode(), client.ErrOtherPeriod)
+		}
 		return resp, err
 	}
 	sum := req.GetAllNodes() && req.GetNode() == ""
@@ -44,13 +51,22 @@ func (t *topService) Top(ctx context.Context, req *trackingv1.TopRequest) (*trac
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
+	for _, gap := range own.GetGaps() {
+		gap.Node = t.s.cfg.Node.Status().GetName()
+	}
 	if !sum {
 		return t.s.withDevices(own), nil
 	}
-	if req.GetSeconds() > liveSeconds {
+	if one.GetSeconds() > liveSeconds || one.GetSinceUnixMs() != 0 {
 		ctx = patient(ctx, searchWithin)
 	}
 	answers, missing := all(ctx, t.s.peers, ask)
+	for name, a := range answers {
+		if client.CheckTopPeriod(one, a) != nil || a.GetStepSeconds() != own.GetStepSeconds() {
+			missing[name] = client.ErrOtherPeriod.Error()
+			delete(answers, name)
+		}
+	}
 	resp := top.Sum(req, own, sortedByName(answers)...)
 	resp.Missing = missing
 	return t.s.withDevices(resp), nil

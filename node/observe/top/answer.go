@@ -7,80 +7,126 @@ import (
 	"time"
 
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
+	"github.com/postroad/postroad/store/daily"
 )
 
-// MaxRows is the most rows that a table of an answer may have.
-const MaxRows = 5000
-
-// question is a request that was checked, with its defaults filled in.
-type question struct {
-	length        time.Duration
-	tables        []int
-	column, limit int
+// Top returns this node's counts for a request that has passed [Check]. A period of days includes the adopted hosts that are named.
+func (c *Counter) Top(req *trackingv1.TopRequest, now time.Time, adopted ...string) (*trackingv1.TopResponse, error) {
+	q := questionOf(req, now)
+	if q.step == 0 { // midnight has passed since the check
+		return nil, Check(req, now)
+	}
+	c.save(now)
+	c.disk.Lock() // also keeps many questions at once from taking many times the memory
+	defer c.disk.Unlock()
+	a := newAnswer(q, now)
+	var err error
+	switch q.step {
+	case c.minutes.step:
+		err = a.readRecent(&c.minutes, c.days.history)
+	case c.hours.step:
+		err = a.readRecent(&c.hours, c.days.history)
+	default:
+		err = a.readDays(c.days.history, adopted)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the counts cannot be read: %w; mail is not affected, and the file may be removed", err)
+	}
+	a.resp.Totals = a.sum.totals.message()
+	for _, i := range q.tables {
+		a.resp.Tables = append(a.resp.Tables, a.sum.tables[i].table(i, q))
+	}
+	return a.resp, nil
 }
 
-// Check says what is wrong with a request.
-func Check(req *trackingv1.TopRequest) error {
-	if s := req.GetSeconds(); s < 0 || s > int64(Reach.Seconds()) {
-		return fmt.Errorf(
-			"the period must end now and be at most %.0f hours long, because nodes keep the counts no longer; for older mail use `postroadctl track find`",
-			Reach.Hours())
+// answer is a response in the making. Its question is widened to whole steps.
+type answer struct {
+	question
+	sum  period
+	resp *trackingv1.TopResponse
+}
+
+func newAnswer(q question, now time.Time) *answer {
+	q.since, q.until = q.since.Truncate(q.step), q.until.Add(-time.Millisecond).Truncate(q.step).Add(q.step)
+	a := &answer{question: q, sum: period{room: answerRoom}, resp: &trackingv1.TopResponse{
+		SinceUnixMs: q.since.UnixMilli(), UntilUnixMs: min(q.until.UnixMilli(), now.UnixMilli()), StepSeconds: int64(q.step.Seconds()),
+	}}
+	for i := range tables {
+		a.sum.skip[i] = !slices.Contains(q.tables, i)
 	}
-	if n := req.GetLimit(); n < 0 || n > MaxRows {
-		return fmt.Errorf("limit %d: must be between 1 and %d", n, MaxRows)
-	}
-	if c := req.GetSort(); c < 0 || c > columns {
-		return fmt.Errorf("sort %d: this node knows no such column", c)
-	}
-	for _, k := range req.GetTables() {
-		if k < 1 || k > tables {
-			return fmt.Errorf("table %d: this node knows no such table", k)
+	return a
+}
+
+// readRecent adds up minutes or hours.
+func (a *answer) readRecent(s *series, days *daily.Folder) error {
+	for t := a.since; t.Before(a.until); t = t.Add(a.step) {
+		file, err := s.load(t)
+		if err != nil {
+			return err
 		}
+		a.resp.Series = append(a.resp.Series, &trackingv1.TopStep{StartUnixMs: t.UnixMilli(), Totals: a.sum.read(file).message()})
+	}
+	if slices.Max(a.tables) < applications {
+		return nil
+	}
+	// A node has counted the later tables for as long as it has kept days.
+	for day := a.since.Truncate(daily.Day); day.Before(a.until); day = day.Add(daily.Day) {
+		file, err := days.Read(daily.Entry{Day: day})
+		if err != nil {
+			return err
+		}
+		var head period
+		for i := range head.skip {
+			head.skip[i] = true
+		}
+		head.read(file)
+		a.noteGap(day, head.from)
 	}
 	return nil
 }
 
-func questionOf(req *trackingv1.TopRequest) question {
-	q := question{
-		length: cmp.Or(time.Duration(req.GetSeconds())*time.Second, time.Hour),
-		column: max(int(req.GetSort())-1, messages), limit: cmp.Or(int(req.GetLimit()), 10),
+// readDays adds up the days of this node and of adopted hosts.
+func (a *answer) readDays(days *daily.Folder, adopted []string) error {
+	files, err := days.List(adopted...)
+	if err != nil {
+		return err
 	}
-	for i := range tables {
-		if len(req.GetTables()) == 0 || slices.Contains(req.GetTables(), trackingv1.TopTableKind(i+1)) {
-			q.tables = append(q.tables, i)
+	ofDay := map[int64][]daily.Entry{}
+	for _, e := range files {
+		ofDay[e.Day.Unix()] = append(ofDay[e.Day.Unix()], e)
+	}
+	for day := a.since; day.Before(a.until); day = day.Add(daily.Day) {
+		var step totals
+		var ownFrom, anyFrom int64
+		for _, e := range ofDay[day.Unix()] {
+			file, err := days.Read(e)
+			if err != nil {
+				return err
+			}
+			a.sum.from = 0
+			added := a.sum.read(file)
+			step.add(&added)
+			if anyFrom = max(anyFrom, a.sum.from); e.Host == "" {
+				ownFrom = a.sum.from
+			}
 		}
+		a.noteGap(day, ownFrom)
+		a.resp.Series = append(a.resp.Series, &trackingv1.TopStep{StartUnixMs: day.UnixMilli(), Totals: step.message(), Unknown: anyFrom == 0})
 	}
-	return q
+	return nil
 }
 
-// Top returns this node's counts for a request that has passed [Check].
-func (c *Counter) Top(req *trackingv1.TopRequest, now time.Time) (*trackingv1.TopResponse, error) {
-	q := questionOf(req)
-	c.save(now)
-	c.disk.Lock() // also keeps many questions at once from taking many times the memory
-	defer c.disk.Unlock()
-	s := &c.minutes
-	if q.length > s.reach {
-		s = &c.hours
+// noteGap notes the part of a day before its counts begin. from is 0 for a day without counts.
+func (a *answer) noteGap(day time.Time, from int64) {
+	since := max(day.UnixMilli(), a.resp.GetSinceUnixMs())
+	until := min(cmp.Or(from, day.Add(daily.Day).UnixMilli()), a.resp.GetUntilUnixMs())
+	switch gaps := a.resp.GetGaps(); {
+	case since >= until:
+	case len(gaps) > 0 && gaps[len(gaps)-1].GetUntilUnixMs() == since:
+		gaps[len(gaps)-1].UntilUnixMs = until
+	default:
+		a.resp.Gaps = append(gaps, &trackingv1.TopGap{SinceUnixMs: since, UntilUnixMs: until})
 	}
-	sum := period{room: answerRoom}
-	for i := range tables {
-		sum.skip[i] = !slices.Contains(q.tables, i)
-	}
-	since := now.Add(-q.length).Truncate(s.step)
-	resp := &trackingv1.TopResponse{SinceUnixMs: since.UnixMilli(), UntilUnixMs: now.UnixMilli(), StepSeconds: int64(s.step.Seconds())}
-	for t := since; !t.After(now); t = t.Add(s.step) {
-		file, err := s.load(t)
-		if err != nil {
-			return nil, fmt.Errorf("the counts cannot be read: %w; mail is not affected, and the file may be removed", err)
-		}
-		resp.Series = append(resp.Series, &trackingv1.TopStep{StartUnixMs: t.UnixMilli(), Totals: sum.read(file).message()})
-	}
-	resp.Totals = sum.totals.message()
-	for _, i := range q.tables {
-		resp.Tables = append(resp.Tables, sum.tables[i].table(i, q))
-	}
-	return resp, nil
 }
 
 // table returns the highest rows. A row with nothing in the sorted column comes last, but is listed.

@@ -10,12 +10,11 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/internal/pace"
-	"github.com/postroad/postroad/internal/recent"
 	"github.com/postroad/postroad/node/mail"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
-// Reach is the longest period for which counts are kept.
+// Reach is the longest period for which all tables are kept.
 const Reach = 48 * time.Hour
 
 // saveAfter is how long counts gather in memory. A node that is killed loses them.
@@ -29,20 +28,22 @@ type Counter struct {
 
 	mu      sync.Mutex
 	pending *period // nil: all counts are saved
-	seen    recent.Set[errorOf]
+	seen    seenRows
 
 	// disk is held while files are read or written. Count never waits for it.
-	disk           sync.Mutex
-	minutes, hours series
-	failing        bool
+	disk                 sync.Mutex
+	minutes, hours, days series
+	failing              bool
 }
 
 // New returns a Counter that continues the counts in a folder. r may be nil.
 func New(dir string, r prometheus.Registerer, log *zap.Logger) *Counter {
+	g := grains()
 	return &Counter{
 		log: log, metrics: newMetrics(r), wake: make(chan struct{}, 1),
-		minutes: series{dir: dir, layout: "2006-01-02T1504.minute", step: time.Minute, reach: 2 * time.Hour},
-		hours:   series{dir: dir, layout: "2006-01-02T15.hour", step: time.Hour, reach: Reach},
+		minutes: series{dir: dir, layout: "2006-01-02T1504.minute", grain: g[0]},
+		hours:   series{dir: dir, layout: "2006-01-02T15.hour", grain: g[1]},
+		days:    daysIn(dir, g[2]),
 	}
 }
 
@@ -80,11 +81,13 @@ func (c *Counter) begin() {
 
 // Run saves counts as they come, and a last time when ctx ends.
 func (c *Counter) Run(ctx context.Context) error {
-	// A node without mail also has to remove old addresses.
+	c.save(time.Now())
+	// A node without mail also has to remove old addresses, and to note that it has counted the day.
 	for hourly := time.Tick(time.Hour); ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():
 		case <-hourly:
+			c.save(time.Now())
 			c.expire(time.Now())
 		case <-c.wake:
 			if pace.Sleep(ctx, saveAfter) {
@@ -93,16 +96,20 @@ func (c *Counter) Run(ctx context.Context) error {
 		}
 	}
 	c.save(time.Now())
+	c.disk.Lock()
+	defer c.disk.Unlock()
+	c.report(c.days.leave(time.Now()))
 	return nil
 }
 
 func (c *Counter) expire(now time.Time) {
 	c.disk.Lock()
 	defer c.disk.Unlock()
-	c.report(errors.Join(c.minutes.expire(now), c.hours.expire(now)))
+	c.report(errors.Join(c.minutes.expire(now), c.hours.expire(now), c.days.expire(now)))
 }
 
-// save adds the pending counts to the files of the current minute and hour.
+// save adds the pending counts to the files of the current minute, hour and day. A day without mail gets a file too,
+// which tells it from a day without counts.
 func (c *Counter) save(now time.Time) {
 	c.disk.Lock()
 	defer c.disk.Unlock()
@@ -112,7 +119,10 @@ func (c *Counter) save(now time.Time) {
 	c.mu.Unlock()
 	if p != nil {
 		frame := p.frame()
-		c.report(errors.Join(c.minutes.append(frame, now), c.hours.append(frame, now)))
+		p.fitDay()
+		c.report(errors.Join(c.days.append(p.frame(), now), c.minutes.append(frame, now), c.hours.append(frame, now)))
+	} else if c.days.open != c.days.path(now) {
+		c.report(c.days.append(nil, now))
 	}
 }
 

@@ -75,7 +75,7 @@ func TestHowEventsCount(t *testing.T) {
 		{Kind: mail.EventFail, Source: mail.SourceObsolete, Recipients: []string{"alice@example.test"}},
 	})
 	resp := ask(t, c, time.Hour, noon())
-	for i, want := range [tables][]string{
+	for i, want := range [applications][]string{
 		senders:    {"alice@example.test [1 4 100 1 1 0]", "\uFFFD@x.test [0 0 0 0 0 1]"},
 		accounts:   {"alice [1 4 100 1 1 0]"},
 		clients:    {"192.0.2.1 [1 4 100 1 1 0]", "192.0.2.9 [0 0 0 0 0 2]"},
@@ -121,7 +121,7 @@ func TestPeriodsOverRestarts(t *testing.T) {
 			t.Errorf("%v: totals, series and row have %v messages in %d steps; want %d in %d", want.since, got, len(resp.GetSeries()), n, want.steps)
 		}
 	}
-	if files, _ := os.ReadDir(dir); len(files) > 50+7 {
+	if files, _ := os.ReadDir(dir); len(files) > 50+7+1 {
 		t.Errorf("%d files are kept", len(files))
 	}
 }
@@ -159,7 +159,7 @@ func TestRunSavesAndForgets(t *testing.T) {
 			t.Errorf("a node that is killed keeps %d messages, want 1", n)
 		}
 		time.Sleep(Reach + 3*time.Hour)
-		if files, _ := os.ReadDir(dir); len(files) > 0 {
+		if files, _ := os.ReadDir(dir); len(files) != 1 || files[0].Name() != "days" {
 			t.Errorf("a node without mail keeps %v", files)
 		}
 		c.Count([]mail.Event{arrival("alice@example.test")})
@@ -244,9 +244,12 @@ func TestSumWithClocksApart(t *testing.T) {
 
 func TestCheck(t *testing.T) {
 	for want, req := range map[string]*trackingv1.TopRequest{
-		"48 hours": {Seconds: 1 << 62}, "limit -1": {Limit: -1}, "sort 7": {Sort: 7}, "table 0": {Tables: []trackingv1.TopTableKind{0}},
+		"last 400 days": {Seconds: 1 << 62}, "within the last": {SinceUnixMs: noon().Add(-401 * day).UnixMilli()},
+		"senders is kept for only 48 hours": last(49*time.Hour, sites, senders), "contradict": {Seconds: 1, SinceUnixMs: noon().UnixMilli()},
+		"before its end": {SinceUnixMs: noon().UnixMilli(), UntilUnixMs: 1}, "ends in the future": {UntilUnixMs: 1 << 62},
+		"limit -1": {Limit: -1}, "sort 7": {Sort: 7}, "table 0": {Tables: []trackingv1.TopTableKind{0}},
 	} {
-		if err := Check(req); err == nil || !strings.Contains(err.Error(), want) {
+		if err := Check(req, noon()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v, want %q", req, err, want)
 		}
 	}
@@ -259,12 +262,12 @@ func BenchmarkMessage(b *testing.B) {
 	for i := 0; b.Loop(); i++ {
 		in := arrival(fmt.Sprintf("sender-%d@example.test", i))
 		in.Origin = mail.ID{byte(i), byte(i >> 8), byte(i >> 16)}
-		in.Tally.Client = "192.0.2.1"
+		in.Tally.Client, in.Device, in.Site = "192.0.2.1", "scanner", "oslo"
 		route, out := in, in
 		route.Kind = mail.EventRoute
 		route.Tally.Counts = 0
 		out.Kind = mail.EventSend
-		out.Connector = "internet"
+		out.Connector, out.TLS = "internet", mail.ClearText
 		out.Tally.Counts = mail.CountsOut | mail.CountsConnector
 		if batch = append(batch, in, route, out); len(batch) >= 1500 {
 			c.Count(batch)

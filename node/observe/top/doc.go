@@ -6,9 +6,12 @@
 // recipient on the node where it ends, as [mail.Tally] says. The counts of all nodes can therefore
 // be added without asking which messages they have in common ([Sum]).
 //
-// Each minute and each hour has a file. New counts are appended to both, and a file that has grown
-// is replaced by its sum. An answer reads about 120 files at most, however much mail there was.
-// The files are not synced, and losing them loses numbers only.
+// Each minute, each hour and each UTC day has a file. New counts are appended to all three, and a
+// file that has grown is replaced by its sum. An answer reads one file for each step and host, however
+// much mail there was. Only the sums are synced, so a crash loses the latest counts at most.
+//
+// Days are kept for 400 days and outlive their host, so they have only the tables without mail
+// addresses. Each says from when it has the counts, and an answer names the gaps.
 //
 // A table keeps a limited number of names. Beyond that it forgets the smallest and remembers how
 // much a forgotten name can have had, as in the summary of Misra and Gries.

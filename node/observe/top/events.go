@@ -11,12 +11,18 @@ import (
 const (
 	nullSender  = "<>"
 	noConnector = "(no connector)"
+	// noApplication is one row for all other clients, so that no number of them can push an application out.
+	noApplication = "(no device or account)"
+	unknownSite   = "(unknown)"
 	// longestName bounds the memory that strangers can fill with long addresses.
 	longestName = 160
 )
 
 // count adds an event to the period.
-func (p *period) count(e *mail.Event, seen *recent.Set[errorOf]) {
+func (p *period) count(e *mail.Event, seen *seenRows) {
+	if e.LeftWithoutTLS() {
+		p.leftWithoutTLS(e, &seen.noTLS)
+	}
 	if e.Tally.Counts&mail.CountsRecipients != 0 {
 		p.entered(e)
 		return
@@ -25,10 +31,10 @@ func (p *period) count(e *mail.Event, seen *recent.Set[errorOf]) {
 	case mail.EventSend, mail.EventDeliver:
 		p.handedOver(e)
 	case mail.EventFail:
-		p.erred(e, failed, seen)
+		p.erred(e, failed, &seen.errors)
 	case mail.EventDefer:
 		if e.Tally.Counts&mail.CountsDeferral != 0 {
-			p.erred(e, deferred, seen)
+			p.erred(e, deferred, &seen.errors)
 		}
 	case mail.EventRefuse:
 		p.refusal(e)
@@ -63,8 +69,18 @@ func (p *period) handedOver(e *mail.Event) {
 	p.add(connectors, connectorOf(e), c)
 }
 
+func (p *period) leftWithoutTLS(e *mail.Event, seen *recent.Set[rowOf]) {
+	eachDomain(e.Recipients, func(domain string, n int64) {
+		c := counts{recipients: n}
+		if seen.Add(rowOf{e.Origin, domain}) {
+			c[messages], c[octets] = 1, e.Size
+		}
+		p.add(noTLS, domain, c)
+	})
+}
+
 // erred counts recipients in the column deferred or failed.
-func (p *period) erred(e *mail.Event, column int, seen *recent.Set[errorOf]) {
+func (p *period) erred(e *mail.Event, column int, seen *recent.Set[rowOf]) {
 	var c counts
 	eachDomain(e.Recipients, func(domain string, n int64) {
 		c[column] = n
@@ -72,7 +88,7 @@ func (p *period) erred(e *mail.Event, column int, seen *recent.Set[errorOf]) {
 		name := strings.TrimSpace(e.Status + " " + domain)
 		met := c
 		met[recipients] = n
-		if seen.Add(errorOf{e.Origin, name}) {
+		if seen.Add(rowOf{e.Origin, name}) {
 			met[messages], met[octets] = 1, e.Size
 		}
 		p.add(errorCodes, name, met)
@@ -88,20 +104,41 @@ func (p *period) refusal(e *mail.Event) {
 	if e.Command == "MAIL" || len(e.Recipients) > 0 { // earlier, the client has named no sender
 		p.add(senders, cmp.Or(strings.ToLower(e.Sender), nullSender), c)
 	}
-	if e.Command != "AUTH" { // there, the account is a name that anybody may have tried
-		p.add(accounts, strings.ToLower(e.Account), c)
+	account := strings.ToLower(e.Account)
+	if e.Command == "AUTH" { // there, the account is a name that anybody may have tried
+		account = ""
 	}
-	p.add(clients, e.Tally.Client, c)
+	p.addToEntry(e, account, c)
 	eachDomain(e.Recipients, func(domain string, _ int64) { p.add(domains, domain, c) })
 	p.add(errorCodes, cmp.Or(e.Status, "refused")+" at "+e.Command, c)
 }
 
-// addToSource adds to the totals, and to the sender, account and client of a message.
+// addToSource adds to the totals, and to the sender and the entry of a message.
 func (p *period) addToSource(e *mail.Event, c counts) {
 	p.totals.counts.add(&c)
 	p.add(senders, cmp.Or(strings.ToLower(e.Sender), nullSender), c)
-	p.add(accounts, strings.ToLower(e.Tally.Account), c)
+	p.addToEntry(e, strings.ToLower(e.Tally.Account), c)
+}
+
+// addToEntry adds to the tables that say who has brought a message in, and where.
+func (p *period) addToEntry(e *mail.Event, account string, c counts) {
+	p.add(accounts, account, c)
 	p.add(clients, e.Tally.Client, c)
+	p.add(applications, applicationOf(e.Device, account), c)
+	p.add(sites, cmp.Or(e.Site, unknownSite), c)
+}
+
+// applicationOf names a row that is kept for 400 days. An account that is named like an address is often a person, so only its domain is kept.
+func applicationOf(device, account string) string {
+	switch {
+	case device != "":
+		return "device " + device
+	case strings.Contains(account, "@"):
+		return "accounts at " + domainOf(account)
+	case account != "":
+		return "account " + account
+	}
+	return noApplication
 }
 
 func (p *period) add(table int, name string, c counts) {
@@ -146,8 +183,11 @@ func domainOf(address string) string {
 	return ""
 }
 
-// errorOf is a row of the table of errors for one message. Its recipients may meet the error in several transactions.
-type errorOf struct {
+// seenRows has the rows in which recent messages have counted. The recipients of a message may reach a row in several transactions.
+type seenRows struct{ errors, noTLS recent.Set[rowOf] }
+
+// rowOf is a row of a table for one message.
+type rowOf struct {
 	origin mail.ID
 	name   string
 }

@@ -1,6 +1,7 @@
 package top
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -8,15 +9,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/store/daily"
 	"github.com/postroad/postroad/store/safefile"
 )
 
-// series is the files of all minutes, or of all hours.
+// series is the files of all minutes, of all hours or of all days.
 type series struct {
-	dir    string
-	layout string        // of the file names, in UTC
-	step   time.Duration // that one file covers
-	reach  time.Duration // of the longest period that the series answers for
+	grain
+	dir     string
+	layout  string        // of the file names, in UTC
+	history *daily.Folder // only for days
 
 	open        string // the path that was last appended to
 	size, dense int    // of that file now, and when it was last replaced by its sum
@@ -49,13 +51,10 @@ func (s *series) append(frame []byte, now time.Time) (err error) {
 	}()
 	var left error
 	if path := s.path(now); path != s.open {
-		if s.open != "" && s.size > s.dense+slackAtEnd {
-			left = s.compact()
-		}
-		left = errors.Join(left, os.MkdirAll(s.dir, 0o700), s.expire(now))
+		left = errors.Join(s.leave(now), os.MkdirAll(s.dir, 0o700), s.expire(now))
 		// Frames behind one that a crash cut short would never be read.
 		s.open = path
-		if err := s.compact(); err != nil {
+		if err := s.compact(now); err != nil {
 			return err
 		}
 	}
@@ -66,30 +65,53 @@ func (s *series) append(frame []byte, now time.Time) (err error) {
 	_, err = f.Write(frame)
 	err = errors.Join(err, f.Close())
 	if s.size += len(frame); err == nil && s.size > 2*s.dense+slackInUse {
-		err = s.compact()
+		err = s.compact(now)
 	}
 	return errors.Join(err, left)
 }
 
-// compact replaces the open file, if it exists, by the sum of its frames.
-func (s *series) compact() error {
+// leave makes the open file small, because nothing more may be added to it.
+func (s *series) leave(now time.Time) error {
+	if s.open != "" && s.size > s.dense+slackAtEnd {
+		return s.compact(now)
+	}
+	return nil
+}
+
+// compact replaces the open file by the sum of its frames. The file of a day is also created here, which syncs its
+// first frame and its name.
+func (s *series) compact(now time.Time) error {
 	s.size, s.dense = 0, 0
 	b, err := os.ReadFile(s.open)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
+	isNew := errors.Is(err, fs.ErrNotExist)
+	if err != nil && !isNew {
 		return err
 	}
 	sum := period{room: fileRoom}
-	sum.read(b)
+	switch {
+	case s.history == nil && isNew:
+		return nil
+	case s.history == nil:
+		sum.read(b)
+	case isNew:
+		sum.from = s.countsBegin(now)
+	default:
+		sum.room = answerRoom // fitDay is the tighter bound
+		sum.read(b)
+		sum.fitDay()
+		sum.from = cmp.Or(sum.from, now.UnixMilli()) // a damaged file has lost the earlier counts
+	}
 	b = sum.frame()
 	s.size, s.dense = len(b), len(b)
 	return safefile.Write(s.open, b, 0o600)
 }
 
 // expire removes the files that no answer needs, and those that a wrong clock put far into the
-// future.
+// future. Days are worth more, and their folder doubts the clock.
 func (s *series) expire(now time.Time) error {
+	if s.history != nil {
+		return s.history.Expire(now)
+	}
 	entries, err := os.ReadDir(s.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

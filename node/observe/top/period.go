@@ -15,6 +15,9 @@ const (
 	errorCodes
 	rateLimits
 	oldDevices
+	applications
+	sites
+	noTLS
 	tables
 )
 
@@ -41,12 +44,15 @@ type period struct {
 	room   int
 	totals totals
 	tables [tables]ranking
+	// from is the Unix time in milliseconds from which the file of a day has the counts. Only its first frame says so.
+	from int64
 	// skip marks the tables that read passes over.
 	skip [tables]bool
 }
 
 // A file is a sequence of frames whose counts add up. A frame is the length and the CRC-32 of its
-// content, the totals, and each table behind its length. All numbers in the content are varints.
+// content, the totals, each table behind its length, and from. All numbers in the content are varints.
+// The frames of 0.9.0 end after oldDevices, so anything new goes at the end.
 const frameHead = 8
 
 // frame encodes the period.
@@ -55,15 +61,19 @@ func (p *period) frame() []byte {
 	b = binary.AppendVarint(binary.AppendVarint(b, p.totals.delivered), p.totals.sent)
 	var table []byte
 	for i := range p.tables {
-		r := &p.tables[i]
-		table = appendCounts(table[:0], &r.floor)
-		for name, x := range r.rows {
-			table = append(binary.AppendVarint(table, int64(len(name))), name...)
-			table = appendCounts(appendCounts(table, &x.sure), &x.lead)
-		}
+		table = p.tables[i].appendTo(table[:0])
 		b = append(binary.AppendVarint(b, int64(len(table))), table...)
 	}
-	return seal(b)
+	return seal(binary.AppendVarint(b, p.from))
+}
+
+func (r *ranking) appendTo(b []byte) []byte {
+	b = appendCounts(b, &r.floor)
+	for name, x := range r.rows {
+		b = append(binary.AppendVarint(b, int64(len(name))), name...)
+		b = appendCounts(appendCounts(b, &x.sure), &x.lead)
+	}
+	return b
 }
 
 // seal fills in the head of a frame.
@@ -97,6 +107,7 @@ func (p *period) read(file []byte) (sum totals) {
 				p.tables[i].read(table, p.room)
 			}
 		}
+		p.from = max(p.from, content.number())
 		file = rest[size:]
 	}
 	p.totals.add(&sum)

@@ -106,6 +106,10 @@ func FuzzRead(f *testing.F) {
 		sum := period{room: 8}
 		sum.read(content)
 		sum.read(seal(append(make([]byte, frameHead), content...)))
+		_ = checkDay(sum.frame())
+		day := period{room: 8}
+		day.read(sum.frame())
+		day.fitDay()
 		again := period{room: 8}
 		again.read(sum.frame())
 		if again.totals != sum.totals || len(again.tables[senders].rows) != len(sum.tables[senders].rows) {

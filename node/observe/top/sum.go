@@ -9,16 +9,21 @@ import (
 // Sum adds the answers of other nodes to this node's own. A name that is low on every node may be
 // high in the sum, so the answers should have more rows than req asks for.
 func Sum(req *trackingv1.TopRequest, own *trackingv1.TopResponse, others ...*trackingv1.TopResponse) *trackingv1.TopResponse {
-	q := questionOf(req)
+	q := orderOf(req)
 	sum := period{room: math.MaxInt} // the answers are in memory already
 	steps := make([]totals, len(own.GetSeries()))
+	known := make([]bool, len(steps))
+	var gaps []*trackingv1.TopGap
 	for _, a := range append(others, own) {
+		gaps = append(gaps, a.GetGaps()...)
 		sum.totals.add(totalsOf(a.GetTotals()))
 		for _, s := range a.GetSeries() {
 			// The period of a node whose clock differs is shifted. Its first or last step takes
 			// the excess, so that the series still adds up to the totals.
 			i := (s.GetStartUnixMs() - own.GetSinceUnixMs()) / (1000 * own.GetStepSeconds())
-			steps[min(max(i, 0), int64(len(steps)-1))].add(totalsOf(s.GetTotals()))
+			i = min(max(i, 0), int64(len(steps)-1))
+			steps[i].add(totalsOf(s.GetTotals()))
+			known[i] = known[i] || !s.GetUnknown()
 		}
 		for _, t := range a.GetTables() {
 			if i := int(t.GetKind()) - 1; i >= 0 && i < tables {
@@ -28,11 +33,13 @@ func Sum(req *trackingv1.TopRequest, own *trackingv1.TopResponse, others ...*tra
 	}
 	resp := &trackingv1.TopResponse{
 		SinceUnixMs: own.GetSinceUnixMs(), UntilUnixMs: own.GetUntilUnixMs(), StepSeconds: own.GetStepSeconds(), Totals: sum.totals.message(),
+		Gaps: gaps,
 	}
 	for i, s := range own.GetSeries() {
-		resp.Series = append(resp.Series, &trackingv1.TopStep{StartUnixMs: s.GetStartUnixMs(), Totals: steps[i].message()})
+		resp.Series = append(resp.Series, &trackingv1.TopStep{StartUnixMs: s.GetStartUnixMs(), Totals: steps[i].message(), Unknown: !known[i]})
 	}
-	for _, i := range q.tables {
+	for _, t := range own.GetTables() {
+		i := int(t.GetKind()) - 1
 		resp.Tables = append(resp.Tables, sum.tables[i].table(i, q))
 	}
 	return resp

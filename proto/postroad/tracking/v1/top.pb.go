@@ -45,31 +45,44 @@ const (
 	TopTableKind_TOP_TABLE_KIND_LIMITS TopTableKind = 7
 	// Each row is the IP address of an SMTP client, with the setting of oldDevices that it needed.
 	TopTableKind_TOP_TABLE_KIND_DEVICES TopTableKind = 8
+	// Each row is "device NAME", or else "account NAME". Accounts whose names are addresses share the
+	// row "accounts at DOMAIN". All other mail has the row "(no device or account)".
+	TopTableKind_TOP_TABLE_KIND_APPLICATIONS TopTableKind = 9
+	// Each row is the routing group in which the mail entered the organisation.
+	TopTableKind_TOP_TABLE_KIND_SITES TopTableKind = 10
+	// Each row is a recipient domain whose mail was handed to an outside host without TLS.
+	TopTableKind_TOP_TABLE_KIND_NO_TLS TopTableKind = 11
 )
 
 // Enum value maps for TopTableKind.
 var (
 	TopTableKind_name = map[int32]string{
-		0: "TOP_TABLE_KIND_UNSPECIFIED",
-		1: "TOP_TABLE_KIND_SENDERS",
-		2: "TOP_TABLE_KIND_ACCOUNTS",
-		3: "TOP_TABLE_KIND_CLIENTS",
-		4: "TOP_TABLE_KIND_DOMAINS",
-		5: "TOP_TABLE_KIND_CONNECTORS",
-		6: "TOP_TABLE_KIND_ERRORS",
-		7: "TOP_TABLE_KIND_LIMITS",
-		8: "TOP_TABLE_KIND_DEVICES",
+		0:  "TOP_TABLE_KIND_UNSPECIFIED",
+		1:  "TOP_TABLE_KIND_SENDERS",
+		2:  "TOP_TABLE_KIND_ACCOUNTS",
+		3:  "TOP_TABLE_KIND_CLIENTS",
+		4:  "TOP_TABLE_KIND_DOMAINS",
+		5:  "TOP_TABLE_KIND_CONNECTORS",
+		6:  "TOP_TABLE_KIND_ERRORS",
+		7:  "TOP_TABLE_KIND_LIMITS",
+		8:  "TOP_TABLE_KIND_DEVICES",
+		9:  "TOP_TABLE_KIND_APPLICATIONS",
+		10: "TOP_TABLE_KIND_SITES",
+		11: "TOP_TABLE_KIND_NO_TLS",
 	}
 	TopTableKind_value = map[string]int32{
-		"TOP_TABLE_KIND_UNSPECIFIED": 0,
-		"TOP_TABLE_KIND_SENDERS":     1,
-		"TOP_TABLE_KIND_ACCOUNTS":    2,
-		"TOP_TABLE_KIND_CLIENTS":     3,
-		"TOP_TABLE_KIND_DOMAINS":     4,
-		"TOP_TABLE_KIND_CONNECTORS":  5,
-		"TOP_TABLE_KIND_ERRORS":      6,
-		"TOP_TABLE_KIND_LIMITS":      7,
-		"TOP_TABLE_KIND_DEVICES":     8,
+		"TOP_TABLE_KIND_UNSPECIFIED":  0,
+		"TOP_TABLE_KIND_SENDERS":      1,
+		"TOP_TABLE_KIND_ACCOUNTS":     2,
+		"TOP_TABLE_KIND_CLIENTS":      3,
+		"TOP_TABLE_KIND_DOMAINS":      4,
+		"TOP_TABLE_KIND_CONNECTORS":   5,
+		"TOP_TABLE_KIND_ERRORS":       6,
+		"TOP_TABLE_KIND_LIMITS":       7,
+		"TOP_TABLE_KIND_DEVICES":      8,
+		"TOP_TABLE_KIND_APPLICATIONS": 9,
+		"TOP_TABLE_KIND_SITES":        10,
+		"TOP_TABLE_KIND_NO_TLS":       11,
 	}
 )
 
@@ -172,10 +185,12 @@ func (TopColumn) EnumDescriptor() ([]byte, []int) {
 // TopRequest chooses the period, the tables and their order.
 type TopRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The length of the period that ends now, at most 48 hours. The default is one hour. The start
-	// is rounded down to a full minute, or to a full hour if the period exceeds two hours.
+	// The length of the period, at most 400 days. The default is one hour. The period is widened to
+	// full minutes, to full hours if it begins over two hours ago, and to full UTC days if it begins
+	// over 48 hours ago.
 	Seconds int64 `protobuf:"varint,1,opt,name=seconds,proto3" json:"seconds,omitempty"`
-	// The tables to return. The default is all tables.
+	// The tables to return. A period of days has only applications, sites, connectors, domains and
+	// no_tls, which are then the default. Otherwise the default is senders to devices.
 	Tables []TopTableKind `protobuf:"varint,2,rep,packed,name=tables,proto3,enum=postroad.tracking.v1.TopTableKind" json:"tables,omitempty"`
 	// The column by which rows are ranked. The default is the number of messages.
 	Sort TopColumn `protobuf:"varint,3,opt,name=sort,proto3,enum=postroad.tracking.v1.TopColumn" json:"sort,omitempty"`
@@ -184,7 +199,11 @@ type TopRequest struct {
 	// The node whose counts are wanted. The default is the node that gets the call.
 	Node string `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
 	// True to add up the counts of all nodes. Only that sum describes the organisation.
-	AllNodes      bool `protobuf:"varint,6,opt,name=all_nodes,json=allNodes,proto3" json:"all_nodes,omitempty"`
+	AllNodes bool `protobuf:"varint,6,opt,name=all_nodes,json=allNodes,proto3" json:"all_nodes,omitempty"`
+	// The start of the period, in milliseconds since 1970, in place of seconds.
+	SinceUnixMs int64 `protobuf:"varint,7,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`
+	// The first moment after the period, in milliseconds since 1970. By default the period ends now.
+	UntilUnixMs   int64 `protobuf:"varint,8,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -261,6 +280,20 @@ func (x *TopRequest) GetAllNodes() bool {
 	return false
 }
 
+func (x *TopRequest) GetSinceUnixMs() int64 {
+	if x != nil {
+		return x.SinceUnixMs
+	}
+	return 0
+}
+
+func (x *TopRequest) GetUntilUnixMs() int64 {
+	if x != nil {
+		return x.UntilUnixMs
+	}
+	return 0
+}
+
 // TopResponse has the counts of a period.
 type TopResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -270,14 +303,17 @@ type TopResponse struct {
 	UntilUnixMs int64 `protobuf:"varint,2,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
 	// The totals of the whole period. They are exact even if a table is not.
 	Totals *TopTotals `protobuf:"bytes,3,opt,name=totals,proto3" json:"totals,omitempty"`
-	// The length of each step of the series: 60 or 3600 seconds.
+	// The length of each step of the series: 60, 3600 or 86400 seconds.
 	StepSeconds int64 `protobuf:"varint,4,opt,name=step_seconds,json=stepSeconds,proto3" json:"step_seconds,omitempty"`
-	// The totals of each step, oldest first and without gaps. The last step is not over yet.
+	// The totals of each step, oldest first and without gaps. The last step may not be over yet.
 	Series []*TopStep `protobuf:"bytes,5,rep,name=series,proto3" json:"series,omitempty"`
 	// The tables that were asked for.
 	Tables []*TopTable `protobuf:"bytes,6,rep,name=tables,proto3" json:"tables,omitempty"`
 	// The nodes that did not answer, each with the reason. Their counts are missing.
-	Missing       map[string]string `protobuf:"bytes,7,rep,name=missing,proto3" json:"missing,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Missing map[string]string `protobuf:"bytes,7,rep,name=missing,proto3" json:"missing,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The times for which a node has no counts, because it was not running or did not keep them yet.
+	// In a period of minutes or hours they concern only applications, sites and no_tls.
+	Gaps          []*TopGap `protobuf:"bytes,8,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -361,20 +397,93 @@ func (x *TopResponse) GetMissing() map[string]string {
 	return nil
 }
 
-// TopStep has the totals of one minute or one hour.
+func (x *TopResponse) GetGaps() []*TopGap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+// TopGap is a part of the period for which a node has no counts.
+type TopGap struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the node.
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// The start of the gap, in milliseconds since 1970.
+	SinceUnixMs int64 `protobuf:"varint,2,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`
+	// The end of the gap, in milliseconds since 1970.
+	UntilUnixMs   int64 `protobuf:"varint,3,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopGap) Reset() {
+	*x = TopGap{}
+	mi := &file_postroad_tracking_v1_top_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopGap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopGap) ProtoMessage() {}
+
+func (x *TopGap) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_tracking_v1_top_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopGap.ProtoReflect.Descriptor instead.
+func (*TopGap) Descriptor() ([]byte, []int) {
+	return file_postroad_tracking_v1_top_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *TopGap) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *TopGap) GetSinceUnixMs() int64 {
+	if x != nil {
+		return x.SinceUnixMs
+	}
+	return 0
+}
+
+func (x *TopGap) GetUntilUnixMs() int64 {
+	if x != nil {
+		return x.UntilUnixMs
+	}
+	return 0
+}
+
+// TopStep has the totals of one minute, hour or day.
 type TopStep struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The start of the step, in milliseconds since 1970.
 	StartUnixMs int64 `protobuf:"varint,1,opt,name=start_unix_ms,json=startUnixMs,proto3" json:"start_unix_ms,omitempty"`
 	// The totals of the step.
-	Totals        *TopTotals `protobuf:"bytes,2,opt,name=totals,proto3" json:"totals,omitempty"`
+	Totals *TopTotals `protobuf:"bytes,2,opt,name=totals,proto3" json:"totals,omitempty"`
+	// True if no node has counts for the step. Its totals of zero then say nothing.
+	Unknown       bool `protobuf:"varint,3,opt,name=unknown,proto3" json:"unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TopStep) Reset() {
 	*x = TopStep{}
-	mi := &file_postroad_tracking_v1_top_proto_msgTypes[2]
+	mi := &file_postroad_tracking_v1_top_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -386,7 +495,7 @@ func (x *TopStep) String() string {
 func (*TopStep) ProtoMessage() {}
 
 func (x *TopStep) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_top_proto_msgTypes[2]
+	mi := &file_postroad_tracking_v1_top_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -399,7 +508,7 @@ func (x *TopStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopStep.ProtoReflect.Descriptor instead.
 func (*TopStep) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_top_proto_rawDescGZIP(), []int{2}
+	return file_postroad_tracking_v1_top_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *TopStep) GetStartUnixMs() int64 {
@@ -414,6 +523,13 @@ func (x *TopStep) GetTotals() *TopTotals {
 		return x.Totals
 	}
 	return nil
+}
+
+func (x *TopStep) GetUnknown() bool {
+	if x != nil {
+		return x.Unknown
+	}
+	return false
 }
 
 // TopTotals counts the mail that entered and left the organisation.
@@ -441,7 +557,7 @@ type TopTotals struct {
 
 func (x *TopTotals) Reset() {
 	*x = TopTotals{}
-	mi := &file_postroad_tracking_v1_top_proto_msgTypes[3]
+	mi := &file_postroad_tracking_v1_top_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -453,7 +569,7 @@ func (x *TopTotals) String() string {
 func (*TopTotals) ProtoMessage() {}
 
 func (x *TopTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_top_proto_msgTypes[3]
+	mi := &file_postroad_tracking_v1_top_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -466,7 +582,7 @@ func (x *TopTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopTotals.ProtoReflect.Descriptor instead.
 func (*TopTotals) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_top_proto_rawDescGZIP(), []int{3}
+	return file_postroad_tracking_v1_top_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *TopTotals) GetMessages() int64 {
@@ -542,7 +658,7 @@ type TopTable struct {
 
 func (x *TopTable) Reset() {
 	*x = TopTable{}
-	mi := &file_postroad_tracking_v1_top_proto_msgTypes[4]
+	mi := &file_postroad_tracking_v1_top_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -554,7 +670,7 @@ func (x *TopTable) String() string {
 func (*TopTable) ProtoMessage() {}
 
 func (x *TopTable) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_top_proto_msgTypes[4]
+	mi := &file_postroad_tracking_v1_top_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -567,7 +683,7 @@ func (x *TopTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopTable.ProtoReflect.Descriptor instead.
 func (*TopTable) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_top_proto_rawDescGZIP(), []int{4}
+	return file_postroad_tracking_v1_top_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *TopTable) GetKind() TopTableKind {
@@ -601,7 +717,7 @@ func (x *TopTable) GetUnlistedAtMost() int64 {
 // TopRow has the counts of one name.
 type TopRow struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The address, account, domain, connector or error.
+	// The address, account, application, site, domain, connector or error.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The counts, which are never too high.
 	Counts *TopCounts `protobuf:"bytes,2,opt,name=counts,proto3" json:"counts,omitempty"`
@@ -617,7 +733,7 @@ type TopRow struct {
 
 func (x *TopRow) Reset() {
 	*x = TopRow{}
-	mi := &file_postroad_tracking_v1_top_proto_msgTypes[5]
+	mi := &file_postroad_tracking_v1_top_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -629,7 +745,7 @@ func (x *TopRow) String() string {
 func (*TopRow) ProtoMessage() {}
 
 func (x *TopRow) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_top_proto_msgTypes[5]
+	mi := &file_postroad_tracking_v1_top_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -642,7 +758,7 @@ func (x *TopRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopRow.ProtoReflect.Descriptor instead.
 func (*TopRow) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_top_proto_rawDescGZIP(), []int{5}
+	return file_postroad_tracking_v1_top_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TopRow) GetName() string {
@@ -701,7 +817,7 @@ type TopCounts struct {
 
 func (x *TopCounts) Reset() {
 	*x = TopCounts{}
-	mi := &file_postroad_tracking_v1_top_proto_msgTypes[6]
+	mi := &file_postroad_tracking_v1_top_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -713,7 +829,7 @@ func (x *TopCounts) String() string {
 func (*TopCounts) ProtoMessage() {}
 
 func (x *TopCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_top_proto_msgTypes[6]
+	mi := &file_postroad_tracking_v1_top_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -726,7 +842,7 @@ func (x *TopCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopCounts.ProtoReflect.Descriptor instead.
 func (*TopCounts) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_top_proto_rawDescGZIP(), []int{6}
+	return file_postroad_tracking_v1_top_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TopCounts) GetMessages() int64 {
@@ -775,7 +891,7 @@ var File_postroad_tracking_v1_top_proto protoreflect.FileDescriptor
 
 const file_postroad_tracking_v1_top_proto_rawDesc = "" +
 	"\n" +
-	"\x1epostroad/tracking/v1/top.proto\x12\x14postroad.tracking.v1\"\xde\x01\n" +
+	"\x1epostroad/tracking/v1/top.proto\x12\x14postroad.tracking.v1\"\xa6\x02\n" +
 	"\n" +
 	"TopRequest\x12\x18\n" +
 	"\aseconds\x18\x01 \x01(\x03R\aseconds\x12:\n" +
@@ -783,7 +899,9 @@ const file_postroad_tracking_v1_top_proto_rawDesc = "" +
 	"\x04sort\x18\x03 \x01(\x0e2\x1f.postroad.tracking.v1.TopColumnR\x04sort\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x05R\x05limit\x12\x12\n" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x1b\n" +
-	"\tall_nodes\x18\x06 \x01(\bR\ballNodes\"\xa6\x03\n" +
+	"\tall_nodes\x18\x06 \x01(\bR\ballNodes\x12\"\n" +
+	"\rsince_unix_ms\x18\a \x01(\x03R\vsinceUnixMs\x12\"\n" +
+	"\runtil_unix_ms\x18\b \x01(\x03R\vuntilUnixMs\"\xd8\x03\n" +
 	"\vTopResponse\x12\"\n" +
 	"\rsince_unix_ms\x18\x01 \x01(\x03R\vsinceUnixMs\x12\"\n" +
 	"\runtil_unix_ms\x18\x02 \x01(\x03R\vuntilUnixMs\x127\n" +
@@ -791,13 +909,19 @@ const file_postroad_tracking_v1_top_proto_rawDesc = "" +
 	"\fstep_seconds\x18\x04 \x01(\x03R\vstepSeconds\x125\n" +
 	"\x06series\x18\x05 \x03(\v2\x1d.postroad.tracking.v1.TopStepR\x06series\x126\n" +
 	"\x06tables\x18\x06 \x03(\v2\x1e.postroad.tracking.v1.TopTableR\x06tables\x12H\n" +
-	"\amissing\x18\a \x03(\v2..postroad.tracking.v1.TopResponse.MissingEntryR\amissing\x1a:\n" +
+	"\amissing\x18\a \x03(\v2..postroad.tracking.v1.TopResponse.MissingEntryR\amissing\x120\n" +
+	"\x04gaps\x18\b \x03(\v2\x1c.postroad.tracking.v1.TopGapR\x04gaps\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"f\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"d\n" +
+	"\x06TopGap\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\"\n" +
+	"\rsince_unix_ms\x18\x02 \x01(\x03R\vsinceUnixMs\x12\"\n" +
+	"\runtil_unix_ms\x18\x03 \x01(\x03R\vuntilUnixMs\"\x80\x01\n" +
 	"\aTopStep\x12\"\n" +
 	"\rstart_unix_ms\x18\x01 \x01(\x03R\vstartUnixMs\x127\n" +
-	"\x06totals\x18\x02 \x01(\v2\x1f.postroad.tracking.v1.TopTotalsR\x06totals\"\xdd\x01\n" +
+	"\x06totals\x18\x02 \x01(\v2\x1f.postroad.tracking.v1.TopTotalsR\x06totals\x12\x18\n" +
+	"\aunknown\x18\x03 \x01(\bR\aunknown\"\xdd\x01\n" +
 	"\tTopTotals\x12\x1a\n" +
 	"\bmessages\x18\x01 \x01(\x03R\bmessages\x12\x1e\n" +
 	"\n" +
@@ -828,7 +952,7 @@ const file_postroad_tracking_v1_top_proto_rawDesc = "" +
 	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\x12\x1a\n" +
 	"\bdeferred\x18\x04 \x01(\x03R\bdeferred\x12\x16\n" +
 	"\x06failed\x18\x05 \x01(\x03R\x06failed\x12\x18\n" +
-	"\arefused\x18\x06 \x01(\x03R\arefused*\x90\x02\n" +
+	"\arefused\x18\x06 \x01(\x03R\arefused*\xe6\x02\n" +
 	"\fTopTableKind\x12\x1e\n" +
 	"\x1aTOP_TABLE_KIND_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16TOP_TABLE_KIND_SENDERS\x10\x01\x12\x1b\n" +
@@ -838,7 +962,11 @@ const file_postroad_tracking_v1_top_proto_rawDesc = "" +
 	"\x19TOP_TABLE_KIND_CONNECTORS\x10\x05\x12\x19\n" +
 	"\x15TOP_TABLE_KIND_ERRORS\x10\x06\x12\x19\n" +
 	"\x15TOP_TABLE_KIND_LIMITS\x10\a\x12\x1a\n" +
-	"\x16TOP_TABLE_KIND_DEVICES\x10\b*\xb9\x01\n" +
+	"\x16TOP_TABLE_KIND_DEVICES\x10\b\x12\x1f\n" +
+	"\x1bTOP_TABLE_KIND_APPLICATIONS\x10\t\x12\x18\n" +
+	"\x14TOP_TABLE_KIND_SITES\x10\n" +
+	"\x12\x19\n" +
+	"\x15TOP_TABLE_KIND_NO_TLS\x10\v*\xb9\x01\n" +
 	"\tTopColumn\x12\x1a\n" +
 	"\x16TOP_COLUMN_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13TOP_COLUMN_MESSAGES\x10\x01\x12\x19\n" +
@@ -864,37 +992,39 @@ func file_postroad_tracking_v1_top_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_tracking_v1_top_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postroad_tracking_v1_top_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_postroad_tracking_v1_top_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_postroad_tracking_v1_top_proto_goTypes = []any{
 	(TopTableKind)(0),   // 0: postroad.tracking.v1.TopTableKind
 	(TopColumn)(0),      // 1: postroad.tracking.v1.TopColumn
 	(*TopRequest)(nil),  // 2: postroad.tracking.v1.TopRequest
 	(*TopResponse)(nil), // 3: postroad.tracking.v1.TopResponse
-	(*TopStep)(nil),     // 4: postroad.tracking.v1.TopStep
-	(*TopTotals)(nil),   // 5: postroad.tracking.v1.TopTotals
-	(*TopTable)(nil),    // 6: postroad.tracking.v1.TopTable
-	(*TopRow)(nil),      // 7: postroad.tracking.v1.TopRow
-	(*TopCounts)(nil),   // 8: postroad.tracking.v1.TopCounts
-	nil,                 // 9: postroad.tracking.v1.TopResponse.MissingEntry
+	(*TopGap)(nil),      // 4: postroad.tracking.v1.TopGap
+	(*TopStep)(nil),     // 5: postroad.tracking.v1.TopStep
+	(*TopTotals)(nil),   // 6: postroad.tracking.v1.TopTotals
+	(*TopTable)(nil),    // 7: postroad.tracking.v1.TopTable
+	(*TopRow)(nil),      // 8: postroad.tracking.v1.TopRow
+	(*TopCounts)(nil),   // 9: postroad.tracking.v1.TopCounts
+	nil,                 // 10: postroad.tracking.v1.TopResponse.MissingEntry
 }
 var file_postroad_tracking_v1_top_proto_depIdxs = []int32{
 	0,  // 0: postroad.tracking.v1.TopRequest.tables:type_name -> postroad.tracking.v1.TopTableKind
 	1,  // 1: postroad.tracking.v1.TopRequest.sort:type_name -> postroad.tracking.v1.TopColumn
-	5,  // 2: postroad.tracking.v1.TopResponse.totals:type_name -> postroad.tracking.v1.TopTotals
-	4,  // 3: postroad.tracking.v1.TopResponse.series:type_name -> postroad.tracking.v1.TopStep
-	6,  // 4: postroad.tracking.v1.TopResponse.tables:type_name -> postroad.tracking.v1.TopTable
-	9,  // 5: postroad.tracking.v1.TopResponse.missing:type_name -> postroad.tracking.v1.TopResponse.MissingEntry
-	5,  // 6: postroad.tracking.v1.TopStep.totals:type_name -> postroad.tracking.v1.TopTotals
-	0,  // 7: postroad.tracking.v1.TopTable.kind:type_name -> postroad.tracking.v1.TopTableKind
-	7,  // 8: postroad.tracking.v1.TopTable.rows:type_name -> postroad.tracking.v1.TopRow
-	8,  // 9: postroad.tracking.v1.TopRow.counts:type_name -> postroad.tracking.v1.TopCounts
-	2,  // 10: postroad.tracking.v1.TopService.Top:input_type -> postroad.tracking.v1.TopRequest
-	3,  // 11: postroad.tracking.v1.TopService.Top:output_type -> postroad.tracking.v1.TopResponse
-	11, // [11:12] is the sub-list for method output_type
-	10, // [10:11] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	6,  // 2: postroad.tracking.v1.TopResponse.totals:type_name -> postroad.tracking.v1.TopTotals
+	5,  // 3: postroad.tracking.v1.TopResponse.series:type_name -> postroad.tracking.v1.TopStep
+	7,  // 4: postroad.tracking.v1.TopResponse.tables:type_name -> postroad.tracking.v1.TopTable
+	10, // 5: postroad.tracking.v1.TopResponse.missing:type_name -> postroad.tracking.v1.TopResponse.MissingEntry
+	4,  // 6: postroad.tracking.v1.TopResponse.gaps:type_name -> postroad.tracking.v1.TopGap
+	6,  // 7: postroad.tracking.v1.TopStep.totals:type_name -> postroad.tracking.v1.TopTotals
+	0,  // 8: postroad.tracking.v1.TopTable.kind:type_name -> postroad.tracking.v1.TopTableKind
+	8,  // 9: postroad.tracking.v1.TopTable.rows:type_name -> postroad.tracking.v1.TopRow
+	9,  // 10: postroad.tracking.v1.TopRow.counts:type_name -> postroad.tracking.v1.TopCounts
+	2,  // 11: postroad.tracking.v1.TopService.Top:input_type -> postroad.tracking.v1.TopRequest
+	3,  // 12: postroad.tracking.v1.TopService.Top:output_type -> postroad.tracking.v1.TopResponse
+	12, // [12:13] is the sub-list for method output_type
+	11, // [11:12] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_postroad_tracking_v1_top_proto_init() }
@@ -908,7 +1038,7 @@ func file_postroad_tracking_v1_top_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_tracking_v1_top_proto_rawDesc), len(file_postroad_tracking_v1_top_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
