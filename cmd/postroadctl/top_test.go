@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
@@ -13,7 +14,10 @@ func TestTopRefusesWrongOptions(t *testing.T) {
 		"users":          `top has no table "users"; it has senders, accounts`,
 		"--sort age":     "--sort age: must be one of messages",
 		"--limit 0":      "--limit 0: must be between 1 and 5000",
-		"--since 7d":     "keep these counts for 48 hours",
+		"--since 402d":   "keep these counts for 400 days",
+		"--until 2h":     "must be later than --since",
+		"--until never":  "--until never: must be how long ago",
+		"--csv -o json":  "cannot be combined",
 		"--since -1h":    "must be how long ago",
 		"--once --watch": "contradict each other",
 		"--output name":  "needs exactly one table",
@@ -22,6 +26,30 @@ func TestTopRefusesWrongOptions(t *testing.T) {
 		code := execute(t.Context(), append([]string{"top", "--endpoint", "unix:" + t.TempDir() + "/none"}, strings.Fields(args)...), nil, &stdout, &stderr)
 		if code != exitUsage || !strings.Contains(stderr.String(), want) {
 			t.Errorf("top %s: exit code %d and %q, want %q", args, code, stderr.String(), want)
+		}
+	}
+}
+
+func TestTopPeriods(t *testing.T) {
+	now := time.Date(2027, 1, 9, 12, 0, 0, 0, time.FixedZone("CET", 3600))
+	utc := func(ms int64) string {
+		if ms == 0 {
+			return " -"
+		}
+		return time.UnixMilli(ms).UTC().Format(" 01-02T15:04")
+	}
+	for typed, want := range map[[2]string]string{
+		{"48h", ""}:                  "172800 - -",
+		{"2027-01-09", ""}:           "43200 - -",
+		{"09:00", "10:00"}:           "0 01-09T08:00 01-09T09:00",
+		{"90d", ""}:                  "0 10-11T11:00 -",
+		{"2026-10-01", "2027-01-01"}: "0 10-01T00:00 01-01T00:00",
+		{"2027-01-01", "2027-04-01"}: "0 01-01T00:00 -",
+	} {
+		req := &trackingv1.TopRequest{}
+		err := (&topFlags{since: typed[0], until: typed[1]}).setPeriod(req, now)
+		if got := fmt.Sprint(req.GetSeconds(), utc(req.GetSinceUnixMs()), utc(req.GetUntilUnixMs())); err != nil || got != want {
+			t.Errorf("%q: %s, %v; want %s", typed, got, err, want)
 		}
 	}
 }

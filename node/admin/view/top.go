@@ -14,7 +14,12 @@ import (
 
 // TopTables names the tables of top, in the order of their numbers in the API.
 func TopTables() []string {
-	return []string{"senders", "accounts", "clients", "domains", "connectors", "errors", "limits", "devices"}
+	return []string{"senders", "accounts", "clients", "domains", "connectors", "errors", "limits", "devices", "applications", "sites", "no-tls"}
+}
+
+// TopName returns the name of a table, as in [TopTables].
+func TopName(kind trackingv1.TopTableKind) string {
+	return strings.ReplaceAll(Word(kind.String(), "TOP_TABLE_KIND_"), " ", "-")
 }
 
 // TopColumns names the columns by which top sorts, in the order of their numbers in the API.
@@ -25,9 +30,16 @@ func TopColumns() []string {
 // TopSummary says which period the counts cover, and how much mail came in and went out.
 func TopSummary(m *trackingv1.TopResponse, place *time.Location) string {
 	t := m.GetTotals()
-	since := time.UnixMilli(m.GetSinceUnixMs()).In(place)
-	until := time.UnixMilli(m.GetUntilUnixMs()).In(place)
-	return fmt.Sprintf("From %s to %s\n", since.Format("2006-01-02 15:04"), until.Format("2006-01-02 15:04:05 MST")) +
+	period := fmt.Sprintf("From %s to %s", TopTime(m, m.GetSinceUnixMs(), place).Format("2006-01-02 15:04"),
+		TopTime(m, m.GetUntilUnixMs(), place).Format("2006-01-02 15:04:05 MST"))
+	if TopByDay(m) {
+		period += ", counted by UTC days"
+	}
+	period = strings.Join(append([]string{period}, TopGaps(m, place)...), "\n") + "\n"
+	if TopUnknown(m) {
+		return period + "In:   unknown\nOut:  unknown\n"
+	}
+	return period +
 		fmt.Sprintf("In:   %s for %s, %s; %s\n", syntax.Count(t.GetMessages(), "message"), syntax.Count(t.GetRecipients(), "recipient"),
 			syntax.RoundSize(t.GetBytes()), syntax.Count(t.GetRefused(), "refusal")) +
 		fmt.Sprintf("Out:  %s delivered to mailboxes, %d sent to other hosts, %d deferred, %d failed\n",
@@ -44,6 +56,8 @@ func TopTable(m *trackingv1.TopTable, sort trackingv1.TopColumn) Table {
 		subject = "exceeded rate limit"
 	case trackingv1.TopTableKind_TOP_TABLE_KIND_DEVICES:
 		subject = "old device"
+	case trackingv1.TopTableKind_TOP_TABLE_KIND_NO_TLS:
+		subject = "domain without TLS"
 	}
 	t := NewTable(strings.ToUpper(subject), "MESSAGES", "RECIPIENTS", "SIZE", "DEFERRED", "FAILED", "REFUSED")
 	errors := m.GetKind() == trackingv1.TopTableKind_TOP_TABLE_KIND_ERRORS
@@ -74,12 +88,19 @@ func TopTable(m *trackingv1.TopTable, sort trackingv1.TopColumn) Table {
 		t.Add(cells...)
 	}
 	if slices.ContainsFunc(m.GetRows(), (*trackingv1.TopRow).GetApproximate) {
-		t.Notes = []string{fmt.Sprintf("Counts with + may be too low, because there were too many %ss to keep them all.", subject)}
+		t.Notes = []string{fmt.Sprintf("Counts with + may be too low, because there were too many %ss to keep them all.", strings.TrimSuffix(subject, " without TLS"))}
 		if margin > 0 {
 			t.Notes = append(t.Notes, fmt.Sprintf("No row lacks more than %s.", topAmount(margin, sort)))
 		}
 	}
+	if m.GetMore() && m.GetKind() >= trackingv1.TopTableKind_TOP_TABLE_KIND_APPLICATIONS { // readers take these tables for full lists
+		t.Notes = append(t.Notes, unlisted(m, sort))
+	}
 	return t
+}
+
+func unlisted(m *trackingv1.TopTable, sort trackingv1.TopColumn) string {
+	return fmt.Sprintf("Further rows are not listed. None of them has more than %s.", topAmount(m.GetUnlistedAtMost(), sort))
 }
 
 func topAmount(n int64, column trackingv1.TopColumn) string {
