@@ -28,6 +28,10 @@ func topLink(kind trackingv1.TopTableKind, name, since string) string {
 		}
 	case trackingv1.TopTableKind_TOP_TABLE_KIND_ACCOUNTS:
 		return find("account", name)
+	case trackingv1.TopTableKind_TOP_TABLE_KIND_APPLICATIONS:
+		if first == "account" {
+			return find("account", rest)
+		}
 	case trackingv1.TopTableKind_TOP_TABLE_KIND_DOMAINS:
 		return find("recipient", "@"+name)
 	case trackingv1.TopTableKind_TOP_TABLE_KIND_CONNECTORS:

@@ -82,7 +82,11 @@ func busyTop(name string) func(*trackingv1.TopRequest) (*trackingv1.TopResponse,
 			n := int64(200+90*math.Sin(float64(i)/5)) + i*37%41
 			m.Series = append(m.Series, &trackingv1.TopStep{Totals: &trackingv1.TopTotals{Recipients: n, Delivered: n - i*13%29, Failed: i % 17 / 16 * 9}})
 		}
-		for kind := trackingv1.TopTableKind(1); kind <= trackingv1.TopTableKind_TOP_TABLE_KIND_ERRORS; kind++ {
+		kinds := req.GetTables()
+		if len(kinds) == 0 {
+			kinds = []trackingv1.TopTableKind{1, 2, 3, 4, 5, trackingv1.TopTableKind_TOP_TABLE_KIND_ERRORS}
+		}
+		for _, kind := range kinds {
 			m.Tables = append(m.Tables, &trackingv1.TopTable{Kind: kind, More: true, Rows: []*trackingv1.TopRow{
 				{Name: name, Counts: &trackingv1.TopCounts{Messages: 900, Recipients: 1200, Bytes: 1 << 24}},
 				{Name: "5.1.1 example.com", Approximate: true, Counts: &trackingv1.TopCounts{Messages: 17, Failed: 17}}}})

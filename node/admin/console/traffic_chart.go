@@ -22,7 +22,9 @@ type flowChart struct {
 	Start, Half    string // the labels of the time axis
 	// These are the data of SVG paths. The last step is not over yet, and has its own line.
 	InBars, FailedBars, OutLine, OutLast string
-	Steps                                []flowStep
+	// UnknownBars covers the steps for which no node has counts.
+	UnknownBars string
+	Steps       []flowStep
 }
 
 // flowStep is the area in which the pointer shows the numbers of a step.
@@ -44,26 +46,40 @@ func newFlowChart(title string, top reading[*trackingv1.TopResponse]) flowChart 
 	}
 	scale := chartScale(peak)
 	y := func(n int64) float64 { return 100 - 100*float64(n)/float64(scale) }
-	var in, failed strings.Builder
-	var points []string
+	var in, failed, unknown strings.Builder
+	var points []string // each with its command
+	layout, pen := "15:04 MST", "M"
+	if view.TopByDay(top.Value) {
+		layout = "Mon 2006-01-02"
+	}
 	for i, s := range series {
 		t := s.GetTotals()
+		start := view.TopTime(top.Value, s.GetStartUnixMs(), time.Local).Format(layout)
+		if s.GetUnknown() {
+			fmt.Fprintf(&unknown, "M%d 100V0h10V100z", 10*i)
+			c.Steps = append(c.Steps, flowStep{10 * i, start + ": no counts"})
+			points, pen = append(points, ""), "M"
+			continue
+		}
 		if t.GetRecipients() > 0 {
 			fmt.Fprintf(&in, "M%d 100V%.1fh8V100z", 10*i+1, min(y(t.GetRecipients()), 99))
 		}
 		if t.GetFailed() > 0 {
 			fmt.Fprintf(&failed, "M%d 100V%.1fh4V100z", 10*i+3, min(y(t.GetFailed()), 98))
 		}
-		points = append(points, fmt.Sprintf("%d %.1f", 10*i+5, y(out(t))))
+		points, pen = append(points, fmt.Sprintf("%s%d %.1f", pen, 10*i+5, y(out(t)))), "L"
 		c.Steps = append(c.Steps,
-			flowStep{10 * i, fmt.Sprintf("%s: %s in, %s out, %s deferred, %s failed", time.UnixMilli(s.GetStartUnixMs()).Format("15:04 MST"),
+			flowStep{10 * i, fmt.Sprintf("%s: %s in, %s out, %s deferred, %s failed", start,
 				view.Thousands(t.GetRecipients()), view.Thousands(out(t)), view.Thousands(t.GetDeferred()), view.Thousands(t.GetFailed()))})
 	}
 	whole := max(len(points)-1, 1)
 	c.InBars = in.String()
 	c.FailedBars = failed.String()
-	c.OutLine = "M" + strings.Join(points[:whole], "L")
-	c.OutLast = "M" + strings.Join(points[whole-1:], "L")
+	c.OutLine = strings.Join(points[:whole], "")
+	if last := strings.Join(points[whole-1:], ""); last != "" {
+		c.OutLast = "M" + last[1:]
+	}
+	c.UnknownBars = unknown.String()
 	c.Width = 10 * len(series)
 	c.Top = view.Thousands(scale)
 	c.Middle = view.Thousands(scale / 2)
@@ -75,7 +91,10 @@ func newFlowChart(title string, top reading[*trackingv1.TopResponse]) flowChart 
 	steps := len(series) - 1
 	unit := "min"
 	c.Unit = "recipients per minute"
-	if top.Value.GetStepSeconds() > 60 {
+	if view.TopByDay(top.Value) {
+		c.Unit = "recipients per day (UTC)"
+		unit = "days"
+	} else if top.Value.GetStepSeconds() > 60 {
 		c.Unit = "recipients per hour"
 		unit = "h"
 	}

@@ -27,6 +27,39 @@ func TestTrafficTakesItsSettingsFromTheAddress(t *testing.T) {
 	}
 }
 
+func TestTrafficOfAYear(t *testing.T) {
+	f := newFake()
+	respond(f, trackingv1.TopService_Top_FullMethodName, func(req *trackingv1.TopRequest) (*trackingv1.TopResponse, error) {
+		const day = 86_400_000
+		return &trackingv1.TopResponse{
+			UntilUnixMs: 2*day + 1, StepSeconds: 86400, Gaps: []*trackingv1.TopGap{{Node: hostile, UntilUnixMs: day}},
+			Series: []*trackingv1.TopStep{{Unknown: true}, {StartUnixMs: day, Totals: &trackingv1.TopTotals{Recipients: 5, Sent: 4}}, {StartUnixMs: 2 * day}},
+			Tables: []*trackingv1.TopTable{{Kind: trackingv1.TopTableKind_TOP_TABLE_KIND_NO_TLS, More: true, Rows: []*trackingv1.TopRow{{Name: "=1+1"}}}},
+		}, nil
+	})
+	r := newRig(t, f)
+	r.await(trust.RoleViewer, "/traffic?since=365d", "recipients per day (UTC)", "1970-01-01: no counts", `class="flow-out" d="M15 33.3"`, "complete only from 1970-01-02",
+		"Domains reached without TLS", `href="/traffic?since=365d&amp;table=no-tls"`, `href="/traffic.csv?since=365d"`).lacks("table=errors").isInert()
+	r.get(trust.RoleViewer, "/traffic.csv?since=365d").is(http.StatusOK).has("no-tls,'=1+1,", "totals,unknown,", "has no counts")
+	if req := f.asked(trackingv1.TopService_Top_FullMethodName)[1].(*trackingv1.TopRequest); !req.GetAllNodes() || req.GetSeconds() != 365*86400 || req.GetLimit() != 5000 {
+		t.Errorf("the download asked for %v", req)
+	}
+	r.get("", "/traffic.csv").is(http.StatusUnauthorized)
+	r.get(trust.RoleViewer, "/traffic?table=senders").has(`href="/traffic?since=7d"`, `href="/traffic?since=48h&amp;table=senders"`)
+}
+
+func TestTrafficNamesANodeWithoutTheTablesBySite(t *testing.T) {
+	f := newFake()
+	respond(f, trackingv1.TopService_Top_FullMethodName, func(req *trackingv1.TopRequest) (*trackingv1.TopResponse, error) {
+		m, err := busyTop("oslo")(req)
+		if len(req.GetTables()) > 0 {
+			m.Missing = map[string]string{"old-1": "table 9: this node knows no such table"}
+		}
+		return m, err
+	})
+	newRig(t, f).await(trust.RoleViewer, "/traffic", "<h2>Senders", "<h2>Sites", "<h2>Applications", "lack the counts of old-1").lacks("did not answer")
+}
+
 func TestTrafficWithoutMail(t *testing.T) {
 	f := newFake().set(trackingv1.TopService_Top_FullMethodName, &trackingv1.TopResponse{Series: []*trackingv1.TopStep{{}}, Missing: map[string]string{"oslo-1": "timeout"}})
 	newRig(t, f).await(trust.RoleViewer, "/traffic", "Nothing was counted", "oslo-1 did not answer").lacks("NaN")
