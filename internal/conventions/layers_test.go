@@ -100,6 +100,7 @@ var rules = []rule{
 
 	{pkg: "node/observe/devices", imports: []string{"proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/observe/flow", imports: []string{"node/mail", "proto/"}},
+	{pkg: "node/observe/handover", imports: []string{"proto/", "store/daily", "store/directory", "store/safefile"}},
 	{pkg: "node/observe/livelog"},
 	{pkg: "node/observe/pressure"},
 	{pkg: "node/observe/probe", imports: []string{"node/mail", "proto/", "store/directory"}},
@@ -175,7 +176,7 @@ var rules = []rule{
 	{pkg: "node/mail/srs", imports: []string{"node/mail"}, not: impure},
 
 	// admin serves the API. client, view, draw and verify are for every front end.
-	{pkg: "node/admin", imports: []string{"node/admin/connector", "linkstate", "node/cluster/paths", "node/review", "internal/container", "internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/authority/grants", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/observe/livelog", "node/mail", "node/mail/journey", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "store/directory/essential", "store/directory/vocabulary", "store/etcd/protocol", "internal/syntax"}},
+	{pkg: "node/admin", imports: []string{"node/admin/connector", "linkstate", "node/cluster/paths", "node/review", "internal/container", "internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/authority/grants", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/observe/livelog", "node/mail", "node/mail/journey", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/handover", "node/observe/track", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "store/directory/essential", "store/directory/vocabulary", "store/etcd/protocol", "internal/syntax"}},
 	{pkg: "node/admin/client", imports: []string{"node/authority/trust", "node/admin/verify", "proto/", "store/directory", "store/directory/vocabulary", "store/directory/document", "store/directory/layout", "internal/syntax"}},
 	{pkg: "node/admin/console", imports: []string{"node/admin/connector", "node/admin/manual", "node/mail/rewrite", "internal/container", "internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/authority/grants", "node/authority/judge", "node/authority/trust", "node/mail", "node/mail/journey", "node/mail/codes", "node/observe/track", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
 	{pkg: "node/admin/connector", imports: []string{"node/admin/doctor", "node/admin/verify", "proto/"}, not: impure},

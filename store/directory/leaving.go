@@ -15,7 +15,14 @@ const (
 	// ReasonEmptied says that the node was then seen empty. By it a repeated command knows why the node,
 	// whose certificate is withdrawn next, does not answer.
 	ReasonEmptied = "emptied by node remove"
+	// ReasonNeverJoined is the only step for a host that has never joined. By it reports know that they lack nothing.
+	ReasonNeverJoined = "node remove of a host that never joined"
 )
+
+// NeverJoined reports whether `node remove` has found that a server has never run.
+func NeverJoined(s *directoryv1.Server) bool {
+	return s.GetDrainNote().GetReason() == ReasonNeverJoined
+}
 
 // Leaves reports whether a server is being removed. Ending its drain calls that off.
 func Leaves(s *directoryv1.Server) bool {
