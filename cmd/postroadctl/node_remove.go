@@ -42,15 +42,19 @@ and failed mail to a node of its routing group that stays. Frozen and held mail 
 Without such a node, it must deliver the waiting mail itself. The command waits until the queues are
 empty and the second copies that the node keeps have moved, and asks before it gives up failed mail
 that no other node has taken. Until then, 'node undrain' calls the removal off. The
-command then stops the virtual servers, removes the host's etcd member, withdraws every certificate
-of the host, and deletes the Server with its own virtual servers. If the command is interrupted or
---timeout passes, run it again.
+command then stops the virtual servers, hands the host's history over, removes the host's etcd member,
+withdraws every certificate of the host, and deletes the Server with its own virtual servers. If the
+command is interrupted or --timeout passes, run it again.
+
+The history consists of the daily tables of 'top' and the records of 'directory log'. It goes to the
+node that the command is connected to, or to another internal node if that one is in the perimeter.
+If the handover fails, the command warns and goes on. The host's tracking events are always lost.
 
 Mail for Unix users, mail that has crashed the node, and webhook events are not handed over, so the
 command waits for them.
 
 Use --lost for a host that is gone or has never joined. Other servers then send the mail of which
-they keep second copies. Any other mail on that host is lost.
+they keep second copies. Any other mail on that host is lost, and so is its history.
 
 The command refuses a server that has mailboxes, the issuer of certificates, the host of the only
 etcd member, and the node that it is connected to.
@@ -78,6 +82,7 @@ type removal struct {
 
 	name    string
 	answers bool                // the node has answered
+	isNew   bool                // the host has never joined
 	member  *directoryv1.Member // nil: the host has none
 	copies  int64               // of its mail, on other servers
 	w       io.Writer
@@ -117,6 +122,10 @@ func (r *removal) remove(ctx context.Context, typed string) error {
 			return err
 		}
 	}
+	history, err := r.handOverHistory(ctx)
+	if err != nil {
+		return err
+	}
 	if err := r.removeMember(ctx); err != nil {
 		return err
 	}
@@ -128,7 +137,7 @@ func (r *removal) remove(ctx context.Context, typed string) error {
 	if err != nil || !r.structured() {
 		return err
 	}
-	return r.value(r.out, map[string]member{"apply": {deleted}, "effects": {effects}, "member": {r.member}, "certificates": {withdrawn}})
+	return r.value(r.out, map[string]member{"apply": {deleted}, "effects": {effects}, "member": {r.member}, "certificates": {withdrawn}, "history": {history}})
 }
 
 // inspect finds the host's member, and refuses a host that the organisation cannot do without.
@@ -175,7 +184,7 @@ func (r *removal) inspect(ctx context.Context, l layout.Layout, server *director
 	if len(reasons) > 0 {
 		return &failure{fmt.Errorf("%s cannot be removed:%s", r.name, strings.Join(reasons, "")), exitConflict}
 	}
-	if !r.lost && verify.NewHost(nodes.GetNewHosts(), r.name) != nil {
+	if r.isNew = verify.NewHost(nodes.GetNewHosts(), r.name) != nil; r.isNew && !r.lost {
 		return &failure{fmt.Errorf("%s has never joined; use --lost to remove it", r.name), exitUnavailable}
 	}
 	if !r.answers && !r.lost && server.GetServer().GetDrainNote().GetReason() != directory.ReasonEmptied {

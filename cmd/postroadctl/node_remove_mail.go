@@ -30,7 +30,11 @@ func (r *removal) empty(ctx context.Context, server *directory.Object) error {
 			return err
 		}
 	}
-	m, err := r.drainHard(ctx, directory.ReasonLeaving, false)
+	reason := directory.ReasonLeaving
+	if r.isNew {
+		reason = directory.ReasonNeverJoined
+	}
+	m, err := r.drainHard(ctx, reason, false)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
+	handoverv1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
@@ -32,6 +33,7 @@ the first node.`,
 		RunE: c.run(func(ctx context.Context, args []string) error {
 			m, err := trackingv1.NewTrackingServiceClient(c.conn).Follow(ctx, &trackingv1.FollowRequest{Message: args[0], Node: server})
 			if err != nil {
+				fmt.Fprint(c.stderr, view.Untracked(client.Unsearched(err)))
 				return err
 			}
 			if !c.structured() && c.format != "name" {
@@ -190,11 +192,12 @@ func searchTable(req *trackingv1.SearchRequest, m *trackingv1.SearchResponse) vi
 type searched interface {
 	GetMissing() map[string]string
 	GetIncomplete() map[string]string
+	GetRemoved() []*handoverv1.RemovedHost
 }
 
-// searchGaps says what a search may have missed. A limit that is reached is no failure.
+// searchGaps says what a search may have missed. Neither a limit that is reached nor a removed host is a failure.
 func (p *printer) searchGaps(m searched, limited bool) error {
-	fmt.Fprint(p.stderr, view.SearchGaps(m.GetIncomplete(), limited))
+	fmt.Fprint(p.stderr, view.SearchGaps(m.GetIncomplete(), limited), view.Untracked(m.GetRemoved()))
 	if err := p.missing(m.GetMissing()); err != nil || len(m.GetIncomplete()) == 0 {
 		return err
 	}

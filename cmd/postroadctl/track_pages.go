@@ -37,6 +37,9 @@ func (c *cli) searchInPages(req *trackingv1.SearchRequest) error {
 		maps.Copy(sum.Missing, page.GetMissing())
 		maps.Copy(sum.Incomplete, page.GetIncomplete())
 		sum.Limited = page.GetLimited()
+		if stack.top == nil { // the first page is asked for the whole period
+			sum.Removed = page.GetRemoved()
+		}
 		if err := stack.push(page); err != nil {
 			return fmt.Errorf("%w; the events wait in a temporary file, so set TMPDIR to a folder with room, or lower --limit", err)
 		}
@@ -54,7 +57,7 @@ func (c *cli) searchInPages(req *trackingv1.SearchRequest) error {
 // searchAnswer gives -o json the same fields for a search, whatever its limit.
 func searchAnswer(req *trackingv1.SearchRequest, m *trackingv1.SearchResponse) proto.Message {
 	if findSuffices(req) {
-		return &trackingv1.FindResponse{Events: m.GetEvents(), Missing: m.GetMissing(), Incomplete: m.GetIncomplete()}
+		return &trackingv1.FindResponse{Events: m.GetEvents(), Missing: m.GetMissing(), Incomplete: m.GetIncomplete(), Removed: m.GetRemoved()}
 	}
 	return m
 }

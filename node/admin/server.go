@@ -29,6 +29,7 @@ import (
 	"github.com/postroad/postroad/node/cluster/cutoff"
 	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/mail/dialog"
+	"github.com/postroad/postroad/node/observe/handover"
 	"github.com/postroad/postroad/node/observe/livelog"
 	"github.com/postroad/postroad/node/review"
 	acmev1 "github.com/postroad/postroad/proto/postroad/acme/v1"
@@ -36,6 +37,7 @@ import (
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	handoverv1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	logv1 "github.com/postroad/postroad/proto/postroad/log/v1"
@@ -97,6 +99,8 @@ type Config struct {
 	Reviewed review.Stored
 	// Top returns the counts of this node.
 	Top func(*trackingv1.TopRequest) (*trackingv1.TopResponse, error)
+	// Handover knows the removed hosts and their history. If it is nil, answers name none.
+	Handover *handover.Book
 	// DeviceRecords returns the records of this node, and Configuration has the devices' names.
 	DeviceRecords func(now time.Time) *trackingv1.GetDeviceRecordsResponse
 	// SessionsOf returns the latest sessions of some addresses at this node. It may be nil.
@@ -204,6 +208,7 @@ func (s *Server) add(l net.Listener, g *intake.Server) {
 	directoryv1.RegisterKeyServiceServer(g, &keyService{s: s})
 	directoryv1.RegisterRecoveryServiceServer(g, &recoveryService{s: s})
 	doctorv1.RegisterDoctorServiceServer(g, &doctorService{s: s})
+	handoverv1.RegisterHandoverServiceServer(g, &handoverService{s: s})
 	issuerv1.RegisterIssuerServiceServer(g, &issuerService{s: s})
 	linkstatev1.RegisterLinkStateServiceServer(g, &linkStateService{s: s, node: s.cfg.Node})
 	logv1.RegisterLogServiceServer(g, &logService{s: s})

@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -11,6 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/node/admin/client"
+	"github.com/postroad/postroad/node/mail"
+	handoverv1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
@@ -28,9 +31,8 @@ func (t *trackingService) Find(ctx context.Context, req *trackingv1.FindRequest)
 	if a, done, err := forward(ctx, t.s, "node", req.GetNode(), searchWithin, searching(one)); done {
 		return &trackingv1.FindResponse{Events: a.GetEvents(), Incomplete: a.GetIncomplete()}, err
 	}
-	q := t.inquiry(patient(ctx, searchWithin), req.GetAllNodes())
-	page, err := q.page(one)
-	return &trackingv1.FindResponse{Events: page.GetEvents(), Missing: page.GetMissing(), Incomplete: page.GetIncomplete()}, err
+	page, err := t.search(ctx, one, req.GetAllNodes())
+	return &trackingv1.FindResponse{Events: page.GetEvents(), Missing: page.GetMissing(), Incomplete: page.GetIncomplete(), Removed: page.GetRemoved()}, err
 }
 
 const (
@@ -38,6 +40,8 @@ const (
 	defaultEvents = 1000
 	// maxFollowed is how many IDs Follow searches for. A device may give all its mail one Message-ID.
 	maxFollowed = 1000
+	// maxRemovedInError is how many removed hosts an error names.
+	maxRemovedInError = 10
 	// searchWithin is how long a node may look through its log for another.
 	searchWithin = 8 * time.Second
 )
@@ -57,6 +61,7 @@ func (t *trackingService) Follow(ctx context.Context, req *trackingv1.FollowRequ
 	// to all; and only then can it be known who gave up and reported.
 	var events []*trackingv1.Event
 	q := t.inquiry(ctx, req.GetNode() == "")
+	survey := t.s.surveyBeside(ctx, q.everywhere)
 	ids := []string{req.GetMessage()}
 	known := map[string]bool{"": true, ids[0]: true}
 	size := 0
@@ -84,16 +89,38 @@ func (t *trackingService) Follow(ctx context.Context, req *trackingv1.FollowRequ
 		q.incomplete[client.NoRoom] = "the message has too many events, or too many messages have this Message-ID; " +
 			"`postroadctl track find --message` lists them all"
 	}
+	removed := t.s.untracked(survey(), enteredAt(ids), 0)
 	if len(events) == 0 && len(q.missing) == 0 && len(q.incomplete) == 0 {
-		if req.GetNode() != "" {
-			return nil, status.Errorf(codes.NotFound, "%s has no event of message %q; without --server all nodes are asked", req.GetNode(), req.GetMessage())
-		}
-		return nil, status.Errorf(codes.NotFound, "no node has a record of message %q; it may have been refused before it was accepted: "+
-			"`postroadctl status` names refused clients, and `postroadctl track find` searches by address", req.GetMessage())
+		return nil, noRecord(req, removed)
 	}
 	events = ordered(events)
 	off := ahead(events)
-	return &trackingv1.FollowResponse{Events: byWay(events, off), Missing: q.missing, Incomplete: q.incomplete, ClocksAheadUs: off}, nil
+	return &trackingv1.FollowResponse{Events: byWay(events, off), Missing: q.missing, Incomplete: q.incomplete, ClocksAheadUs: off, Removed: removed}, nil
+}
+
+// enteredAt returns the time of the oldest queue ID among the IDs of a message, in microseconds since 1970. It is 0 without one.
+func enteredAt(ids []string) (unixUs int64) {
+	for _, text := range ids {
+		if id, err := mail.ParseID(text); err == nil && (unixUs == 0 || id.Time().UnixMicro() < unixUs) {
+			unixUs = id.Time().UnixMicro()
+		}
+	}
+	return unixUs
+}
+
+// noRecord is the error of Follow for a message without events. Its details have the removed hosts that may have had some.
+func noRecord(req *trackingv1.FollowRequest, removed []*handoverv1.RemovedHost) error {
+	if req.GetNode() != "" {
+		return status.Errorf(codes.NotFound, "%s has no event of message %q; without --server all nodes are asked", req.GetNode(), req.GetMessage())
+	}
+	text := fmt.Sprintf("no node has a record of message %q; it may have been refused before it was accepted: "+
+		"`postroadctl status` names refused clients, and `postroadctl track find` searches by address", req.GetMessage())
+	if len(removed) == 0 {
+		return status.Error(codes.NotFound, text)
+	}
+	// Details travel in a header, which has little room.
+	detailed, err := status.New(codes.NotFound, text).WithDetails(&trackingv1.FollowResponse{Removed: removed[max(len(removed)-maxRemovedInError, 0):]})
+	return cmp.Or(err, detailed.Err())
 }
 
 // related are the origin IDs of events, and the IDs under which a node reported

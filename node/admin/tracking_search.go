@@ -28,11 +28,22 @@ func (t *trackingService) Search(ctx context.Context, req *trackingv1.SearchRequ
 	if resp, done, err := forward(ctx, t.s, "node", req.GetNode(), searchWithin, searching(one)); done {
 		return resp, err
 	}
-	q := t.inquiry(patient(ctx, searchWithin), req.GetAllNodes())
+	return t.search(ctx, one, req.GetAllNodes())
+}
+
+// search asks this node, or all nodes. It then also names the removed hosts that it would have asked.
+func (t *trackingService) search(ctx context.Context, req *trackingv1.SearchRequest, everywhere bool) (*trackingv1.SearchResponse, error) {
+	survey := t.s.surveyBeside(ctx, everywhere)
+	q := t.inquiry(patient(ctx, searchWithin), everywhere)
+	answer := q.page
 	if req.GetSummary() {
-		return q.summary(one)
+		answer = q.summary
 	}
-	return q.page(one)
+	resp, err := answer(req)
+	if err == nil {
+		resp.Removed = t.s.untracked(survey(), req.GetSinceUnixUs(), req.GetUntilUnixUs())
+	}
+	return resp, err
 }
 
 // logSearch records who has searched for what, because tracking tells who writes to whom. Each

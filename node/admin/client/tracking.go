@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	handoverv1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
@@ -33,6 +35,16 @@ func NeedsConfirmation(req *trackingv1.SearchRequest) bool {
 // Search searches the tracking events.
 func Search(ctx context.Context, conn grpc.ClientConnInterface, req *trackingv1.SearchRequest) (*trackingv1.SearchResponse, error) {
 	return trackingv1.NewTrackingServiceClient(conn).Search(ctx, req)
+}
+
+// Unsearched returns the removed hosts that may have had the events of a message that Follow has not found.
+func Unsearched(notFound error) []*handoverv1.RemovedHost {
+	for _, detail := range status.Convert(notFound).Details() {
+		if m, ok := detail.(*trackingv1.FollowResponse); ok {
+			return m.GetRemoved()
+		}
+	}
+	return nil
 }
 
 // EventPages returns the latest events of a search, up to its limit, one page at a time. The newest

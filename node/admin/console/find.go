@@ -18,6 +18,7 @@ import (
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/mail"
+	handoverv1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -136,7 +137,7 @@ func (f *findings) addResults(m *trackingv1.SearchResponse, search url.Values) (
 	for _, s := range m.GetMessages() {
 		f.Messages = append(f.Messages, newFoundMessage(s))
 	}
-	return searchGaps(m.GetMissing(), m.GetIncomplete())
+	return withUntracked(searchGaps(m.GetMissing(), m.GetIncomplete()), m.GetRemoved())
 }
 
 func newFoundMessage(s *trackingv1.MessageSummary) foundMessage {
@@ -194,4 +195,9 @@ func (f *csvFile) send(w http.ResponseWriter) {
 
 func searchGaps(missing, incomplete map[string]string) []string {
 	return slices.AppendSeq(silence(missing), strings.Lines(view.SearchGaps(incomplete, false)))
+}
+
+// withUntracked adds the removed hosts to the gaps of a page. A download leaves them out, because they do not make it `incomplete`.
+func withUntracked(gaps []string, removed []*handoverv1.RemovedHost) []string {
+	return slices.AppendSeq(gaps, strings.Lines(view.Untracked(removed)))
 }

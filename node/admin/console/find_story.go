@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/mail"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
@@ -79,6 +80,7 @@ func storyPage(r *request) (*content, error) {
 	if err != nil && status.Code(err) != codes.NotFound {
 		return nil, err
 	}
+	removed := append(client.Unsearched(err), trace.GetRemoved()...)
 	s := &story{ID: originIn(trace.GetEvents(), id), NoSubjects: recordsOf(r).lackSubjects()}
 	missing := map[string]string{}
 	maps.Copy(missing, trace.GetMissing())
@@ -102,7 +104,8 @@ func storyPage(r *request) (*content, error) {
 		err = s.addWaits(r, &queuev1.ShowRequest{Message: id, AllNodes: true}, missing)
 		if err == nil && len(s.Waits)+len(missing)+len(trace.GetIncomplete()) == 0 {
 			err = status.Errorf(codes.NotFound,
-				"No node has a record of the message %s. The record may have expired. Search for its sender or its recipient instead.", id)
+				"No node has a record of the message %s. The record may have expired. Search for its sender or its recipient instead.%s",
+				id, strings.TrimSuffix("\n"+view.Untracked(removed), "\n"))
 		}
 		if err != nil {
 			return nil, err
@@ -118,7 +121,7 @@ func storyPage(r *request) (*content, error) {
 		s.addHops(own, waiting, trace.GetClocksAheadUs(), r.now)
 		s.addSteps(own, trace.GetClocksAheadUs())
 	}
-	return &content{title: "Message history", template: "find_story", data: s, missing: searchGaps(missing, trace.GetIncomplete())}, nil
+	return &content{title: "Message history", template: "find_story", data: s, missing: withUntracked(searchGaps(missing, trace.GetIncomplete()), removed)}, nil
 }
 
 func eventsOf(events []*trackingv1.Event, origin string) []*trackingv1.Event {

@@ -242,7 +242,7 @@ func findRecentMail(r *request, of string) (recent recentMail, gaps []string) {
 		recent.Table.Rows = append(recent.Table.Rows, row{Cells: []cell{
 			{Text: found.Sender, Link: found.Link}, {Text: found.Recipients}, {Text: found.Time}, fateCell(s, found.Fates, of)}})
 	}
-	return recent, searchGaps(m.GetMissing(), m.GetIncomplete())
+	return recent, withUntracked(searchGaps(m.GetMissing(), m.GetIncomplete()), m.GetRemoved())
 }
 
 // fateCell shows what became of a message for one address. If that is no recipient, it shows the worst of the fates.

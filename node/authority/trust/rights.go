@@ -6,6 +6,7 @@ import (
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	handoverv1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	logv1 "github.com/postroad/postroad/proto/postroad/log/v1"
@@ -129,6 +130,11 @@ var rights = map[string]Rights{
 	doctorv1.DoctorService_MayStop_FullMethodName: {Role: RoleViewer},
 	// The call also refuses a node that could not name the files in the configuration.
 	doctorv1.DoctorService_CheckFiles_FullMethodName: {},
+
+	handoverv1.HandoverService_HandOver_FullMethodName:     {NeedsAdmin: true, Forwardable: true},
+	handoverv1.HandoverService_GetInventory_FullMethodName: {Role: RoleViewer, Impersonal: true},
+	// The call refuses all callers but internal nodes.
+	handoverv1.HandoverService_Fetch_FullMethodName: {},
 
 	issuerv1.IssuerService_CreateToken_FullMethodName: {NeedsAdmin: true, Forwardable: true, Impersonal: true},
 	issuerv1.IssuerService_PrepareKey_FullMethodName:  {NeedsAdmin: true, Forwardable: true, Impersonal: true},

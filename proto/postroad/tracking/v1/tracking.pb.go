@@ -9,6 +9,7 @@
 package trackingv1
 
 import (
+	v1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -901,7 +902,9 @@ type FindResponse struct {
 	// The nodes that did not answer, each with the reason.
 	Missing map[string]string `protobuf:"bytes,2,rep,name=missing,proto3" json:"missing,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The nodes that could not search all their files, with the reason. Events may be missing.
-	Incomplete    map[string]string `protobuf:"bytes,3,rep,name=incomplete,proto3" json:"incomplete,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Incomplete map[string]string `protobuf:"bytes,3,rep,name=incomplete,proto3" json:"incomplete,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The removed hosts that may have had events of this time, if all nodes were asked. Their events are lost.
+	Removed       []*v1.RemovedHost `protobuf:"bytes,400,rep,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -953,6 +956,13 @@ func (x *FindResponse) GetMissing() map[string]string {
 func (x *FindResponse) GetIncomplete() map[string]string {
 	if x != nil {
 		return x.Incomplete
+	}
+	return nil
+}
+
+func (x *FindResponse) GetRemoved() []*v1.RemovedHost {
+	if x != nil {
+		return x.Removed
 	}
 	return nil
 }
@@ -1024,7 +1034,9 @@ type FollowResponse struct {
 	// this, but their times are those of the nodes.
 	ClocksAheadUs map[string]int64 `protobuf:"bytes,3,rep,name=clocks_ahead_us,json=clocksAheadUs,proto3" json:"clocks_ahead_us,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The nodes that could not search all their files, with the reason. Events may be missing.
-	Incomplete    map[string]string `protobuf:"bytes,4,rep,name=incomplete,proto3" json:"incomplete,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Incomplete map[string]string `protobuf:"bytes,4,rep,name=incomplete,proto3" json:"incomplete,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The removed hosts that may have had events of this time, if all nodes were asked. Their events are lost.
+	Removed       []*v1.RemovedHost `protobuf:"bytes,400,rep,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1083,6 +1095,13 @@ func (x *FollowResponse) GetClocksAheadUs() map[string]int64 {
 func (x *FollowResponse) GetIncomplete() map[string]string {
 	if x != nil {
 		return x.Incomplete
+	}
+	return nil
+}
+
+func (x *FollowResponse) GetRemoved() []*v1.RemovedHost {
+	if x != nil {
+		return x.Removed
 	}
 	return nil
 }
@@ -1319,8 +1338,10 @@ type SearchResponse struct {
 	// If a summary is limited, the same request with this value in until_unix_us returns the next page.
 	// A message belongs to the page of its first matching event, so new mail does not shift the pages.
 	NextUntilUnixUs int64 `protobuf:"varint,321,opt,name=next_until_unix_us,json=nextUntilUnixUs,proto3" json:"next_until_unix_us,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The removed hosts that may have had events of this time, if all nodes were asked. Their events are lost.
+	Removed       []*v1.RemovedHost `protobuf:"bytes,400,rep,name=removed,proto3" json:"removed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SearchResponse) Reset() {
@@ -1400,6 +1421,13 @@ func (x *SearchResponse) GetNextUntilUnixUs() int64 {
 		return x.NextUntilUnixUs
 	}
 	return 0
+}
+
+func (x *SearchResponse) GetRemoved() []*v1.RemovedHost {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
 }
 
 // What became of one message on all nodes, or of one attempt that was refused.
@@ -1764,7 +1792,7 @@ var File_postroad_tracking_v1_tracking_proto protoreflect.FileDescriptor
 
 const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\n" +
-	"#postroad/tracking/v1/tracking.proto\x12\x14postroad.tracking.v1\"\x85\a\n" +
+	"#postroad/tracking/v1/tracking.proto\x12\x14postroad.tracking.v1\x1a#postroad/handover/v1/handover.proto\"\x85\a\n" +
 	"\x05Event\x12 \n" +
 	"\ftime_unix_us\x18\x01 \x01(\x03R\n" +
 	"timeUnixUs\x12\x12\n" +
@@ -1828,13 +1856,14 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\rsince_unix_us\x18\x04 \x01(\x03R\vsinceUnixUs\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\x05R\x05limit\x12\x1b\n" +
 	"\tall_nodes\x18\x06 \x01(\bR\ballNodes\x12\x12\n" +
-	"\x04node\x18\a \x01(\tR\x04node\"\xdd\x02\n" +
+	"\x04node\x18\a \x01(\tR\x04node\"\x9b\x03\n" +
 	"\fFindResponse\x123\n" +
 	"\x06events\x18\x01 \x03(\v2\x1b.postroad.tracking.v1.EventR\x06events\x12I\n" +
 	"\amissing\x18\x02 \x03(\v2/.postroad.tracking.v1.FindResponse.MissingEntryR\amissing\x12R\n" +
 	"\n" +
 	"incomplete\x18\x03 \x03(\v22.postroad.tracking.v1.FindResponse.IncompleteEntryR\n" +
-	"incomplete\x1a:\n" +
+	"incomplete\x12<\n" +
+	"\aremoved\x18\x90\x03 \x03(\v2!.postroad.handover.v1.RemovedHostR\aremoved\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
@@ -1843,14 +1872,15 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"=\n" +
 	"\rFollowRequest\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x12\n" +
-	"\x04node\x18\x02 \x01(\tR\x04node\"\x86\x04\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\"\xc4\x04\n" +
 	"\x0eFollowResponse\x123\n" +
 	"\x06events\x18\x01 \x03(\v2\x1b.postroad.tracking.v1.EventR\x06events\x12K\n" +
 	"\amissing\x18\x02 \x03(\v21.postroad.tracking.v1.FollowResponse.MissingEntryR\amissing\x12_\n" +
 	"\x0fclocks_ahead_us\x18\x03 \x03(\v27.postroad.tracking.v1.FollowResponse.ClocksAheadUsEntryR\rclocksAheadUs\x12T\n" +
 	"\n" +
 	"incomplete\x18\x04 \x03(\v24.postroad.tracking.v1.FollowResponse.IncompleteEntryR\n" +
-	"incomplete\x1a:\n" +
+	"incomplete\x12<\n" +
+	"\aremoved\x18\x90\x03 \x03(\v2!.postroad.handover.v1.RemovedHostR\aremoved\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a@\n" +
@@ -1881,7 +1911,7 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\x06client\x18\xc1\x02 \x01(\tR\x06client\x12\x19\n" +
 	"\aaccount\x18\xc2\x02 \x01(\tR\aaccount\x124\n" +
 	"\x06states\x18\xc3\x02 \x03(\x0e2\x1b.postroad.tracking.v1.StateR\x06states\x126\n" +
-	"\x05kinds\x18\xc4\x02 \x03(\x0e2\x1f.postroad.tracking.v1.EventKindR\x05kinds\"\x8a\x04\n" +
+	"\x05kinds\x18\xc4\x02 \x03(\x0e2\x1f.postroad.tracking.v1.EventKindR\x05kinds\"\xc8\x04\n" +
 	"\x0eSearchResponse\x123\n" +
 	"\x06events\x18\x01 \x03(\v2\x1b.postroad.tracking.v1.EventR\x06events\x12K\n" +
 	"\amissing\x18\x02 \x03(\v21.postroad.tracking.v1.SearchResponse.MissingEntryR\amissing\x12T\n" +
@@ -1891,7 +1921,8 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\bmessages\x18\x04 \x03(\v2$.postroad.tracking.v1.MessageSummaryR\bmessages\x12\x18\n" +
 	"\alimited\x18\x05 \x01(\bR\alimited\x12\x1b\n" +
 	"\bfiltered\x18\xc0\x02 \x01(\bR\bfiltered\x12,\n" +
-	"\x12next_until_unix_us\x18\xc1\x02 \x01(\x03R\x0fnextUntilUnixUs\x1a:\n" +
+	"\x12next_until_unix_us\x18\xc1\x02 \x01(\x03R\x0fnextUntilUnixUs\x12<\n" +
+	"\aremoved\x18\x90\x03 \x03(\v2!.postroad.handover.v1.RemovedHostR\aremoved\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
@@ -2012,6 +2043,7 @@ var file_postroad_tracking_v1_tracking_proto_goTypes = []any{
 	nil,                     // 25: postroad.tracking.v1.FollowResponse.IncompleteEntry
 	nil,                     // 26: postroad.tracking.v1.SearchResponse.MissingEntry
 	nil,                     // 27: postroad.tracking.v1.SearchResponse.IncompleteEntry
+	(*v1.RemovedHost)(nil),  // 28: postroad.handover.v1.RemovedHost
 }
 var file_postroad_tracking_v1_tracking_proto_depIdxs = []int32{
 	0,  // 0: postroad.tracking.v1.Event.kind:type_name -> postroad.tracking.v1.EventKind
@@ -2021,38 +2053,41 @@ var file_postroad_tracking_v1_tracking_proto_depIdxs = []int32{
 	3,  // 4: postroad.tracking.v1.FindResponse.events:type_name -> postroad.tracking.v1.Event
 	21, // 5: postroad.tracking.v1.FindResponse.missing:type_name -> postroad.tracking.v1.FindResponse.MissingEntry
 	22, // 6: postroad.tracking.v1.FindResponse.incomplete:type_name -> postroad.tracking.v1.FindResponse.IncompleteEntry
-	3,  // 7: postroad.tracking.v1.FollowResponse.events:type_name -> postroad.tracking.v1.Event
-	23, // 8: postroad.tracking.v1.FollowResponse.missing:type_name -> postroad.tracking.v1.FollowResponse.MissingEntry
-	24, // 9: postroad.tracking.v1.FollowResponse.clocks_ahead_us:type_name -> postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
-	25, // 10: postroad.tracking.v1.FollowResponse.incomplete:type_name -> postroad.tracking.v1.FollowResponse.IncompleteEntry
-	2,  // 11: postroad.tracking.v1.SearchRequest.states:type_name -> postroad.tracking.v1.State
-	0,  // 12: postroad.tracking.v1.SearchRequest.kinds:type_name -> postroad.tracking.v1.EventKind
-	3,  // 13: postroad.tracking.v1.SearchResponse.events:type_name -> postroad.tracking.v1.Event
-	26, // 14: postroad.tracking.v1.SearchResponse.missing:type_name -> postroad.tracking.v1.SearchResponse.MissingEntry
-	27, // 15: postroad.tracking.v1.SearchResponse.incomplete:type_name -> postroad.tracking.v1.SearchResponse.IncompleteEntry
-	14, // 16: postroad.tracking.v1.SearchResponse.messages:type_name -> postroad.tracking.v1.MessageSummary
-	15, // 17: postroad.tracking.v1.MessageSummary.outcomes:type_name -> postroad.tracking.v1.Outcome
-	16, // 18: postroad.tracking.v1.MessageSummary.gap:type_name -> postroad.tracking.v1.Gap
-	2,  // 19: postroad.tracking.v1.Outcome.state:type_name -> postroad.tracking.v1.State
-	3,  // 20: postroad.tracking.v1.Outcome.event:type_name -> postroad.tracking.v1.Event
-	16, // 21: postroad.tracking.v1.Outcome.gap:type_name -> postroad.tracking.v1.Gap
-	1,  // 22: postroad.tracking.v1.Gap.reason:type_name -> postroad.tracking.v1.GapReason
-	7,  // 23: postroad.tracking.v1.WaitingResponse.MessagesEntry.value:type_name -> postroad.tracking.v1.WaitingMessage
-	8,  // 24: postroad.tracking.v1.TrackingService.Find:input_type -> postroad.tracking.v1.FindRequest
-	10, // 25: postroad.tracking.v1.TrackingService.Follow:input_type -> postroad.tracking.v1.FollowRequest
-	12, // 26: postroad.tracking.v1.TrackingService.Search:input_type -> postroad.tracking.v1.SearchRequest
-	5,  // 27: postroad.tracking.v1.TrackingService.Waiting:input_type -> postroad.tracking.v1.WaitingRequest
-	17, // 28: postroad.tracking.v1.TrackingService.Receipt:input_type -> postroad.tracking.v1.ReceiptRequest
-	9,  // 29: postroad.tracking.v1.TrackingService.Find:output_type -> postroad.tracking.v1.FindResponse
-	11, // 30: postroad.tracking.v1.TrackingService.Follow:output_type -> postroad.tracking.v1.FollowResponse
-	13, // 31: postroad.tracking.v1.TrackingService.Search:output_type -> postroad.tracking.v1.SearchResponse
-	6,  // 32: postroad.tracking.v1.TrackingService.Waiting:output_type -> postroad.tracking.v1.WaitingResponse
-	18, // 33: postroad.tracking.v1.TrackingService.Receipt:output_type -> postroad.tracking.v1.ReceiptResponse
-	29, // [29:34] is the sub-list for method output_type
-	24, // [24:29] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	28, // 7: postroad.tracking.v1.FindResponse.removed:type_name -> postroad.handover.v1.RemovedHost
+	3,  // 8: postroad.tracking.v1.FollowResponse.events:type_name -> postroad.tracking.v1.Event
+	23, // 9: postroad.tracking.v1.FollowResponse.missing:type_name -> postroad.tracking.v1.FollowResponse.MissingEntry
+	24, // 10: postroad.tracking.v1.FollowResponse.clocks_ahead_us:type_name -> postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
+	25, // 11: postroad.tracking.v1.FollowResponse.incomplete:type_name -> postroad.tracking.v1.FollowResponse.IncompleteEntry
+	28, // 12: postroad.tracking.v1.FollowResponse.removed:type_name -> postroad.handover.v1.RemovedHost
+	2,  // 13: postroad.tracking.v1.SearchRequest.states:type_name -> postroad.tracking.v1.State
+	0,  // 14: postroad.tracking.v1.SearchRequest.kinds:type_name -> postroad.tracking.v1.EventKind
+	3,  // 15: postroad.tracking.v1.SearchResponse.events:type_name -> postroad.tracking.v1.Event
+	26, // 16: postroad.tracking.v1.SearchResponse.missing:type_name -> postroad.tracking.v1.SearchResponse.MissingEntry
+	27, // 17: postroad.tracking.v1.SearchResponse.incomplete:type_name -> postroad.tracking.v1.SearchResponse.IncompleteEntry
+	14, // 18: postroad.tracking.v1.SearchResponse.messages:type_name -> postroad.tracking.v1.MessageSummary
+	28, // 19: postroad.tracking.v1.SearchResponse.removed:type_name -> postroad.handover.v1.RemovedHost
+	15, // 20: postroad.tracking.v1.MessageSummary.outcomes:type_name -> postroad.tracking.v1.Outcome
+	16, // 21: postroad.tracking.v1.MessageSummary.gap:type_name -> postroad.tracking.v1.Gap
+	2,  // 22: postroad.tracking.v1.Outcome.state:type_name -> postroad.tracking.v1.State
+	3,  // 23: postroad.tracking.v1.Outcome.event:type_name -> postroad.tracking.v1.Event
+	16, // 24: postroad.tracking.v1.Outcome.gap:type_name -> postroad.tracking.v1.Gap
+	1,  // 25: postroad.tracking.v1.Gap.reason:type_name -> postroad.tracking.v1.GapReason
+	7,  // 26: postroad.tracking.v1.WaitingResponse.MessagesEntry.value:type_name -> postroad.tracking.v1.WaitingMessage
+	8,  // 27: postroad.tracking.v1.TrackingService.Find:input_type -> postroad.tracking.v1.FindRequest
+	10, // 28: postroad.tracking.v1.TrackingService.Follow:input_type -> postroad.tracking.v1.FollowRequest
+	12, // 29: postroad.tracking.v1.TrackingService.Search:input_type -> postroad.tracking.v1.SearchRequest
+	5,  // 30: postroad.tracking.v1.TrackingService.Waiting:input_type -> postroad.tracking.v1.WaitingRequest
+	17, // 31: postroad.tracking.v1.TrackingService.Receipt:input_type -> postroad.tracking.v1.ReceiptRequest
+	9,  // 32: postroad.tracking.v1.TrackingService.Find:output_type -> postroad.tracking.v1.FindResponse
+	11, // 33: postroad.tracking.v1.TrackingService.Follow:output_type -> postroad.tracking.v1.FollowResponse
+	13, // 34: postroad.tracking.v1.TrackingService.Search:output_type -> postroad.tracking.v1.SearchResponse
+	6,  // 35: postroad.tracking.v1.TrackingService.Waiting:output_type -> postroad.tracking.v1.WaitingResponse
+	18, // 36: postroad.tracking.v1.TrackingService.Receipt:output_type -> postroad.tracking.v1.ReceiptResponse
+	32, // [32:37] is the sub-list for method output_type
+	27, // [27:32] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_postroad_tracking_v1_tracking_proto_init() }
