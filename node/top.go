@@ -1,9 +1,12 @@
 package node
 
 import (
+	"maps"
 	"path/filepath"
+	"slices"
 	"time"
 
+	"github.com/postroad/postroad/node/observe/handover"
 	"github.com/postroad/postroad/node/observe/top"
 	"github.com/postroad/postroad/node/observe/track"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -19,6 +22,6 @@ func (n *Node) startTop(p *parts, o *observatory) {
 func (n *Node) topOf(tracking *track.Log) func(*trackingv1.TopRequest) (*trackingv1.TopResponse, error) {
 	return func(req *trackingv1.TopRequest) (*trackingv1.TopResponse, error) {
 		_ = tracking.Flush() // events are counted even if they cannot be written
-		return n.top.Top(req, time.Now())
+		return n.top.Top(req, time.Now(), slices.Collect(maps.Keys(handover.ShareOf(n.cfg.Name, req.GetInherited())))...)
 	}
 }

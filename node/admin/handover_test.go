@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -95,11 +97,12 @@ func TestHistoryGoesToAnInternalNodeOnce(t *testing.T) {
 			t.Fatalf("got %v, %v; want %d files at inside", m, err, files)
 		}
 	}
-	if got := e.nodes["edge"].survey(t.Context()).Inherited("inside"); len(got) > 0 {
+	if got := e.nodes["edge"].survey(t.Context()).Inherited(); len(got) > 0 {
 		t.Errorf("the copy counts beside its host: %v", got)
 	}
 	e.configure(e.conf.Objects(), "old")
-	if got, err := e.files["inside"].List(e.nodes["edge"].survey(t.Context()).Inherited("inside")...); len(got) != 3 {
+	share := handover.ShareOf("inside", e.nodes["edge"].survey(t.Context()).Inherited())
+	if got, err := e.files["inside"].List(slices.Collect(maps.Keys(share))...); len(got) != 3 {
 		t.Errorf("the heir counts %v, %v", got, err)
 	}
 }

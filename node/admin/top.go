@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/node/admin/client"
+	"github.com/postroad/postroad/node/observe/handover"
 	"github.com/postroad/postroad/node/observe/top"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
@@ -44,8 +45,12 @@ func (t *topService) Top(ctx context.Context, req *trackingv1.TopRequest) (*trac
 		return resp, err
 	}
 	sum := req.GetAllNodes() && req.GetNode() == ""
+	survey, lacking := t.s.surveyBeside(ctx, sum), handover.Survey.Removed
 	if sum {
 		one.Limit = max(one.Limit, rowsOfEach)
+	}
+	if sum && top.ByDay(one, now) {
+		one.Inherited, lacking = survey().Inherited(), handover.Survey.Lacking
 	}
 	own, err := t.s.cfg.Top(one)
 	if err != nil {
@@ -69,5 +74,6 @@ func (t *topService) Top(ctx context.Context, req *trackingv1.TopRequest) (*trac
 	}
 	resp := top.Sum(req, own, sortedByName(answers)...)
 	resp.Missing = missing
+	resp.Removed = lacking(survey(), time.UnixMilli(resp.GetSinceUnixMs()), time.UnixMilli(resp.GetUntilUnixMs()))
 	return t.s.withDevices(resp), nil
 }

@@ -2,6 +2,7 @@ package view
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/postroad/postroad/internal/syntax"
@@ -13,27 +14,29 @@ const maxRemovedHosts = 10
 
 // Untracked has a line for each removed host whose tracking events a search lacks.
 func Untracked(hosts []*handoverv1.RemovedHost) string {
-	return removedHosts(hosts, func(*handoverv1.RemovedHost) string { return "so its tracking events were not searched" })
+	lines := removedHosts(hosts, func(*handoverv1.RemovedHost) string { return "so its tracking events were not searched" })
+	return strings.Join(append(lines, ""), "\n")
 }
 
-// Uncounted has a line for each removed host whose counts or records a report lacks.
-func Uncounted(hosts []*handoverv1.RemovedHost, what string) string {
+// uncounted has a sentence for each removed host whose counts or records a report lacks.
+func uncounted(hosts []*handoverv1.RemovedHost, what string) []string {
 	return removedHosts(hosts, func(h *handoverv1.RemovedHost) string {
 		if h.GetPartial() {
-			return "and some of its " + what + " are missing here"
+			return "and some of its " + what + " are missing"
 		}
-		return "and its " + what + " are missing here"
+		return "and its " + what + " are missing"
 	})
 }
 
 // removedHosts names the latest hosts.
-func removedHosts(hosts []*handoverv1.RemovedHost, effect func(*handoverv1.RemovedHost) string) (text string) {
+func removedHosts(hosts []*handoverv1.RemovedHost, effect func(*handoverv1.RemovedHost) string) (lines []string) {
 	earlier := max(len(hosts)-maxRemovedHosts, 0)
 	for _, h := range hosts[earlier:] {
-		text += fmt.Sprintf("%s was removed on %s, %s\n", OneLine(h.GetName()), time.UnixMilli(h.GetRemovedUnixMs()).Format("2006-01-02 15:04 MST"), effect(h))
+		at := time.UnixMilli(h.GetRemovedUnixMs()).Format("2006-01-02 15:04 MST")
+		lines = append(lines, fmt.Sprintf("The host %s was removed on %s, %s.", OneLine(h.GetName()), at, effect(h)))
 	}
 	if earlier > 0 {
-		text += fmt.Sprintf("the same applies to %s removed before these\n", syntax.Count(earlier, "host"))
+		lines = append(lines, fmt.Sprintf("The same applies to %s removed earlier.", syntax.Count(earlier, "host")))
 	}
-	return text
+	return lines
 }

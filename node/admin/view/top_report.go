@@ -28,7 +28,7 @@ func TopTime(m *trackingv1.TopResponse, ms int64, place *time.Location) time.Tim
 	return time.UnixMilli(ms).In(place)
 }
 
-// TopGaps says for which times nodes have no counts. Gaps that begin and end on the same days share a sentence.
+// TopGaps says for which times nodes have no counts, and which removed hosts are missing. Gaps that begin and end on the same days share a sentence.
 func TopGaps(m *trackingv1.TopResponse, place *time.Location) (lines []string) {
 	const mostLines = 6
 	groups := joinedGaps(m.GetGaps())
@@ -50,7 +50,7 @@ func TopGaps(m *trackingv1.TopResponse, place *time.Location) (lines []string) {
 	if more := len(groups) - mostLines; more > 0 {
 		lines = append(lines, fmt.Sprintf("Further gaps: %d. The CSV file lists them all.", more))
 	}
-	return lines
+	return append(lines, uncounted(m.GetRemoved(), "counts")...)
 }
 
 type gapOfNodes struct {
@@ -113,6 +113,9 @@ func TopCSV(m *trackingv1.TopResponse, sort trackingv1.TopColumn, steps bool) []
 	}
 	for _, node := range sortedKeys(m.GetMissing()) {
 		lacks = append(lacks, row("incomplete", node+" did not answer: "+m.GetMissing()[node], since, until))
+	}
+	for _, h := range m.GetRemoved() {
+		lacks = append(lacks, row("removed", h.GetName(), max(since, h.GetAddedUnixMs()), min(until, h.GetRemovedUnixMs())))
 	}
 	return CSV([]string{"table", "name", "since", "until", "messages", "recipients", "bytes", "deferred", "failed", "refused", "approximate"}, append(rows, lacks...))
 }

@@ -67,6 +67,7 @@ func (b *Book) expect(from directory.Server, inv *handoverv1.Inventory) (*receip
 	own := inv.GetOwn()
 	r := &receipt{cfg: b.cfg, result: &handoverv1.HandOverResponse{Heir: b.cfg.Name}, copies: map[string]*handoverv1.History{"": {
 		Name: from.Name, Id: own.GetId(), SinceUnixMs: own.GetSinceUnixMs(), UntilUnixMs: b.cfg.Now().UnixMilli(), Revision: from.Revision,
+		Perimeter: directory.Exposed(from.Spec),
 	}}}
 	if !directory.Exposed(from.Spec) {
 		r.removed = latest(inv.GetRemoved())

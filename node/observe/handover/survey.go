@@ -68,15 +68,23 @@ func isBetter(a, b *handoverv1.History) bool {
 	return a.GetUntilUnixMs() > b.GetUntilUnixMs()
 }
 
-// Inherited returns the folders of the copies that a node must add to its own history, so that each history counts once.
-func (s Survey) Inherited(node string) (folders []string) {
+// Inherited returns the copies that the nodes must add to their own history, so that each history counts once.
+func (s Survey) Inherited() (list []*handoverv1.Inheritance) {
 	for _, h := range s.counted {
-		if h.node == node {
-			folders = append(folders, h.GetFolder())
+		list = append(list, &handoverv1.Inheritance{Heir: h.node, Folder: h.GetFolder(), Name: h.GetName(), Perimeter: h.GetPerimeter()})
+	}
+	return list
+}
+
+// ShareOf returns the name of the removed host for each folder that a node is to count.
+func ShareOf(node string, inherited []*handoverv1.Inheritance) map[string]string {
+	share := map[string]string{}
+	for _, h := range inherited {
+		if h.GetHeir() == node {
+			share[h.GetFolder()] = h.GetName()
 		}
 	}
-	slices.Sort(folders)
-	return folders
+	return share
 }
 
 // Removed returns the removed hosts whose time overlaps a period, the oldest first. A zero time leaves that end open.

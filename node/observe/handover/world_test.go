@@ -187,7 +187,7 @@ func (w *world) survey(self string) Survey {
 // report returns the words that all running nodes count, in order.
 func (w *world) report(s Survey) (words []string) {
 	for _, h := range w.running() {
-		entries, err := h.files.List(s.Inherited(h.name)...)
+		entries, err := h.files.List(slices.Collect(maps.Keys(ShareOf(h.name, s.Inherited())))...)
 		w.must(err)
 		for _, e := range entries {
 			data, err := h.files.Read(e)
