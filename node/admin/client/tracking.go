@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	handoverv1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
@@ -39,6 +40,16 @@ func Search(ctx context.Context, conn grpc.ClientConnInterface, req *trackingv1.
 		return nil, status.Error(codes.FailedPrecondition, "the answer of the node is not used, because "+CannotSearchHops)
 	}
 	return resp, err
+}
+
+// Unsearched returns the removed hosts that may have had the events of a message that Follow has not found.
+func Unsearched(notFound error) []*handoverv1.RemovedHost {
+	for _, detail := range status.Convert(notFound).Details() {
+		if m, ok := detail.(*trackingv1.FollowResponse); ok {
+			return m.GetRemoved()
+		}
+	}
+	return nil
 }
 
 // EventPages returns the latest events of a search, up to its limit, one page at a time. The newest

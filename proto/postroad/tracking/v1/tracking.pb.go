@@ -9,6 +9,7 @@
 package trackingv1
 
 import (
+	v1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -1003,7 +1004,9 @@ type FindResponse struct {
 	// The nodes that did not answer, each with the reason.
 	Missing map[string]string `protobuf:"bytes,2,rep,name=missing,proto3" json:"missing,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The nodes that could not search all their files, with the reason. Events may be missing.
-	Incomplete    map[string]string `protobuf:"bytes,3,rep,name=incomplete,proto3" json:"incomplete,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Incomplete map[string]string `protobuf:"bytes,3,rep,name=incomplete,proto3" json:"incomplete,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The removed hosts that may have had events of this time, if all nodes were asked. Their events are lost.
+	Removed       []*v1.RemovedHost `protobuf:"bytes,400,rep,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1055,6 +1058,13 @@ func (x *FindResponse) GetMissing() map[string]string {
 func (x *FindResponse) GetIncomplete() map[string]string {
 	if x != nil {
 		return x.Incomplete
+	}
+	return nil
+}
+
+func (x *FindResponse) GetRemoved() []*v1.RemovedHost {
+	if x != nil {
+		return x.Removed
 	}
 	return nil
 }
@@ -1126,7 +1136,9 @@ type FollowResponse struct {
 	// this, but their times are those of the nodes.
 	ClocksAheadUs map[string]int64 `protobuf:"bytes,3,rep,name=clocks_ahead_us,json=clocksAheadUs,proto3" json:"clocks_ahead_us,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The nodes that could not search all their files, with the reason. Events may be missing.
-	Incomplete    map[string]string `protobuf:"bytes,4,rep,name=incomplete,proto3" json:"incomplete,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Incomplete map[string]string `protobuf:"bytes,4,rep,name=incomplete,proto3" json:"incomplete,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The removed hosts that may have had events of this time, if all nodes were asked. Their events are lost.
+	Removed       []*v1.RemovedHost `protobuf:"bytes,400,rep,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1185,6 +1197,13 @@ func (x *FollowResponse) GetClocksAheadUs() map[string]int64 {
 func (x *FollowResponse) GetIncomplete() map[string]string {
 	if x != nil {
 		return x.Incomplete
+	}
+	return nil
+}
+
+func (x *FollowResponse) GetRemoved() []*v1.RemovedHost {
+	if x != nil {
+		return x.Removed
 	}
 	return nil
 }
@@ -1441,7 +1460,9 @@ type SearchResponse struct {
 	// A message belongs to the page of its first matching event, so new mail does not shift the pages.
 	NextUntilUnixUs int64 `protobuf:"varint,321,opt,name=next_until_unix_us,json=nextUntilUnixUs,proto3" json:"next_until_unix_us,omitempty"`
 	// Like filtered, for the conditions tls and connector.
-	FilteredHops  bool `protobuf:"varint,730,opt,name=filtered_hops,json=filteredHops,proto3" json:"filtered_hops,omitempty"`
+	FilteredHops bool `protobuf:"varint,730,opt,name=filtered_hops,json=filteredHops,proto3" json:"filtered_hops,omitempty"`
+	// The removed hosts that may have had events of this time, if all nodes were asked. Their events are lost.
+	Removed       []*v1.RemovedHost `protobuf:"bytes,400,rep,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1530,6 +1551,13 @@ func (x *SearchResponse) GetFilteredHops() bool {
 		return x.FilteredHops
 	}
 	return false
+}
+
+func (x *SearchResponse) GetRemoved() []*v1.RemovedHost {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
 }
 
 // What became of one message on all nodes, or of one attempt that was refused.
@@ -1903,7 +1931,7 @@ var File_postroad_tracking_v1_tracking_proto protoreflect.FileDescriptor
 
 const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\n" +
-	"#postroad/tracking/v1/tracking.proto\x12\x14postroad.tracking.v1\"\xf7\a\n" +
+	"#postroad/tracking/v1/tracking.proto\x12\x14postroad.tracking.v1\x1a#postroad/handover/v1/handover.proto\"\xf7\a\n" +
 	"\x05Event\x12 \n" +
 	"\ftime_unix_us\x18\x01 \x01(\x03R\n" +
 	"timeUnixUs\x12\x12\n" +
@@ -1977,13 +2005,14 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\rsince_unix_us\x18\x04 \x01(\x03R\vsinceUnixUs\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\x05R\x05limit\x12\x1b\n" +
 	"\tall_nodes\x18\x06 \x01(\bR\ballNodes\x12\x12\n" +
-	"\x04node\x18\a \x01(\tR\x04node\"\xdd\x02\n" +
+	"\x04node\x18\a \x01(\tR\x04node\"\x9b\x03\n" +
 	"\fFindResponse\x123\n" +
 	"\x06events\x18\x01 \x03(\v2\x1b.postroad.tracking.v1.EventR\x06events\x12I\n" +
 	"\amissing\x18\x02 \x03(\v2/.postroad.tracking.v1.FindResponse.MissingEntryR\amissing\x12R\n" +
 	"\n" +
 	"incomplete\x18\x03 \x03(\v22.postroad.tracking.v1.FindResponse.IncompleteEntryR\n" +
-	"incomplete\x1a:\n" +
+	"incomplete\x12<\n" +
+	"\aremoved\x18\x90\x03 \x03(\v2!.postroad.handover.v1.RemovedHostR\aremoved\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
@@ -1992,14 +2021,15 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"=\n" +
 	"\rFollowRequest\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x12\n" +
-	"\x04node\x18\x02 \x01(\tR\x04node\"\x86\x04\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\"\xc4\x04\n" +
 	"\x0eFollowResponse\x123\n" +
 	"\x06events\x18\x01 \x03(\v2\x1b.postroad.tracking.v1.EventR\x06events\x12K\n" +
 	"\amissing\x18\x02 \x03(\v21.postroad.tracking.v1.FollowResponse.MissingEntryR\amissing\x12_\n" +
 	"\x0fclocks_ahead_us\x18\x03 \x03(\v27.postroad.tracking.v1.FollowResponse.ClocksAheadUsEntryR\rclocksAheadUs\x12T\n" +
 	"\n" +
 	"incomplete\x18\x04 \x03(\v24.postroad.tracking.v1.FollowResponse.IncompleteEntryR\n" +
-	"incomplete\x1a:\n" +
+	"incomplete\x12<\n" +
+	"\aremoved\x18\x90\x03 \x03(\v2!.postroad.handover.v1.RemovedHostR\aremoved\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a@\n" +
@@ -2032,7 +2062,7 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\x06states\x18\xc3\x02 \x03(\x0e2\x1b.postroad.tracking.v1.StateR\x06states\x126\n" +
 	"\x05kinds\x18\xc4\x02 \x03(\x0e2\x1f.postroad.tracking.v1.EventKindR\x05kinds\x12\x11\n" +
 	"\x03tls\x18\xda\x05 \x03(\tR\x03tls\x12\x1d\n" +
-	"\tconnector\x18\xdb\x05 \x01(\tR\tconnector\"\xb0\x04\n" +
+	"\tconnector\x18\xdb\x05 \x01(\tR\tconnector\"\xee\x04\n" +
 	"\x0eSearchResponse\x123\n" +
 	"\x06events\x18\x01 \x03(\v2\x1b.postroad.tracking.v1.EventR\x06events\x12K\n" +
 	"\amissing\x18\x02 \x03(\v21.postroad.tracking.v1.SearchResponse.MissingEntryR\amissing\x12T\n" +
@@ -2043,7 +2073,8 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\alimited\x18\x05 \x01(\bR\alimited\x12\x1b\n" +
 	"\bfiltered\x18\xc0\x02 \x01(\bR\bfiltered\x12,\n" +
 	"\x12next_until_unix_us\x18\xc1\x02 \x01(\x03R\x0fnextUntilUnixUs\x12$\n" +
-	"\rfiltered_hops\x18\xda\x05 \x01(\bR\ffilteredHops\x1a:\n" +
+	"\rfiltered_hops\x18\xda\x05 \x01(\bR\ffilteredHops\x12<\n" +
+	"\aremoved\x18\x90\x03 \x03(\v2!.postroad.handover.v1.RemovedHostR\aremoved\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
@@ -2166,6 +2197,7 @@ var file_postroad_tracking_v1_tracking_proto_goTypes = []any{
 	nil,                     // 26: postroad.tracking.v1.FollowResponse.IncompleteEntry
 	nil,                     // 27: postroad.tracking.v1.SearchResponse.MissingEntry
 	nil,                     // 28: postroad.tracking.v1.SearchResponse.IncompleteEntry
+	(*v1.RemovedHost)(nil),  // 29: postroad.handover.v1.RemovedHost
 }
 var file_postroad_tracking_v1_tracking_proto_depIdxs = []int32{
 	0,  // 0: postroad.tracking.v1.Event.kind:type_name -> postroad.tracking.v1.EventKind
@@ -2176,38 +2208,41 @@ var file_postroad_tracking_v1_tracking_proto_depIdxs = []int32{
 	3,  // 5: postroad.tracking.v1.FindResponse.events:type_name -> postroad.tracking.v1.Event
 	22, // 6: postroad.tracking.v1.FindResponse.missing:type_name -> postroad.tracking.v1.FindResponse.MissingEntry
 	23, // 7: postroad.tracking.v1.FindResponse.incomplete:type_name -> postroad.tracking.v1.FindResponse.IncompleteEntry
-	3,  // 8: postroad.tracking.v1.FollowResponse.events:type_name -> postroad.tracking.v1.Event
-	24, // 9: postroad.tracking.v1.FollowResponse.missing:type_name -> postroad.tracking.v1.FollowResponse.MissingEntry
-	25, // 10: postroad.tracking.v1.FollowResponse.clocks_ahead_us:type_name -> postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
-	26, // 11: postroad.tracking.v1.FollowResponse.incomplete:type_name -> postroad.tracking.v1.FollowResponse.IncompleteEntry
-	2,  // 12: postroad.tracking.v1.SearchRequest.states:type_name -> postroad.tracking.v1.State
-	0,  // 13: postroad.tracking.v1.SearchRequest.kinds:type_name -> postroad.tracking.v1.EventKind
-	3,  // 14: postroad.tracking.v1.SearchResponse.events:type_name -> postroad.tracking.v1.Event
-	27, // 15: postroad.tracking.v1.SearchResponse.missing:type_name -> postroad.tracking.v1.SearchResponse.MissingEntry
-	28, // 16: postroad.tracking.v1.SearchResponse.incomplete:type_name -> postroad.tracking.v1.SearchResponse.IncompleteEntry
-	15, // 17: postroad.tracking.v1.SearchResponse.messages:type_name -> postroad.tracking.v1.MessageSummary
-	16, // 18: postroad.tracking.v1.MessageSummary.outcomes:type_name -> postroad.tracking.v1.Outcome
-	17, // 19: postroad.tracking.v1.MessageSummary.gap:type_name -> postroad.tracking.v1.Gap
-	2,  // 20: postroad.tracking.v1.Outcome.state:type_name -> postroad.tracking.v1.State
-	3,  // 21: postroad.tracking.v1.Outcome.event:type_name -> postroad.tracking.v1.Event
-	17, // 22: postroad.tracking.v1.Outcome.gap:type_name -> postroad.tracking.v1.Gap
-	1,  // 23: postroad.tracking.v1.Gap.reason:type_name -> postroad.tracking.v1.GapReason
-	8,  // 24: postroad.tracking.v1.WaitingResponse.MessagesEntry.value:type_name -> postroad.tracking.v1.WaitingMessage
-	9,  // 25: postroad.tracking.v1.TrackingService.Find:input_type -> postroad.tracking.v1.FindRequest
-	11, // 26: postroad.tracking.v1.TrackingService.Follow:input_type -> postroad.tracking.v1.FollowRequest
-	13, // 27: postroad.tracking.v1.TrackingService.Search:input_type -> postroad.tracking.v1.SearchRequest
-	6,  // 28: postroad.tracking.v1.TrackingService.Waiting:input_type -> postroad.tracking.v1.WaitingRequest
-	18, // 29: postroad.tracking.v1.TrackingService.Receipt:input_type -> postroad.tracking.v1.ReceiptRequest
-	10, // 30: postroad.tracking.v1.TrackingService.Find:output_type -> postroad.tracking.v1.FindResponse
-	12, // 31: postroad.tracking.v1.TrackingService.Follow:output_type -> postroad.tracking.v1.FollowResponse
-	14, // 32: postroad.tracking.v1.TrackingService.Search:output_type -> postroad.tracking.v1.SearchResponse
-	7,  // 33: postroad.tracking.v1.TrackingService.Waiting:output_type -> postroad.tracking.v1.WaitingResponse
-	19, // 34: postroad.tracking.v1.TrackingService.Receipt:output_type -> postroad.tracking.v1.ReceiptResponse
-	30, // [30:35] is the sub-list for method output_type
-	25, // [25:30] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	29, // 8: postroad.tracking.v1.FindResponse.removed:type_name -> postroad.handover.v1.RemovedHost
+	3,  // 9: postroad.tracking.v1.FollowResponse.events:type_name -> postroad.tracking.v1.Event
+	24, // 10: postroad.tracking.v1.FollowResponse.missing:type_name -> postroad.tracking.v1.FollowResponse.MissingEntry
+	25, // 11: postroad.tracking.v1.FollowResponse.clocks_ahead_us:type_name -> postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
+	26, // 12: postroad.tracking.v1.FollowResponse.incomplete:type_name -> postroad.tracking.v1.FollowResponse.IncompleteEntry
+	29, // 13: postroad.tracking.v1.FollowResponse.removed:type_name -> postroad.handover.v1.RemovedHost
+	2,  // 14: postroad.tracking.v1.SearchRequest.states:type_name -> postroad.tracking.v1.State
+	0,  // 15: postroad.tracking.v1.SearchRequest.kinds:type_name -> postroad.tracking.v1.EventKind
+	3,  // 16: postroad.tracking.v1.SearchResponse.events:type_name -> postroad.tracking.v1.Event
+	27, // 17: postroad.tracking.v1.SearchResponse.missing:type_name -> postroad.tracking.v1.SearchResponse.MissingEntry
+	28, // 18: postroad.tracking.v1.SearchResponse.incomplete:type_name -> postroad.tracking.v1.SearchResponse.IncompleteEntry
+	15, // 19: postroad.tracking.v1.SearchResponse.messages:type_name -> postroad.tracking.v1.MessageSummary
+	29, // 20: postroad.tracking.v1.SearchResponse.removed:type_name -> postroad.handover.v1.RemovedHost
+	16, // 21: postroad.tracking.v1.MessageSummary.outcomes:type_name -> postroad.tracking.v1.Outcome
+	17, // 22: postroad.tracking.v1.MessageSummary.gap:type_name -> postroad.tracking.v1.Gap
+	2,  // 23: postroad.tracking.v1.Outcome.state:type_name -> postroad.tracking.v1.State
+	3,  // 24: postroad.tracking.v1.Outcome.event:type_name -> postroad.tracking.v1.Event
+	17, // 25: postroad.tracking.v1.Outcome.gap:type_name -> postroad.tracking.v1.Gap
+	1,  // 26: postroad.tracking.v1.Gap.reason:type_name -> postroad.tracking.v1.GapReason
+	8,  // 27: postroad.tracking.v1.WaitingResponse.MessagesEntry.value:type_name -> postroad.tracking.v1.WaitingMessage
+	9,  // 28: postroad.tracking.v1.TrackingService.Find:input_type -> postroad.tracking.v1.FindRequest
+	11, // 29: postroad.tracking.v1.TrackingService.Follow:input_type -> postroad.tracking.v1.FollowRequest
+	13, // 30: postroad.tracking.v1.TrackingService.Search:input_type -> postroad.tracking.v1.SearchRequest
+	6,  // 31: postroad.tracking.v1.TrackingService.Waiting:input_type -> postroad.tracking.v1.WaitingRequest
+	18, // 32: postroad.tracking.v1.TrackingService.Receipt:input_type -> postroad.tracking.v1.ReceiptRequest
+	10, // 33: postroad.tracking.v1.TrackingService.Find:output_type -> postroad.tracking.v1.FindResponse
+	12, // 34: postroad.tracking.v1.TrackingService.Follow:output_type -> postroad.tracking.v1.FollowResponse
+	14, // 35: postroad.tracking.v1.TrackingService.Search:output_type -> postroad.tracking.v1.SearchResponse
+	7,  // 36: postroad.tracking.v1.TrackingService.Waiting:output_type -> postroad.tracking.v1.WaitingResponse
+	19, // 37: postroad.tracking.v1.TrackingService.Receipt:output_type -> postroad.tracking.v1.ReceiptResponse
+	33, // [33:38] is the sub-list for method output_type
+	28, // [28:33] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_postroad_tracking_v1_tracking_proto_init() }
