@@ -58,7 +58,7 @@ func (q *inquiry) searchHere(req *trackingv1.SearchRequest) (*trackingv1.SearchR
 // dropUnfiltered removes the answers of the nodes that have ignored the conditions on hops.
 func (q *inquiry) dropUnfiltered(req *trackingv1.SearchRequest, answers map[string]*trackingv1.SearchResponse) {
 	for node, a := range answers {
-		if client.SearchesHops(req) && !a.GetFilteredHops() {
+		if client.IgnoresHops(req, a) {
 			q.incomplete[node] = client.CannotSearchHops
 			delete(answers, node)
 		}

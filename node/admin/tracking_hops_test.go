@@ -119,7 +119,7 @@ func (ignoresHops) Invoke(_ context.Context, _ string, _, reply any, _ ...grpc.C
 func TestAnAnswerThatIgnoresTheHopsIsNotUsed(t *testing.T) {
 	for _, req := range []*trackingv1.SearchRequest{{Tls: []string{"none"}}, {Connector: "mx"}} {
 		_, err := client.Search(t.Context(), ignoresHops{}, req)
-		requireCode(t, err, codes.FailedPrecondition)
+		requireCode(t, err, codes.Unimplemented)
 
 		old, _ := searching(req)(t.Context(), ignoresHops{})
 		answers := map[string]*trackingv1.SearchResponse{"oslo": old, "rome": {FilteredHops: true}}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/node/admin/client"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
@@ -30,6 +31,9 @@ func (t *trackingService) Search(ctx context.Context, req *trackingv1.SearchRequ
 	one.Node = ""
 	one.AllNodes = false
 	if resp, done, err := forward(ctx, t.s, "node", req.GetNode(), searchWithin, searching(one)); done {
+		if err == nil && client.IgnoresHops(req, resp) {
+			resp = &trackingv1.SearchResponse{Incomplete: map[string]string{req.GetNode(): client.CannotSearchHops}, FilteredHops: true}
+		}
 		return resp, err
 	}
 	return t.search(ctx, one, req.GetAllNodes())

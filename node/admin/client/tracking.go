@@ -36,8 +36,8 @@ func NeedsConfirmation(req *trackingv1.SearchRequest) bool {
 // Search searches the tracking events. It fails if the node has ignored a condition.
 func Search(ctx context.Context, conn grpc.ClientConnInterface, req *trackingv1.SearchRequest) (*trackingv1.SearchResponse, error) {
 	resp, err := trackingv1.NewTrackingServiceClient(conn).Search(ctx, req)
-	if err == nil && SearchesHops(req) && !resp.GetFilteredHops() {
-		return nil, status.Error(codes.FailedPrecondition, "the answer of the node is not used, because "+CannotSearchHops)
+	if err == nil && IgnoresHops(req, resp) {
+		return nil, status.Error(codes.Unimplemented, "the answer of the node is not used, because "+CannotSearchHops)
 	}
 	return resp, err
 }

@@ -96,7 +96,7 @@ func relay(t *testing.T, p pair) {
 func searchByTLS(t *testing.T, p pair) {
 	const failed, partial = 1, 6
 	if p.here.release == previous {
-		harness.Must(t, p.ctl(current, p.here, "", "track find --tls none").Says(failed, "cannot search by TLS", "!RECEIVE"))
+		harness.Must(t, p.ctl(current, p.here, "", "track find --tls none").Says(failed, "older version", "!RECEIVE"))
 		return
 	}
 	id := p.name("tls") + "@desk.test"
@@ -104,7 +104,7 @@ func searchByTLS(t *testing.T, p pair) {
 	p.receives(p.here, id)
 	p.shows(p.here, "track follow "+id, "Entered at site paris", "unknown", "(cluster-ca: "+p.there.Name+")")
 	harness.Must(t, p.ask(p.here, "track find --tls local").Says(partial, id, "the search on "+p.there.Name+" is incomplete", "!RECEIVE"))
-	harness.Must(t, p.ask(p.here, "track find --connector internet --server %s", p.there.Name).Says(failed, "cannot search by TLS", "!RECEIVE"))
+	harness.Must(t, p.ask(p.here, "track find --connector internet --server %s", p.there.Name).Says(partial, "cannot search by TLS", "!RECEIVE"))
 }
 
 // The other release keeps the copy of waiting mail, and gives it up after the delivery.
