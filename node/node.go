@@ -27,7 +27,6 @@ import (
 	"github.com/postroad/postroad/node/cluster/reach"
 	"github.com/postroad/postroad/node/mail/dialog"
 	"github.com/postroad/postroad/node/observe/devices"
-	"github.com/postroad/postroad/node/observe/handover"
 	"github.com/postroad/postroad/node/observe/livelog"
 	"github.com/postroad/postroad/node/observe/pressure"
 	"github.com/postroad/postroad/node/observe/runs"
@@ -119,8 +118,6 @@ type Node struct {
 	// top has the counts of `postroadctl top`; the boot starts it.
 	top     *top.Counter
 	devices *devices.Recorder
-	// handover knows the removed hosts; the boot opens it.
-	handover *handover.Book
 	// runs has the earlier runs that did not stop cleanly; the boot reads it.
 	runs runs.History
 	// copies count for back pressure, which is measured before they are there.
@@ -307,7 +304,6 @@ func (n *Node) start(ctx context.Context, p *parts) error {
 	if err != nil {
 		return err
 	}
-	n.openHandover(p, c, nil)
 	n.openHosts(p, c)
 	n.startForwarder(p, c)
 	d, err := n.followDirectory(ctx, p, c)
@@ -432,7 +428,7 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 
 		Log: n.liveLog, Taps: []*dialog.Tap{&v.stages.Inbound, &v.stages.Outbound}, Lookup: net.DefaultResolver.LookupNetIP,
 		Sources: sources, Keys: keys, Issuer: n.issuer, Trust: n.adminTrust(v.directory), Recovery: v.directory, Connections: n.connections,
-		DialAdmin: n.forwarder.DialAdmin, Via: n.forwarder.Via, Handover: n.handover,
+		DialAdmin: n.forwarder.DialAdmin, Via: n.forwarder.Via,
 		Notices: notices, Probes: v, Flows: v.Operator, Examiner: examiner, SessionsOf: n.devices.SessionsOf,
 	})
 	if err != nil {

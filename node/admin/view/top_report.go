@@ -76,7 +76,7 @@ func joinedGaps(gaps []*trackingv1.TopGap) (groups []gapOfNodes) {
 }
 
 // TopCSV has a row for each row of each table, and with steps a row for the totals of each step. Whatever the counts lack
-// follows in rows of the table "incomplete", because a file is read without the page or the terminal that it came from.
+// follows in rows of the tables "incomplete" and "removed", because a file is read without the page or the terminal that it came from.
 func TopCSV(m *trackingv1.TopResponse, sort trackingv1.TopColumn, steps bool) []byte {
 	var rows, lacks [][]string
 	row := func(table, name string, since, until int64, counts ...int64) []string {
