@@ -429,7 +429,7 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 		Log: n.liveLog, Taps: []*dialog.Tap{&v.stages.Inbound, &v.stages.Outbound}, Lookup: net.DefaultResolver.LookupNetIP,
 		Sources: sources, Keys: keys, Issuer: n.issuer, Trust: n.adminTrust(v.directory), Recovery: v.directory, Connections: n.connections,
 		DialAdmin: n.forwarder.DialAdmin, Via: n.forwarder.Via,
-		Notices: notices, Probes: v, Flows: v.Operator, Examiner: examiner, SessionsOf: n.devices.SessionsOf,
+		Notices: notices, Probes: v, Flows: v.Operator, Examiner: examiner, SessionsOf: n.devices.SessionsOf, Audit: n.startAudit(p),
 	})
 	if err != nil {
 		l.Close()

@@ -17,7 +17,6 @@ var commonKeys = []string{"level", "ts", "part", "event", "node"}
 // neverTwice has the events whose source names a key twice although no line does.
 var neverTwice = map[string]string{
 	"admin_change name":      "each kind of request has its own branch",
-	"admin_change dry_run":   "each kind of request has its own branch",
 	"smtp_auth_failed cause": "refuse adds a cause only to temporary refusals, and the callers only to permanent ones",
 	"closing part":           "the node's own logger has no name",
 	"stopping part":          "the node's own logger has no name",

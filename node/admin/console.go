@@ -191,6 +191,11 @@ type insideConn struct {
 	who credentials.AuthInfo
 }
 
+// insideNetwork is the network of the console's connections.
+const insideNetwork = "memory"
+
+func (insideConn) RemoteAddr() net.Addr { return &net.UnixAddr{Net: insideNetwork, Name: "console"} }
+
 func newInsideListener() *insideListener {
 	return &insideListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 }
@@ -221,7 +226,7 @@ func (l *insideListener) Close() error {
 	return nil
 }
 
-func (l *insideListener) Addr() net.Addr { return &net.UnixAddr{Net: "memory", Name: "console"} }
+func (l *insideListener) Addr() net.Addr { return insideConn{}.RemoteAddr() }
 
 // insideCredentials hand an [insideConn]'s caller to gRPC.
 type insideCredentials struct {

@@ -11,6 +11,7 @@ import (
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/authority/trust"
+	auditv1 "github.com/postroad/postroad/proto/postroad/audit/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	logv1 "github.com/postroad/postroad/proto/postroad/log/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
@@ -70,6 +71,10 @@ func hideContent(ctx context.Context, resp any, known ...string) {
 		redactEvents(events)
 	case interface{ GetEvents() []*trackingv1.Event }:
 		redactEvents(r.GetEvents())
+	case *auditv1.ListRecordsResponse:
+		for _, record := range r.GetRecords() {
+			redactRecord(record)
+		}
 	case *logv1.FollowLogResponse:
 		for _, l := range r.GetLines() {
 			redactLine(l)

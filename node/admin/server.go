@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -29,9 +28,11 @@ import (
 	"github.com/postroad/postroad/node/cluster/cutoff"
 	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/mail/dialog"
+	"github.com/postroad/postroad/node/observe/audit"
 	"github.com/postroad/postroad/node/observe/livelog"
 	"github.com/postroad/postroad/node/review"
 	acmev1 "github.com/postroad/postroad/proto/postroad/acme/v1"
+	auditv1 "github.com/postroad/postroad/proto/postroad/audit/v1"
 	channelv1 "github.com/postroad/postroad/proto/postroad/channel/v1"
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -67,7 +68,7 @@ type Config struct {
 	Hashed func(server string) bool
 	// Delegated reads what an administrator has signed for a node, see [trust.Identity.Delegated].
 	Delegated func(written []byte, node *x509.Certificate, now time.Time) (by trust.Name, method string, err error)
-	// Certificate returns the node's own certificate. Only Console needs it.
+	// Certificate returns the node's own certificate. It may be nil without Console.
 	Certificate func() *tls.Certificate
 	// Console is nil if the web console is off.
 	Console Console
@@ -107,6 +108,8 @@ type Config struct {
 	// Receipt looks up an idempotency key of the submission API on this node, whose Server is called Name.
 	Receipt func(name string) (receipt []byte, underWay bool, err error)
 	Name    string
+	// Audit keeps the records of the calls that do more than read. It may be nil.
+	Audit *audit.Log
 	// Log is the node's log, and Taps have its SMTP dialogues.
 	Log  *livelog.Log
 	Taps []*dialog.Tap
@@ -197,6 +200,7 @@ func (s *Server) newServer(creds credentials.TransportCredentials, options ...gr
 
 func (s *Server) add(l net.Listener, g *intake.Server) {
 	acmev1.RegisterACMEServiceServer(g, &acmeService{s: s})
+	auditv1.RegisterAuditServiceServer(g, &auditService{s: s})
 	channelv1.RegisterChannelServiceServer(g, &channelService{s: s})
 	consolev1.RegisterConsoleServiceServer(g, &consoleService{s: s})
 	directoryv1.RegisterDirectoryServiceServer(g, &directoryService{s: s})
@@ -438,59 +442,6 @@ func (s *Server) nodeMayCall(ctx context.Context, method string, rights trust.Ri
 func passedOn(req any) bool {
 	r, ok := req.(*queuev1.DequeueRequest)
 	return ok && r.GetPassedOn()
-}
-
-// logged writes a log line for every call that does more than read.
-func (s *Server) logged(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
-	audit := new(directory.Audit)
-	resp, err := next(context.WithValue(ctx, directory.AuditKey{}, audit), req)
-	s.log(ctx, info.FullMethod, req, audit, err)
-	return resp, err
-}
-
-func (s *Server) loggedStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-	audit := new(directory.Audit)
-	err := next(srv, auditedStream{stream, audit})
-	s.log(stream.Context(), info.FullMethod, nil, audit, err)
-	return err
-}
-
-type auditedStream struct {
-	grpc.ServerStream
-	audit *directory.Audit
-}
-
-func (s auditedStream) Context() context.Context {
-	return context.WithValue(s.ServerStream.Context(), directory.AuditKey{}, s.audit)
-}
-
-func (s *Server) log(ctx context.Context, method string, req any, audit *directory.Audit, err error) {
-	if rights, _ := trust.RightsOf(method); rights.Acts() {
-		by := ""
-		if r, ok := req.(interface{ GetBy() string }); ok {
-			by = r.GetBy()
-		}
-		fields := []zap.Field{zap.String("method", method), zap.String("who", cmp.Or(s.who(ctx, by), "unix socket")), zap.Error(err)}
-		if s.fromNode(ctx) {
-			fields = append(fields, zap.String("via", caller(ctx)))
-		}
-		if objects, count := audit.Objects(); count > 0 {
-			fields = append(fields, zap.Strings("objects", objects), zap.Int("object_count", count))
-		}
-		if d, ok := req.(*topologyv1.DrainRequest); ok {
-			fields = append(fields, zap.String("name", d.GetName()), zap.String("drain", d.GetMode()), zap.String("by", d.GetBy()),
-				zap.String("reason", d.GetReason()), zap.Bool("dry_run", d.GetDryRun()))
-		}
-		if r, ok := req.(*nodev1.RestartRequest); ok {
-			fields = append(fields, zap.String("name", r.GetNode()), zap.Bool("dry_run", r.GetDryRun()))
-		}
-		if t, ok := req.(*nodev1.TakeOverRequest); ok {
-			fields = append(fields, zap.String("name", t.GetNode()), zap.Bool("dry_run", t.GetDryRun()))
-		}
-		s.cfg.Logger.Info("admin_change", fields...)
-	} else if s.cfg.Logger.Core().Enabled(zap.DebugLevel) {
-		s.cfg.Logger.Debug("admin_question", zap.String("method", method), zap.String("who", cmp.Or(s.who(ctx, ""), caller(ctx))), zap.Error(err))
-	}
 }
 
 // caller is the name in the certificate or the console session of who asks; empty over the unix socket.

@@ -20,6 +20,7 @@ type Audit struct {
 	mu                 sync.Mutex
 	config, recipients []string
 	count              int
+	revision           int64
 }
 
 // AuditKey is the key of an *Audit in a context.
@@ -49,6 +50,23 @@ func (a *Audit) AddChanges(changes ...Change) {
 			a.Add(ch.Key())
 		}
 	}
+}
+
+// Reached records the revision that a transaction of the call has led to.
+func (a *Audit) Reached(revision int64) {
+	if a == nil {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.revision = max(a.revision, revision)
+}
+
+// Revision returns the revision after the call's last transaction, which is that of its entry in the log of changes.
+func (a *Audit) Revision() int64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.revision
 }
 
 // Objects returns the first objects as KIND/NAME, and the number of all. Recipients come last, so

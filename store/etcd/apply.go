@@ -190,6 +190,7 @@ func (d *Directory) run(ctx context.Context, t *transaction) (int64, error) {
 		return 0, err
 	}
 	audit, _ := ctx.Value(directory.AuditKey{}).(*directory.Audit)
+	audit.Reached(revision)
 	for _, i := range t.changes {
 		t.plan.changes[i] = t.plan.changes[i].At(revision)
 		audit.AddChanges(t.plan.changes[i])

@@ -117,6 +117,7 @@ func auditOutcome(ctx context.Context, op judge.Operation, p *changev1.Proposal,
 		return
 	}
 	audit, _ := ctx.Value(directory.AuditKey{}).(*directory.Audit)
+	audit.Reached(o.GetRevision())
 	for _, ch := range o.GetChanges() {
 		audit.AddChanges(directory.Change{Action: ch.GetAction(), Before: ch.GetBefore(), After: ch.GetAfter()})
 	}

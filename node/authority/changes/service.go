@@ -142,7 +142,8 @@ func (s *Service) serve(ctx context.Context, asks judge.Case, p *changev1.Propos
 	case op == judge.ImportSource:
 		return importSource(ctx, d, p.GetSource())
 	case op == judge.SetKeys:
-		return &changev1.Outcome{}, setKeys(ctx, d, p)
+		err = setKeys(ctx, d, p)
+		return &changev1.Outcome{Revision: audit.Revision()}, err
 	case asks.Permit == nil:
 		return nil, judge.UnsignedError("only a signed change is made by the member of etcd")
 	case op == judge.Requested:

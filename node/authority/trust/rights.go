@@ -2,6 +2,7 @@ package trust
 
 import (
 	acmev1 "github.com/postroad/postroad/proto/postroad/acme/v1"
+	auditv1 "github.com/postroad/postroad/proto/postroad/audit/v1"
 	channelv1 "github.com/postroad/postroad/proto/postroad/channel/v1"
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -84,6 +85,10 @@ var rights = map[string]Rights{
 	// Both calls also check that the caller is a node that serves the host name.
 	acmev1.ACMEService_Fetch_FullMethodName:   {Impersonal: true},
 	acmev1.ACMEService_Present_FullMethodName: {Impersonal: true},
+
+	// The call refuses servers in the perimeter itself.
+	auditv1.AuditService_ListRecords_FullMethodName: {Role: RoleViewer},
+	auditv1.AuditService_RecordUser_FullMethodName:  {NeedsAdmin: true},
 
 	channelv1.ChannelService_ListChannels_FullMethodName: {Role: RoleViewer},
 	channelv1.ChannelService_TestChannels_FullMethodName: {Role: RoleOperator, Forwardable: true, Harmless: true},

@@ -288,6 +288,7 @@ func leastRole(m protoreflect.MethodDescriptor) trust.Role {
 		"ServerReflection": "ServerReflectionInfo",
 	}
 	operators := map[string]string{"QueueService": "Act Outbound Retry Quarantine Dequeue", "ProbeService": "Matrix Dialogue Send", "ChannelService": "TestChannels"}
+	viewers["AuditService"] = "ListRecords"
 	viewers["DeviceService"] = "ListDevices GetDeviceRecords ListAPIKeys"
 	viewers["NoticeService"], operators["NoticeService"] = "ListSilences", "Silence"
 	switch {
