@@ -19,6 +19,7 @@ func reasonFlag(cmd *cobra.Command, reason *string) {
 
 func directoryLog(c *cli) *cobra.Command {
 	req := &directoryv1.LogRequest{}
+	var records auditFlags
 	cmd := &cobra.Command{
 		Use:   "log",
 		Short: "List who changed the configuration, when and why",
@@ -26,9 +27,18 @@ func directoryLog(c *cli) *cobra.Command {
 and why. The column WHO shows the name in the administrator's certificate, or the Unix user who
 connected to a node's socket. -o wide names more of the changed objects.
 
-The log keeps the last 1000 changes, or fewer if some of them are large.`,
-		Args: needs(),
+The log keeps the last 1000 changes, or fewer if some of them are large.
+
+With --since, --until, --user or --csv, the command merges the audit records of all nodes instead.
+They cover 400 days, and also have the actions on queues, users, certificates and nodes. COMMAND and
+REASON are what the client said, and CALL is what the node carried out. The list has up to 10000
+records unless --limit is given. The exit code is 6 if a node did not answer or lacks records.`,
+		Example: "  postroadctl directory log\n  postroadctl directory log --user ada --since 30d\n  postroadctl directory log --since 2026-01-01 --csv > changes.csv",
+		Args:    needs(),
 		RunE: c.run(func(ctx context.Context, _ []string) error {
+			if records.given(c.cmd) {
+				return c.listAuditRecords(ctx, &records, req.GetLimit())
+			}
 			m, err := directoryv1.NewDirectoryServiceClient(c.conn).Log(ctx, req)
 			if err != nil {
 				return err
@@ -40,6 +50,7 @@ The log keeps the last 1000 changes, or fewer if some of them are large.`,
 		}),
 	}
 	cmd.Flags().Int32Var(&req.Limit, "limit", 20, "list at most this many changes; 0 lists all")
+	records.add(cmd)
 	return cmd
 }
 

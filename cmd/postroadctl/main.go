@@ -91,6 +91,7 @@ layout of tables may change between versions. Use -o json or -o yaml in scripts.
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
+			cmd.SetContext(claimOf(cmd).Attach(cmd.Context()))
 			c.cmd = cmd
 			c.out = cmd.OutOrStdout()
 			c.stderr = cmd.ErrOrStderr()

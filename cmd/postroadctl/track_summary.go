@@ -114,10 +114,15 @@ func (c *cli) searchAsCSV(ctx context.Context, req *trackingv1.SearchRequest) er
 		gaps = append(gaps, node+" did not answer: "+m.GetMissing()[node])
 	}
 	defer c.nextPage(m)
-	out := c.out
+	err = c.printCSV(view.SummariesCSV(m.GetMessages(), gaps))
+	return cmp.Or(err, c.searchGaps(m, m.GetLimited()))
+}
+
+func (p *printer) printCSV(file []byte) error {
+	out := p.out
 	if v, ok := out.(visible); ok {
 		out = v.Writer // the cells have no control characters, and the file needs its line ends and its byte order mark
 	}
-	_, err = out.Write(view.SummariesCSV(m.GetMessages(), gaps))
-	return cmp.Or(err, c.searchGaps(m, m.GetLimited()))
+	_, err := out.Write(file)
+	return err
 }

@@ -164,6 +164,7 @@ func (h *handover) run(ctx context.Context, name string, choose func([]*trustv1.
 	if err != nil {
 		return err
 	}
+	c.recordUser(ctx, holder, time.Now().Add(h.life))
 	c.keepEscrow(ctx)
 	if h.file != "-" {
 		fmt.Fprintf(c.out,
