@@ -34,6 +34,8 @@ func configurationSection() section {
 		{pattern: "GET /configuration", load: objectsPage},
 		{pattern: "GET /configuration/object", load: objectPage},
 		{pattern: "GET /configuration/history", refresh: live, load: configHistoryPage},
+		{pattern: "GET " + auditPath, timeout: downloadWithin, load: auditPage},
+		{pattern: "GET " + auditPath + ".csv", timeout: downloadWithin, load: auditFile},
 		{pattern: "GET /configuration/history/{revision}", load: loggedChangePage},
 	}
 	for _, method := range []string{http.MethodGet, http.MethodPost} {

@@ -17,9 +17,13 @@ type configHistory struct {
 	Table       table
 	Pager       configPager
 	Unconfirmed string
+	Filter      auditFilter
 }
 
 func configHistoryPage(r *request) (*content, error) {
+	if r.Form.Has("since") || r.Form.Has("user") {
+		return &content{redirect: address(auditPath, r.URL.Query(), nil)}, nil
+	}
 	pager, err := newConfigPager(r)
 	if err != nil {
 		return nil, err
@@ -31,7 +35,7 @@ func configHistoryPage(r *request) (*content, error) {
 	entries := resp.GetEntries()
 	entries = entries[min(pager.offset(), len(entries)):]
 	entries = entries[:pager.show(len(entries))]
-	h := configHistory{Table: plainTable(view.DirectoryLog(entries, false)), Pager: pager}
+	h := configHistory{Table: plainTable(view.DirectoryLog(entries, false)), Pager: pager, Filter: auditFilterOf(r.Form)}
 	for i, e := range entries {
 		h.Table.Rows[i].ID = fmt.Sprint("revision-", e.GetRevision())
 		h.Table.Rows[i].Cells[0].Link = loggedChangeLink(e.GetRevision())

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/budget"
+	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/authority/trust"
 )
 
@@ -142,7 +143,9 @@ type frame struct {
 
 // render loads a page's content, or explains why that failed.
 func (c *Console) render(r *request, p page) rendering {
-	ctx, cancel := context.WithTimeout(r.Context(), cmp.Or(p.timeout, pageTimeout))
+	_, path, _ := strings.Cut(p.pattern, " ")
+	claim := client.Claim{Command: path, Browser: r.RemoteAddr}
+	ctx, cancel := context.WithTimeout(claim.Attach(r.Context()), cmp.Or(p.timeout, pageTimeout))
 	defer cancel()
 	r = r.within(ctx)
 	loaded, err := load(r, p)
