@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
@@ -32,9 +33,13 @@ func NeedsConfirmation(req *trackingv1.SearchRequest) bool {
 	return req.GetText()+req.GetClient()+req.GetAccount() != "" || len(req.GetStates())+len(req.GetKinds()) > 0
 }
 
-// Search searches the tracking events.
+// Search searches the tracking events. It fails if the node has ignored a condition.
 func Search(ctx context.Context, conn grpc.ClientConnInterface, req *trackingv1.SearchRequest) (*trackingv1.SearchResponse, error) {
-	return trackingv1.NewTrackingServiceClient(conn).Search(ctx, req)
+	resp, err := trackingv1.NewTrackingServiceClient(conn).Search(ctx, req)
+	if err == nil && SearchesHops(req) && !resp.GetFilteredHops() {
+		return nil, status.Error(codes.FailedPrecondition, "the answer of the node is not used, because "+CannotSearchHops)
+	}
+	return resp, err
 }
 
 // Unsearched returns the removed hosts that may have had the events of a message that Follow has not found.
