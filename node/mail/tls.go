@@ -20,7 +20,7 @@ const (
 	LevelNone      = "none"      // clear text over a network
 	LevelEncrypted = "encrypted" // TLS with a host whose identity was not checked, or failed a check that is not enforced
 	LevelVerified  = "verified"  // TLS with a host that has proved a name
-	LevelLocal     = "local"     // no network: a maildir, a folder or a Unix socket
+	LevelLocal     = "local"     // no network: a maildir, a folder, a Unix socket or a content scanner on loopback
 	LevelUnknown   = "unknown"
 )
 

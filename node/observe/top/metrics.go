@@ -36,7 +36,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		deliveries: with.NewCounterVec(prometheus.CounterOpts{
 			Name: "postroad_deliveries_total",
 			Help: "Recipients handed to an outside host, a mailbox or another node, by connector and by the TLS of that hop: " +
-				"none (clear text), encrypted, verified, or local (a maildir, a folder or a Unix socket).",
+				"none (clear text), encrypted, verified, or local (no network, as for a maildir).",
 		}, []string{"connector", "tls"}),
 		errors: with.NewCounterVec(prometheus.CounterOpts{
 			Name: "postroad_delivery_errors_total",

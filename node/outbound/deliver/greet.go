@@ -62,6 +62,9 @@ func (a *Agent) greet(ctx context.Context, p *peer) error {
 	if p.hop.Options.RequireTLS && !p.ext.requireTLS {
 		return refuse(mail.Fail(statusRequireTLS, "the host does not offer REQUIRETLS, which the sender asked for"))
 	}
+	if p.staysOnHost() {
+		p.protection = mail.NoNetwork
+	}
 	a.noteSize(&p.receiver)
 	p.phase = PhaseAuth
 	if err := a.authenticate(ctx, p, limit); err != nil {

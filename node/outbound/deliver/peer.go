@@ -51,7 +51,7 @@ type peer struct {
 }
 
 func newPeer(hop mail.Hop, at endpoint, conn net.Conn, limits Timeouts, tap dialog.Recorder) *peer {
-	p := &peer{receiver: receiver{hop: hop, at: at, protection: withoutTLS(at)}, remote: at.remote(), socket: conn, limits: limits, tap: tap}
+	p := &peer{receiver: receiver{hop: hop, at: at, protection: mail.ClearText}, remote: at.remote(), socket: conn, limits: limits, tap: tap}
 	p.tap.Connected(conn.RemoteAddr(), conn.LocalAddr())
 	p.wire = &wire{Conn: conn, block: limits.Block}
 	p.wrap()

@@ -3,6 +3,7 @@ package deliver
 import (
 	"crypto/tls"
 	"net"
+	"net/netip"
 	"strings"
 
 	"github.com/postroad/postroad/node/mail"
@@ -10,12 +11,11 @@ import (
 
 // This file says how a connection is protected, for tracking. It changes no decision about the mail.
 
-// withoutTLS is the protection of a connection until a handshake has succeeded.
-func withoutTLS(at endpoint) mail.TLS {
-	if at.network == "unix" {
-		return mail.NoNetwork
-	}
-	return mail.ClearText
+// staysOnHost reports whether the mail crosses no network. Other programs on loopback than a content scanner, which returns the
+// mail, may be tunnels or relays.
+func (p *peer) staysOnHost() bool {
+	at, _ := netip.ParseAddrPort(p.at.address)
+	return p.at.network == "unix" || at.Addr().IsLoopback() && p.isScanner()
 }
 
 // namesAskedBy returns the names of which conf, the result of [Agent.tlsFor], demands one in a certificate of a trusted authority.
@@ -39,8 +39,6 @@ func (p *peer) protectionAfter(s tls.ConnectionState) mail.TLS {
 	// A policy in testing mode lets the handshake succeed although the host has failed it.
 	meetsPolicy := d.proof == ProofSTS || d.proof == ProofSTSTesting && p.tolerated == nil
 	switch {
-	case p.protection == mail.NoNetwork:
-		return mail.NoNetwork
 	case p.node:
 		return mail.Verified(s.Version, mail.VerifiedByCluster, s.PeerCertificates[0].Subject.CommonName)
 	case d.vouched && d.proof == ProofDANE: // an unsigned MX record may name an attacker's host, with valid TLSA records
@@ -66,7 +64,7 @@ func turnedProtection(conn net.Conn) mail.TLS {
 
 // noteProtection describes the connection over which Graph has answered. The transport may have replaced it since the last call.
 func (c *graphClient) noteProtection(s *tls.ConnectionState) {
-	if s.Version == c.tlsVersion {
+	if s == nil || s.Version == c.tlsVersion {
 		return
 	}
 	c.tlsVersion = s.Version

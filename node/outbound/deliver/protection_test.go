@@ -3,6 +3,7 @@ package deliver
 import (
 	"crypto/tls"
 	"net"
+	"net/netip"
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
@@ -95,6 +96,22 @@ func TestLMTPIsClearTextOnlyOverANetwork(t *testing.T) {
 			t.Fatal(err)
 		}
 		feed.expectTLS(2, want)
+	}
+}
+
+// The mail comes back from the scanner, and only its next hop leaves the host.
+func TestAScannerOnThisHostIsLocal(t *testing.T) {
+	for host, want := range map[string]mail.TLS{"127.0.0.1:10024": "local", "192.0.2.1:10024": "none", "127.0.0.2:25": "none"} {
+		feed, hop := newFeed(t, many(1)...), smartHost()
+		hop.Hosts = []string{host}
+		isScanner := func(ip netip.Addr) bool { return ip.String() != "127.0.0.2" }
+		err := serve(t, hop, feed, new(fake).serve, func(o *Options) {
+			o.Settings = func(mail.Hop) Settings { return Settings{Scanner: isScanner} }
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		feed.expectTLS(1, want)
 	}
 }
 

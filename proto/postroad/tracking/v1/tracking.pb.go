@@ -596,7 +596,7 @@ func (x *Event) GetEntrySite() string {
 // TLS says how one hop was protected.
 type TLS struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One of "none" (clear text), "encrypted", "verified", "local" (a maildir, a folder or a Unix socket) and "unknown"
+	// One of "none" (clear text), "encrypted", "verified", "local" (no network, as for a maildir) and "unknown"
 	// (recorded by an older version).
 	Level string `protobuf:"bytes,1,opt,name=level,proto3" json:"level,omitempty"`
 	// The version of TLS, such as "1.3".
