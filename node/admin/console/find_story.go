@@ -71,7 +71,7 @@ type storyHop struct {
 
 type storyMark struct{ X, Level, Title string }
 
-type storyStep struct{ Time, Later, Node, Level, Word, Recipients, Peer, TLS, Detail string }
+type storyStep struct{ Time, Later, Node, Level, Word, Recipients, Peer, Detail string }
 
 func storyPage(r *request) (*content, error) {
 	id := r.PathValue("id")
@@ -275,7 +275,7 @@ func (s *story) addSteps(events []*trackingv1.Event, ahead map[string]int64) {
 	for i, row := range mailRows(view.Trace(events, ahead)) {
 		e := events[i]
 		s.Steps = append(s.Steps, storyStep{time.UnixMicro(e.GetTimeUnixUs()).Format(time.DateTime), row.Cell["LATER"], e.GetNode(),
-			stepLevel(e), view.Step(e), view.Few(e.GetRecipients()), row.Cell["PEER"], row.Cell["TLS"],
+			stepLevel(e), view.Step(e), view.Few(e.GetRecipients()), row.Cell["PEER"],
 			strings.TrimRight(row.Cell["DETAIL"], "; ")}) // a rule without a reason leaves a semicolon
 	}
 	s.Clocks = view.ClocksApart(ahead)

@@ -63,7 +63,7 @@ func TestTheStoryOfAMessage(t *testing.T) {
 	r := newRig(t, fakeStory())
 	r.get(trust.RoleViewer, "/find/B").is(http.StatusOK).isInert().lacks(`name="verb"`).has("oslo-1 did not answer", `href="/find/C"`,
 		"put into the mailbox on london-1", "retries automatically", "will not be tried again", "452 mailbox full", "Why it is queued on london-1", "Still queued", `<rect x="0.00%" width="2`)
-	r.get(trust.RoleViewer, "/find/A").has("<dt>Site of entry</dt><dd>paris</dd>", "<dt>Device</dt><dd>hall-mfp</dd>", "<td>verified 1.3 (cluster-ca: ",
+	r.get(trust.RoleViewer, "/find/A").has("<dt>Site of entry</dt><dd>paris</dd>", "<dt>Device</dt><dd>hall-mfp</dd>", "TLS: verified 1.3 (cluster-ca: ",
 		"<p>TLS: none</p>", "<p>TLS: unknown</p>")
 	r.get(trust.RoleOperator, "/find/A").has(`value="london-1/q/B"`)
 }

@@ -9,18 +9,17 @@ import (
 
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/mail/journey"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
 // Trace lists the events of one message. The column LATER is corrected by ahead, which has the
 // microseconds by which the clock of each node is ahead.
 func Trace(events []*trackingv1.Event, ahead map[string]int64) Table {
-	t := NewTable("TIME", "LATER", "NODE", "EVENT", "RECIPIENTS", "PEER", "TLS", "DETAIL").Wide("QUEUE ID", "ORIGIN ID", "TABLE", "LINKED")
+	t := NewTable("TIME", "LATER", "NODE", "EVENT", "RECIPIENTS", "PEER", "DETAIL").Wide("QUEUE ID", "ORIGIN ID", "TABLE", "LINKED")
 	at := func(e *trackingv1.Event) int64 { return e.GetTimeUnixUs() - ahead[e.GetNode()] }
 	for _, e := range events {
 		t.Add(time.UnixMicro(e.GetTimeUnixUs()).Format("15:04:05.000"), later(at(e)-at(events[0])), e.GetNode(),
-			eventKind(e), Dash(Some(e.GetRecipients(), ", ")), Dash(eventPeer(e)), Dash(tlsText(journey.TLSOf(e))), Dash(eventDetail(e)+longDelays(e.GetDelays())),
+			eventKind(e), Dash(Some(e.GetRecipients(), ", ")), Dash(eventPeer(e)), Dash(detailWithTLS(e)+longDelays(e.GetDelays())),
 			e.GetQueueId(), e.GetOriginId(), fmt.Sprint(e.GetTableVersion()), Dash(e.GetLinkedId()))
 	}
 	return t
@@ -59,14 +58,14 @@ func ClocksApart(ahead map[string]int64) (text string) {
 
 // Events lists the events of many messages, each with the ID by which its message can be followed.
 func Events(events []*trackingv1.Event) Table {
-	t := NewTable("TIME", "NODE", "EVENT", "SENDER", "RECIPIENTS", "PEER", "TLS", "MESSAGE-ID").Wide("QUEUE ID", "ORIGIN ID", "SITE", "DEVICE", "DETAIL")
+	t := NewTable("TIME", "NODE", "EVENT", "SENDER", "RECIPIENTS", "PEER", "MESSAGE-ID").Wide("QUEUE ID", "ORIGIN ID", "DETAIL")
 	if anySubject(events) {
 		t = t.Wide("SUBJECT")
 	}
 	for _, e := range events {
 		row := []string{time.UnixMicro(e.GetTimeUnixUs()).Format("2006-01-02 15:04:05.000"), e.GetNode(), eventKind(e), "<" + e.GetSender() + ">",
-			Dash(Some(e.GetRecipients(), ", ")), Dash(eventPeer(e)), Dash(journey.TLSOf(e).GetLevel()), "<" + e.GetMessageId() + ">",
-			e.GetQueueId(), e.GetOriginId(), Dash(e.GetEntrySite()), Dash(e.GetEntryDevice()), Dash(eventDetail(e)), Dash(e.GetSubject())}
+			Dash(Some(e.GetRecipients(), ", ")), Dash(eventPeer(e)), "<" + e.GetMessageId() + ">",
+			e.GetQueueId(), e.GetOriginId(), Dash(detailWithTLS(e)), Dash(e.GetSubject())}
 		t.Add(row[:len(t.Columns)]...)
 	}
 	return t
@@ -104,7 +103,7 @@ func Summaries(messages []*trackingv1.MessageSummary) Table {
 	if anySubject(messages) {
 		hidden = subjectColumn
 	}
-	t := NewTable(slices.Delete(names, subjectColumn, hidden)...).Wide("ORIGIN ID", "CLIENT", "SITE", "TLS")
+	t := NewTable(slices.Delete(names, subjectColumn, hidden)...).Wide("ORIGIN ID", "CLIENT")
 	for _, m := range messages {
 		var first *trackingv1.Outcome
 		for _, o := range m.GetOutcomes() {
@@ -132,7 +131,7 @@ func Summaries(messages []*trackingv1.MessageSummary) Table {
 		t.Add(slices.Delete([]string{
 			time.UnixMicro(m.GetTimeUnixUs()).Format(time.DateTime), sender, Dash(Some(recipients, ", ")), Dash(m.GetSubject()), state,
 			worst.GetNode(), Dash(worst.GetPeer() + aside(worst.GetDevice())), reply, id, Dash(m.GetOriginId()),
-			Dash(m.GetClient() + aside(m.GetDevice()) + withAPIKey(m.GetAccount(), m.GetApiKey())), Dash(m.GetSite()), Dash(departureTLS(first).GetLevel()),
+			Dash(m.GetClient() + aside(m.GetDevice()) + withAPIKey(m.GetAccount(), m.GetApiKey())),
 		}, subjectColumn, hidden)...)
 	}
 	return t

@@ -1,6 +1,8 @@
 package view
 
 import (
+	"strings"
+
 	"github.com/postroad/postroad/node/mail/journey"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
@@ -8,6 +10,11 @@ import (
 // tlsText is "none", "encrypted 1.2" or "verified 1.3 (dane: mx.example.com)". It is empty for nil.
 func tlsText(t *trackingv1.TLS) string {
 	return t.GetLevel() + clause(" ", t.GetVersion()) + aside(t.GetVerifiedBy()+clause(": ", t.GetVerifiedName()))
+}
+
+// detailWithTLS adds the TLS of a hop to the detail of its event. A column of its own would break the scripts that read the tables.
+func detailWithTLS(e *trackingv1.Event) string {
+	return strings.TrimPrefix(eventDetail(e)+clause("; TLS: ", tlsText(journey.TLSOf(e))), "; ")
 }
 
 // entryLine says where a message has entered the organisation. It is empty if that is not known.

@@ -184,7 +184,7 @@ func TestProofs(t *testing.T) {
 		} {
 			harness.ShowsMatch(t, patience, c.Prints("track", "follow", "first@"+domain), "SEND .* "+tls)
 		}
-		harness.Must(t, c.Ctl("track", "find", "--tls", "none").Says(0, "!SEND"))
+		harness.Has(t, c.Ctl("track", "find", "--tls", "none").OK(t).Stdout, "!SEND")
 		harness.ShowsMatch(t, patience, c.Metrics("oslo-1"), `postroad_deliveries_total\{connector="[^"]+",tls="verified"\} [1-9]`)
 	})
 	t.Run("counted", func(t *testing.T) {

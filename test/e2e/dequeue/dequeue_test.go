@@ -176,7 +176,7 @@ func TestDequeue(t *testing.T) {
 		if !strings.Contains(m, "from mx.provider.test") || !strings.Contains(m, "with ESMTPS") {
 			t.Errorf("it did not come from the provider over TLS:\n%s", m)
 		}
-		harness.ShowsMatch(t, 20*time.Second, far.Prints("track", "follow", "atrn-1@outside.example"), `RECEIVE .* none (?s:.*)SEND .* encrypted 1\.3`)
+		harness.ShowsMatch(t, 20*time.Second, far.Prints("track", "follow", "atrn-1@outside.example"), `RECEIVE .* TLS: none(?s:.*)SEND .* encrypted 1\.3`)
 		harness.ShowsMatch(t, 20*time.Second, near.Prints("track", "follow", "atrn-1@outside.example"),
 			`RECEIVE .* encrypted 1\.3(?s:.*)RECEIVE .* verified 1\.3 \(cluster-ca: site-1\)`)
 		harness.ShowsMatch(t, 20*time.Second, near.Prints("track", "follow", "atrn-1@outside.example"), `SEND .* verified 1\.3 \(cluster-ca: site-2\)`)

@@ -95,16 +95,22 @@ func relay(t *testing.T, p pair) {
 // A node that cannot search by TLS is named, and its unfiltered events are not shown. Mail from it still has its site of entry.
 func searchByTLS(t *testing.T, p pair) {
 	const failed, partial = 1, 6
+	finds := func(flags string, code int, parts ...string) {
+		t.Helper()
+		r := p.ctl(current, p.here, "", "track find "+flags)
+		harness.Must(t, r.Says(code, parts...))
+		harness.Has(t, r.Stdout, "!RECEIVE")
+	}
 	if p.here.release == previous {
-		harness.Must(t, p.ctl(current, p.here, "", "track find --tls none").Says(failed, "older version", "!RECEIVE"))
+		finds("--tls none", failed, "older version")
 		return
 	}
 	id := p.name("tls") + "@desk.test"
 	p.send(p.there, id, p.here.mailbox())
 	p.receives(p.here, id)
-	p.shows(p.here, "track follow "+id, "Entered at site paris", "unknown", "(cluster-ca: "+p.there.Name+")")
-	harness.Must(t, p.ask(p.here, "track find --tls local").Says(partial, id, "the search on "+p.there.Name+" is incomplete", "!RECEIVE"))
-	harness.Must(t, p.ask(p.here, "track find --connector internet --server %s", p.there.Name).Says(partial, "cannot search by TLS", "!RECEIVE"))
+	p.shows(p.here, "track follow "+id, "Entered at site paris", "DELIVER", "TLS: unknown", "(cluster-ca: "+p.there.Name+")")
+	finds("--tls local", partial, id, "the search on "+p.there.Name+" is incomplete")
+	finds("--connector internet --server "+p.there.Name, partial, "cannot search by TLS")
 }
 
 // The other release keeps the copy of waiting mail, and gives it up after the delivery.
