@@ -99,9 +99,7 @@ func searchByTLS(t *testing.T, p pair) {
 		t.Helper()
 		r := p.ctl(current, p.here, "", "track find "+flags)
 		harness.Must(t, r.Says(code, parts...))
-		if strings.Contains(r.Stdout, "RECEIVE") {
-			t.Errorf("track find %s shows events that do not match:\n%s", flags, r.Stdout)
-		}
+		harness.Has(t, r.Stdout, "!RECEIVE")
 	}
 	if p.here.release == previous {
 		finds("--tls none", failed, "older version")
