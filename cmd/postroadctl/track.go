@@ -83,7 +83,7 @@ clear text. Together with TEXT, --client, --account or --subject, --tls and --co
 		if req.States, err = view.ParseStates(states); err != nil {
 			return &failure{fmt.Errorf("--state: %w", err), exitUsage}
 		}
-		if req.Tls, err = client.ParseTLSLevels(levels); err != nil {
+		if req.Tls, err = view.ParseTLSLevels(levels); err != nil {
 			return &failure{fmt.Errorf("--tls: %w", err), exitUsage}
 		}
 		req.Text = strings.Join(args, "")

@@ -99,3 +99,11 @@ func (e *Event) Left() bool {
 
 // LeftWithoutTLS reports whether an outside host has accepted the message in clear text over a network.
 func (e *Event) LeftWithoutTLS() bool { return e.Left() && e.TLS == ClearText }
+
+// IsHop reports whether an event of this kind and source has moved mail, so that a missing TLS means [LevelUnknown].
+func IsHop(kind EventKind, source string) bool {
+	if kind == EventReceive { // the other sources are copies that the node has made
+		return source == "SMTP" || source == "HTTP" || source == "GRPC"
+	}
+	return kind == EventSend || kind == EventDeliver
+}

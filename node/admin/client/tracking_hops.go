@@ -1,13 +1,6 @@
 package client
 
-import (
-	"fmt"
-	"slices"
-	"strings"
-
-	"github.com/postroad/postroad/node/mail"
-	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
-)
+import trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 
 // CannotSearchHops is the reason why the answer of a node to a search by TLS or connector is not used.
 const CannotSearchHops = "its version cannot search by TLS or connector; upgrade the node"
@@ -26,24 +19,4 @@ func IgnoresHops(req *trackingv1.SearchRequest, resp *trackingv1.SearchResponse)
 // single event meets both, so only a summary can answer it.
 func JoinsEvents(req *trackingv1.SearchRequest) bool {
 	return SearchesHops(req) && req.GetText()+req.GetClient()+req.GetAccount()+req.GetSubject() != ""
-}
-
-// CheckTLSLevels returns an error for the first word that is no level of TLS.
-func CheckTLSLevels(words []string) error {
-	levels := []string{mail.LevelNone, mail.LevelEncrypted, mail.LevelVerified, mail.LevelLocal, mail.LevelUnknown}
-	for _, word := range words {
-		if !slices.Contains(levels, word) {
-			return fmt.Errorf("%q must be one of none, encrypted, verified, local and unknown", word)
-		}
-	}
-	return nil
-}
-
-// ParseTLSLevels reads levels of TLS that are separated by commas.
-func ParseTLSLevels(text string) ([]string, error) {
-	if text == "" {
-		return nil, nil
-	}
-	levels := strings.Split(strings.ToLower(strings.ReplaceAll(text, " ", "")), ",")
-	return levels, CheckTLSLevels(levels)
 }

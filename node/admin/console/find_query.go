@@ -63,7 +63,7 @@ func searchOf(form url.Values, now time.Time) (req *trackingv1.SearchRequest, er
 	if req.States, err = view.ParseStates(get("state")); err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "The state %v.", err)
 	}
-	if req.Tls, err = client.ParseTLSLevels(get("tls")); err != nil {
+	if req.Tls, err = view.ParseTLSLevels(get("tls")); err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "The TLS level %v.", err)
 	}
 	if req.SinceUnixUs, req.UntilUnixUs, err = searchedPeriod(get, now); err != nil {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/mail/journey"
 	"github.com/postroad/postroad/node/observe/track"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -58,7 +57,7 @@ func trackingQuery(conf *directory.Configuration, req *trackingv1.SearchRequest)
 			return q, err
 		}
 	}
-	if text := strings.TrimSpace(req.GetText()); text != "" {
+	if text := strings.TrimSpace(req.GetText()); text != "" || mail.IsHop(e.Kind, e.Source) {
 		q.AnyOf = meanings(conf, text)
 	}
 	for _, kind := range req.GetKinds() {
@@ -110,7 +109,6 @@ func (op *Operator) trackingEvent(e mail.Event) *trackingv1.Event {
 	if t := e.TLS; t != "" {
 		out.Tls = &trackingv1.TLS{Level: t.Level(), Version: t.Version(), VerifiedBy: t.Method(), VerifiedName: t.Name()}
 	}
-	out.Tls = journey.TLSOf(out)
 	return out
 }
 

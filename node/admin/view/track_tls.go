@@ -1,9 +1,11 @@
 package view
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 
-	"github.com/postroad/postroad/node/mail/journey"
+	"github.com/postroad/postroad/node/mail"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
@@ -14,7 +16,7 @@ func tlsText(t *trackingv1.TLS) string {
 
 // detailWithTLS adds the TLS of a hop to the detail of its event. A column of its own would break the scripts that read the tables.
 func detailWithTLS(e *trackingv1.Event) string {
-	return strings.TrimPrefix(eventDetail(e)+clause("; TLS: ", tlsText(journey.TLSOf(e))), "; ")
+	return strings.TrimPrefix(eventDetail(e)+clause("; TLS: ", tlsText(tlsOf(e))), "; ")
 }
 
 // entryLine says where a message has entered the organisation. It is empty if that is not known.
@@ -29,5 +31,33 @@ func departureTLS(o *trackingv1.Outcome) *trackingv1.TLS {
 	if e.GetKind() == trackingv1.EventKind_EVENT_KIND_RECEIVE || e.GetNextNode() != "" {
 		return nil
 	}
-	return journey.TLSOf(e)
+	return tlsOf(e)
+}
+
+// tlsOf returns the TLS of an event, or nil if the event is no hop. A node of an older version names none.
+func tlsOf(e *trackingv1.Event) *trackingv1.TLS {
+	if e.GetTls() == nil && mail.IsHop(mail.EventKind(e.GetKind()), e.GetSource()) {
+		return &trackingv1.TLS{Level: mail.LevelUnknown}
+	}
+	return e.GetTls()
+}
+
+// CheckTLSLevels returns an error for the first word that is no level of TLS.
+func CheckTLSLevels(words []string) error {
+	levels := []string{mail.LevelNone, mail.LevelEncrypted, mail.LevelVerified, mail.LevelLocal, mail.LevelUnknown}
+	for _, word := range words {
+		if !slices.Contains(levels, word) {
+			return fmt.Errorf("%q must be one of none, encrypted, verified, local and unknown", word)
+		}
+	}
+	return nil
+}
+
+// ParseTLSLevels reads levels of TLS that are separated by commas.
+func ParseTLSLevels(text string) ([]string, error) {
+	if text == "" {
+		return nil, nil
+	}
+	levels := strings.Split(strings.ToLower(strings.ReplaceAll(text, " ", "")), ",")
+	return levels, CheckTLSLevels(levels)
 }
