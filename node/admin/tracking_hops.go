@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/node/admin/client"
-	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/journey"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -22,7 +21,7 @@ const unrecordedTLS = "an older version has recorded some of this mail without i
 
 // checkHopConditions refuses the searches that could only find nothing.
 func checkHopConditions(req *trackingv1.SearchRequest) error {
-	if err := view.CheckTLSLevels(req.GetTls()); err != nil {
+	if err := mail.CheckTLSLevels(req.GetTls()); err != nil {
 		return status.Errorf(codes.InvalidArgument, "tls: %v", err)
 	}
 	switch {

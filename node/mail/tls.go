@@ -2,6 +2,8 @@ package mail
 
 import (
 	"crypto/tls"
+	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -106,4 +108,15 @@ func IsHop(kind EventKind, source string) bool {
 		return source == "SMTP" || source == "HTTP" || source == "GRPC"
 	}
 	return kind == EventSend || kind == EventDeliver
+}
+
+// CheckTLSLevels returns an error for the first word that is no level of TLS.
+func CheckTLSLevels(words []string) error {
+	levels := []string{LevelNone, LevelEncrypted, LevelVerified, LevelLocal, LevelUnknown}
+	for _, word := range words {
+		if !slices.Contains(levels, word) {
+			return fmt.Errorf("%q must be one of none, encrypted, verified, local and unknown", word)
+		}
+	}
+	return nil
 }

@@ -1,8 +1,6 @@
 package view
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/node/mail"
@@ -42,22 +40,11 @@ func tlsOf(e *trackingv1.Event) *trackingv1.TLS {
 	return e.GetTls()
 }
 
-// CheckTLSLevels returns an error for the first word that is no level of TLS.
-func CheckTLSLevels(words []string) error {
-	levels := []string{mail.LevelNone, mail.LevelEncrypted, mail.LevelVerified, mail.LevelLocal, mail.LevelUnknown}
-	for _, word := range words {
-		if !slices.Contains(levels, word) {
-			return fmt.Errorf("%q must be one of none, encrypted, verified, local and unknown", word)
-		}
-	}
-	return nil
-}
-
 // ParseTLSLevels reads levels of TLS that are separated by commas.
 func ParseTLSLevels(text string) ([]string, error) {
 	if text == "" {
 		return nil, nil
 	}
 	levels := strings.Split(strings.ToLower(strings.ReplaceAll(text, " ", "")), ",")
-	return levels, CheckTLSLevels(levels)
+	return levels, mail.CheckTLSLevels(levels)
 }
