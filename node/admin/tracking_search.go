@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/node/admin/client"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
@@ -21,18 +23,35 @@ func (t *trackingService) Search(ctx context.Context, req *trackingv1.SearchRequ
 	if len(req.GetStates()) > 0 && !req.GetSummary() {
 		return nil, status.Error(codes.InvalidArgument, "states: only a message has a state, not an event; set summary too")
 	}
+	if err := checkHopConditions(req); err != nil {
+		return nil, err
+	}
 	t.logSearch(ctx, req)
 	one := proto.CloneOf(req)
 	one.Node = ""
 	one.AllNodes = false
 	if resp, done, err := forward(ctx, t.s, "node", req.GetNode(), searchWithin, searching(one)); done {
+		if err == nil && client.IgnoresHops(req, resp) {
+			resp = &trackingv1.SearchResponse{Incomplete: map[string]string{req.GetNode(): client.CannotSearchHops}, FilteredHops: true}
+		}
 		return resp, err
 	}
-	q := t.inquiry(patient(ctx, searchWithin), req.GetAllNodes())
+	return t.search(ctx, one, req.GetAllNodes())
+}
+
+// search asks this node, or all nodes. It then also names the removed hosts that it would have asked.
+func (t *trackingService) search(ctx context.Context, req *trackingv1.SearchRequest, everywhere bool) (*trackingv1.SearchResponse, error) {
+	survey := t.s.surveyBeside(ctx, everywhere)
+	q := t.inquiry(patient(ctx, searchWithin), everywhere)
+	answer := q.page
 	if req.GetSummary() {
-		return q.summary(one)
+		answer = q.summary
 	}
-	return q.page(one)
+	resp, err := answer(req)
+	if err == nil {
+		resp.Removed = t.s.untracked(survey(), req.GetSinceUnixUs(), req.GetUntilUnixUs())
+	}
+	return resp, err
 }
 
 // logSearch records who has searched for what, because tracking tells who writes to whom. Each
@@ -50,6 +69,7 @@ func (t *trackingService) logSearchBy(ctx context.Context, by string, req *track
 		{"message_id", req.GetMessage()}, {"sender", req.GetSender()}, {"recipient", req.GetRecipient()},
 		{"host", req.GetHost()}, {"reply_code", req.GetCode()}, {"subject", req.GetSubject()},
 		{"text", req.GetText()}, {"client", req.GetClient()}, {"account", req.GetAccount()},
+		{"tls", strings.Join(req.GetTls(), ",")}, {"connector", req.GetConnector()},
 	} {
 		if f[1] != "" {
 			fields = append(fields, zap.String(f[0], fmt.Sprintf("%.1000s", f[1])))

@@ -105,6 +105,7 @@ func (v *events) record(e mail.Event) {
 	if e.At.IsZero() {
 		e.At = time.Now()
 	}
+	nameEntry(&e, v.config())
 	if e.IsProbe() {
 		v.prober.Note(&e) // A probe does not count as traffic.
 	} else if e.Sent != nil {
@@ -132,7 +133,16 @@ func (v *events) received(e *mail.Envelope) {
 		Sender: e.From.String(), Recipients: addresses(e.Recipients), Peer: peer, Size: e.Size, Detail: e.Authentication,
 		Tally:   e.Tally(e.Arrival()),
 		Account: e.Account, APIKey: e.APIKey, Metadata: e.Metadata, Given: e.Given, Subject: e.Subject, VirtualServer: taker.Name,
+		TLS: arrivalTLS(e),
 	})
+}
+
+// arrivalTLS is the TLS of the hop that has brought a message. A file in a folder may name a client of long ago.
+func arrivalTLS(e *mail.Envelope) mail.TLS {
+	if e.UserID != "" || e.ClientHost == "" && e.FromNode.IsZero() {
+		return mail.NoNetwork
+	}
+	return e.TLS
 }
 
 func addresses(list []mail.Recipient) []string {

@@ -19,7 +19,7 @@ func Trace(events []*trackingv1.Event, ahead map[string]int64) Table {
 	at := func(e *trackingv1.Event) int64 { return e.GetTimeUnixUs() - ahead[e.GetNode()] }
 	for _, e := range events {
 		t.Add(time.UnixMicro(e.GetTimeUnixUs()).Format("15:04:05.000"), later(at(e)-at(events[0])), e.GetNode(),
-			eventKind(e), Dash(Some(e.GetRecipients(), ", ")), Dash(eventPeer(e)), Dash(eventDetail(e)+longDelays(e.GetDelays())),
+			eventKind(e), Dash(Some(e.GetRecipients(), ", ")), Dash(eventPeer(e)), Dash(detailWithTLS(e)+longDelays(e.GetDelays())),
 			e.GetQueueId(), e.GetOriginId(), fmt.Sprint(e.GetTableVersion()), Dash(e.GetLinkedId()))
 	}
 	return t
@@ -65,7 +65,7 @@ func Events(events []*trackingv1.Event) Table {
 	for _, e := range events {
 		row := []string{time.UnixMicro(e.GetTimeUnixUs()).Format("2006-01-02 15:04:05.000"), e.GetNode(), eventKind(e), "<" + e.GetSender() + ">",
 			Dash(Some(e.GetRecipients(), ", ")), Dash(eventPeer(e)), "<" + e.GetMessageId() + ">",
-			e.GetQueueId(), e.GetOriginId(), Dash(eventDetail(e)), Dash(e.GetSubject())}
+			e.GetQueueId(), e.GetOriginId(), Dash(detailWithTLS(e)), Dash(e.GetSubject())}
 		t.Add(row[:len(t.Columns)]...)
 	}
 	return t

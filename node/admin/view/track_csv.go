@@ -1,8 +1,6 @@
 package view
 
 import (
-	"bytes"
-	"encoding/csv"
 	"slices"
 	"strings"
 	"time"
@@ -16,18 +14,10 @@ import (
 // SummariesCSV has a row for each outcome of each message. Each gap becomes a last row with the
 // state "incomplete", because a file is read without the page or the terminal that it came from.
 func SummariesCSV(messages []*trackingv1.MessageSummary, gaps []string) []byte {
-	file := bytes.NewBufferString("\ufeff") // without this mark, Excel does not read UTF-8
-	w := csv.NewWriter(file)
-	w.UseCRLF = true
-	head := []string{"time", "state", "reply", "sender", "recipients", "subject", "client", "device", "account", "node", "peer", "message_id", "origin_id"}
-	add := func(cells ...string) {
-		row := make([]string, len(head))
-		for i, c := range cells {
-			row[i] = csvText(c)
-		}
-		_ = w.Write(row) // a buffer takes everything
-	}
-	add(head...)
+	head := []string{"time", "state", "reply", "sender", "recipients", "subject", "client", "device", "account", "node", "peer", "message_id", "origin_id",
+		"site", "connector", "tls", "tls_version", "tls_verified_by", "tls_verified_name"}
+	var rows [][]string
+	add := func(cells ...string) { rows = append(rows, cells) }
 	for _, m := range messages {
 		outcomes := m.GetOutcomes()
 		if m.GetGap() != nil {
@@ -35,17 +25,17 @@ func SummariesCSV(messages []*trackingv1.MessageSummary, gaps []string) []byte {
 			outcomes = append(slices.Clip(outcomes), others)
 		}
 		for _, o := range outcomes {
-			e := o.GetEvent()
+			e, tls := o.GetEvent(), departureTLS(o)
 			add(time.UnixMicro(m.GetTimeUnixUs()).Format(time.RFC3339), Word(o.GetState().String(), "STATE_"), outcomeDetail(o), m.GetSender(),
 				strings.Join(e.GetRecipients(), ", "), m.GetSubject(), m.GetClient(), m.GetDevice(), m.GetAccount(),
-				e.GetNode(), e.GetPeer(), m.GetMessageId(), m.GetOriginId())
+				e.GetNode(), e.GetPeer(), m.GetMessageId(), m.GetOriginId(),
+				m.GetSite(), e.GetConnector(), tls.GetLevel(), tls.GetVersion(), tls.GetVerifiedBy(), tls.GetVerifiedName())
 		}
 	}
 	for _, gap := range gaps {
 		add("", "incomplete", strings.TrimSpace(gap))
 	}
-	w.Flush()
-	return file.Bytes()
+	return CSV(head, rows)
 }
 
 // maxCell keeps a cell below Excel's limit of 32,767 characters, beyond which the rest spills into a new row.

@@ -62,6 +62,9 @@ func (a *Agent) greet(ctx context.Context, p *peer) error {
 	if p.hop.Options.RequireTLS && !p.ext.requireTLS {
 		return refuse(mail.Fail(statusRequireTLS, "the host does not offer REQUIRETLS, which the sender asked for"))
 	}
+	if p.staysOnHost() {
+		p.protection = mail.NoNetwork
+	}
 	a.noteSize(&p.receiver)
 	p.phase = PhaseAuth
 	if err := a.authenticate(ctx, p, limit); err != nil {
@@ -146,6 +149,7 @@ func (a *Agent) secure(ctx context.Context, p *peer, limit time.Duration) error 
 	if err != nil {
 		return err
 	}
+	p.askedNames = p.namesAskedBy(stranger)
 	conf := a.tlsForMember(p, stranger)
 	if conf == nil {
 		return nil
@@ -345,6 +349,7 @@ func (a *Agent) handshake(ctx context.Context, p *peer, conf *tls.Config, plain 
 	}
 	p.tls = true
 	p.verified = p.node || p.verified || !conf.InsecureSkipVerify || p.hop.Options.TLS == mail.TLSVerified
+	p.protection = p.protectionAfter(conn.ConnectionState())
 	p.wrap()
 	return nil
 }
