@@ -73,4 +73,6 @@
 // TestScreensAgreeWithTheMail plays such episodes with diagnosis, and then a workday with few or many recipients, dead addresses or
 // untrusted mail. It compares `status`, the console and the alerts with each other and with the hosts' logs. Its flags are -screens and
 // -first-episode.
+// TestTrafficReportsEqualTheHostsRecords draws failover, deferrals, restarts and takeovers, and compares the tables of `top` with the
+// hosts' logs. Its flag is -audits.
 package stories

@@ -1,6 +1,7 @@
 package stories
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -40,6 +41,7 @@ type world struct {
 	relayOnly     bool
 	organization  string // more fields
 	virtualServer string
+	secondCopy    string // the fields for the first routing group. By default it has none, so that stories can predict the mail of each node alone.
 	moreObjects   string // entries of a YAML list
 	truePorts     bool   // nodes see at which port a client has connected, without which they cannot replay its sessions
 
@@ -121,7 +123,7 @@ func (w *world) wait(d time.Duration) {
 func (w *world) objects() []*directoryv1.Object {
 	text := `
 - {kind: Organization, name: example, spec: {}}
-- {kind: RoutingGroup, name: office, spec: {secondCopy: {mode: off}}} # the stories predict the mail of each node alone
+- {kind: RoutingGroup, name: office, spec: {secondCopy: {` + cmp.Or(w.secondCopy, "mode: off") + `}}}
 `
 	for i, name := range w.nodes {
 		text += fmt.Sprintf(`

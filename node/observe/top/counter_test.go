@@ -259,6 +259,7 @@ func TestCheck(t *testing.T) {
 func BenchmarkMessage(b *testing.B) {
 	c := open(b.TempDir())
 	var batch []mail.Event
+	defer reportCPU(b, usedCPU())
 	for i := 0; b.Loop(); i++ {
 		in := arrival(fmt.Sprintf("sender-%d@example.test", i))
 		in.Origin = mail.ID{byte(i), byte(i >> 8), byte(i >> 16)}

@@ -118,8 +118,13 @@ func (r *ranking) read(table reader, room int) {
 	floor := table.counts()
 	r.floor.add(&floor)
 	for len(table) > 0 {
-		name := string(table.part())
-		r.add(name, &row{table.counts(), table.counts()}, room)
+		name := table.part()
+		d := row{table.counts(), table.counts()}
+		if to := r.rows[string(name)]; to != nil { // spares a year millions of strings
+			to.add(&d)
+		} else {
+			r.add(string(name), &d, room)
+		}
 	}
 }
 

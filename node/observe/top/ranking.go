@@ -25,6 +25,11 @@ func (c *counts) add(d *counts) {
 // lead. In this form two rankings are merged by plain addition.
 type row struct{ sure, lead counts }
 
+func (x *row) add(d *row) {
+	x.sure.add(&d.sure)
+	x.lead.add(&d.lead)
+}
+
 // ranking counts by name in bounded memory. It is exact until it has more names than its room.
 type ranking struct {
 	rows map[string]*row
@@ -46,8 +51,7 @@ func (r *ranking) add(name string, d *row, room int) {
 		to = new(row)
 		r.rows[name] = to
 	}
-	to.sure.add(&d.sure)
-	to.lead.add(&d.lead)
+	to.add(d)
 	if len(r.rows) > room {
 		r.forget(room / keptShare)
 	}

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -30,6 +31,7 @@ func BenchmarkYear(b *testing.B) {
 			counter := open(b.TempDir())
 			countDay(counter, r, c.domain)
 			size := copyDay(b, counter, 365)
+			defer reportCPU(b, usedCPU())
 			for b.Loop() {
 				if n := ask(b, counter, 365*day, noon().Add(365*day)).GetTotals().GetMessages(); n != 365_000_000 {
 					b.Fatalf("%d messages", n)
@@ -38,6 +40,17 @@ func BenchmarkYear(b *testing.B) {
 			b.ReportMetric(float64(size)/1e6, "MB-on-disk")
 		})
 	}
+}
+
+func usedCPU() int64 {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it cannot fail for this process
+	return usage.Utime.Nano() + usage.Stime.Nano()
+}
+
+// reportCPU gives a figure that depends little on the load of the machine.
+func reportCPU(b *testing.B, before int64) {
+	b.ReportMetric(float64(usedCPU()-before)/float64(b.N), "cpu-ns/op")
 }
 
 func countDay(c *Counter, r *rand.Rand, domain func(int) string) {
