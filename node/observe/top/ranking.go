@@ -57,31 +57,35 @@ func (r *ranking) add(name string, d *row, room int) {
 	}
 }
 
-// forget drops the names that are not among the keep highest of any column.
+// forget drops the names that are not among the keep highest of any column. A report on a year spends
+// much of its time here, so one pass serves all columns.
 func (r *ranking) forget(keep int) {
-	var bar, raise counts
-	leads := make([]int64, 0, len(r.rows))
-	for c := range columns {
-		leads = leads[:0]
-		for _, x := range r.rows {
-			if x.lead[c] > 0 {
-				leads = append(leads, x.lead[c])
+	var leads [columns][]int64
+	for _, x := range r.rows {
+		for c, lead := range x.lead {
+			if lead > 0 {
+				leads[c] = append(leads[c], lead)
 			}
 		}
-		if len(leads) > keep {
-			slices.Sort(leads)
-			bar[c] = leads[len(leads)-keep-1]
+	}
+	var bar, raise counts
+	for c, all := range leads {
+		if len(all) > keep {
+			slices.Sort(all)
+			bar[c] = all[len(all)-keep-1]
 		}
 	}
+	kept := make(map[string]*row, len(r.rows))
 	for name, x := range r.rows {
 		if x.exceeds(&bar) {
+			kept[name] = x
 			continue
 		}
 		for c := range columns {
 			raise[c] = max(raise[c], x.lead[c])
 		}
-		delete(r.rows, name)
 	}
+	r.rows = kept
 	r.floor.add(&raise)
 	for _, x := range r.rows {
 		for c := range columns {
