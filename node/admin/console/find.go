@@ -18,6 +18,7 @@ import (
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/mail"
+	handoverv1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -43,6 +44,7 @@ const (
 type findings struct {
 	Since, Zone, Problem string
 	Periods, States      []searchChoice
+	Levels               []searchChoice // of TLS
 	Longest              searchChoice
 	Beginning            string
 	Subjects, Searched   bool
@@ -55,8 +57,8 @@ type findings struct {
 }
 
 type foundMessage struct {
-	Link, Time, Sender, Recipients, Subject, Device, Account string
-	Fates                                                    []fate // the first for each state, worst first
+	Link, Time, Sender, Recipients, Subject, Device, Account, Site string
+	Fates                                                          []fate // the first for each state, worst first
 	// Allow and Route are the links of a client that was not allowed to relay.
 	Allow, Route string
 }
@@ -93,8 +95,8 @@ func unknownOthers(m *trackingv1.MessageSummary) []fate {
 
 func findPage(r *request) (*content, error) {
 	kept := recordsOf(r)
-	f := &findings{Since: kept.within(cmp.Or(r.FormValue("since"), "1d")), States: searchStates(), NoSubjects: kept.lackSubjects(),
-		Longest: kept.longest(), Beginning: kept.beginning(r.now)}
+	f := &findings{Since: kept.within(cmp.Or(r.FormValue("since"), "1d")), States: searchStates(), Levels: searchLevels(),
+		NoSubjects: kept.lackSubjects(), Longest: kept.longest(), Beginning: kept.beginning(r.now)}
 	f.Subjects = !f.NoSubjects && r.who.Role.Includes(trust.RoleAdmin) // only administrators may see subjects
 	f.Periods = kept.periods(f.Since)
 	f.Zone = r.now.Format("MST")
@@ -136,12 +138,12 @@ func (f *findings) addResults(m *trackingv1.SearchResponse, search url.Values) (
 	for _, s := range m.GetMessages() {
 		f.Messages = append(f.Messages, newFoundMessage(s))
 	}
-	return searchGaps(m.GetMissing(), m.GetIncomplete())
+	return withUntracked(searchGaps(m.GetMissing(), m.GetIncomplete()), m.GetRemoved())
 }
 
 func newFoundMessage(s *trackingv1.MessageSummary) foundMessage {
 	found := foundMessage{Time: time.UnixMicro(s.GetTimeUnixUs()).Format(zonedTime), Sender: view.Sender(s.GetSender()), Subject: s.GetSubject(),
-		Recipients: view.Few(view.Recipients(s.GetOutcomes())), Device: s.GetDevice(), Account: view.SignedIn(s.GetAccount(), s.GetApiKey())}
+		Recipients: view.Few(view.Recipients(s.GetOutcomes())), Device: s.GetDevice(), Account: view.SignedIn(s.GetAccount(), s.GetApiKey()), Site: s.GetSite()}
 	if s.GetOriginId() != "" { // a refused client has left no message, and so no story
 		found.Link = storyAddress(s.GetOriginId())
 	} else if s.GetSender() == "" {
@@ -194,4 +196,9 @@ func (f *csvFile) send(w http.ResponseWriter) {
 
 func searchGaps(missing, incomplete map[string]string) []string {
 	return slices.AppendSeq(silence(missing), strings.Lines(view.SearchGaps(incomplete, false)))
+}
+
+// withUntracked adds the removed hosts to the gaps of a page. A download leaves them out, because they do not make it `incomplete`.
+func withUntracked(gaps []string, removed []*handoverv1.RemovedHost) []string {
+	return slices.AppendSeq(gaps, strings.Lines(view.Untracked(removed)))
 }
