@@ -34,6 +34,8 @@ func topLink(kind trackingv1.TopTableKind, name, since string) string {
 		}
 	case trackingv1.TopTableKind_TOP_TABLE_KIND_DOMAINS:
 		return find("recipient", "@"+name)
+	case trackingv1.TopTableKind_TOP_TABLE_KIND_NO_TLS:
+		return find("recipient", "@"+name, "tls", "none")
 	case trackingv1.TopTableKind_TOP_TABLE_KIND_CONNECTORS:
 		return link("/configuration", "q", name) // the row does not say which kind of connector it is
 	case trackingv1.TopTableKind_TOP_TABLE_KIND_CLIENTS, trackingv1.TopTableKind_TOP_TABLE_KIND_DEVICES:

@@ -39,7 +39,7 @@ func TestTrafficOfAYear(t *testing.T) {
 	})
 	r := newRig(t, f)
 	r.await(trust.RoleViewer, "/traffic?since=365d", "recipients per day (UTC)", "1970-01-01: no counts", `class="flow-out" d="M15 33.3"`, "complete only from 1970-01-02",
-		"Domains reached without TLS", `href="/traffic?since=365d&amp;table=no-tls"`, `href="/traffic.csv?since=365d"`).lacks("table=errors").isInert()
+		"Domains reached without TLS", `href="/traffic?since=365d&amp;table=no-tls"`, `href="/traffic.csv?since=365d"`, "since=365d&amp;tls=none").lacks("table=errors").isInert()
 	r.get(trust.RoleViewer, "/traffic.csv?since=365d").is(http.StatusOK).has("no-tls,'=1+1,", "totals,unknown,", "has no counts")
 	if req := f.asked(trackingv1.TopService_Top_FullMethodName)[1].(*trackingv1.TopRequest); !req.GetAllNodes() || req.GetSeconds() != 365*86400 || req.GetLimit() != 5000 {
 		t.Errorf("the download asked for %v", req)
