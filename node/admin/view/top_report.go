@@ -99,7 +99,8 @@ func TopCSV(m *trackingv1.TopResponse, sort trackingv1.TopColumn, steps bool) []
 	}
 	for _, s := range m.GetSeries() {
 		c, start := s.GetTotals(), s.GetStartUnixMs()
-		switch end := min(start+1000*m.GetStepSeconds(), until); {
+		end := min(start+1000*m.GetStepSeconds(), until)
+		switch {
 		case !steps:
 		case s.GetUnknown():
 			rows = append(rows, row("totals", "unknown", start, end))

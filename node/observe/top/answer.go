@@ -106,7 +106,8 @@ func (a *answer) readDays(days *daily.Folder, adopted []string) error {
 			a.sum.from = 0
 			added := a.sum.read(file)
 			step.add(&added)
-			if anyFrom = max(anyFrom, a.sum.from); e.Host == "" {
+			anyFrom = max(anyFrom, a.sum.from)
+			if e.Host == "" {
 				ownFrom = a.sum.from
 			}
 		}

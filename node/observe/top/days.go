@@ -61,7 +61,8 @@ func (s *series) countsBegin(now time.Time) int64 {
 
 func checkDay(file []byte) error {
 	p := period{room: answerRoom}
-	if p.read(file); p.from <= 0 {
+	p.read(file)
+	if p.from <= 0 {
 		return errors.New("the file is damaged, or has no daily counts")
 	}
 	for i := range p.tables {
