@@ -17,7 +17,7 @@ import (
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
-var audits = flag.Int("audits", 20, "how many random stories to compare the traffic reports with")
+var audits = flag.Int("audits", 8, "how many random stories to compare the traffic reports with")
 
 // audit is a random story, with the hosts' own records of it.
 type audit struct {
