@@ -418,6 +418,7 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 	web := n.openConsole(p, v)
 	notices := n.newNotifier(v)
 	examiner := n.startDoctor(p, v, sources, v.stages.Metrics)
+	records := n.startAudit(p)
 	a, err := admin.New(admin.Config{
 		Socket: n.cfg.AdminSocket, Listener: l, TLS: n.identity.ServerTLS(), Admits: n.admits(v.catalog), Verify: n.identity.Verify, FromNode: n.fromNode,
 		Delegated: n.delegated(v), Hashed: v.hashed, Certificate: n.identity.Certificate, Console: web.forAPI(),
@@ -429,7 +430,8 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 		Log: n.liveLog, Taps: []*dialog.Tap{&v.stages.Inbound, &v.stages.Outbound}, Lookup: net.DefaultResolver.LookupNetIP,
 		Sources: sources, Keys: keys, Issuer: n.issuer, Trust: n.adminTrust(v.directory), Recovery: v.directory, Connections: n.connections,
 		DialAdmin: n.forwarder.DialAdmin, Via: n.forwarder.Via,
-		Notices: notices, Probes: v, Flows: v.Operator, Examiner: examiner, SessionsOf: n.devices.SessionsOf, Audit: n.startAudit(p),
+		Notices: notices, Probes: v, Flows: v.Operator, Examiner: examiner, SessionsOf: n.devices.SessionsOf, Audit: records,
+		Handover: n.openHandover(p, v, records),
 	})
 	if err != nil {
 		l.Close()

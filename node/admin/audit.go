@@ -13,6 +13,7 @@ import (
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/observe/audit"
+	"github.com/postroad/postroad/node/observe/handover"
 	auditv1 "github.com/postroad/postroad/proto/postroad/audit/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -51,7 +52,11 @@ func (a *auditService) ListRecords(ctx context.Context, req *auditv1.ListRecords
 		return audit.Merge(req, []audit.Answer{s.auditAnswer(req.GetNode(), resp)}, nil), nil
 	}
 	if req.GetAllNodes() && req.GetNode() == "" {
-		return s.recordsOfAll(ctx, req, ask), nil
+		survey := s.survey(ctx)
+		one.Inherited = survey.Inherited()
+		resp := s.recordsOfAll(ctx, one, ask)
+		resp.Removed = survey.Lacking(req.GetSinceUnixMs(), req.GetUntilUnixMs())
+		return resp, nil
 	}
 	if s.fromNode(ctx) { // that node merges
 		return s.ownRecords(ctx, req), nil
@@ -62,7 +67,7 @@ func (a *auditService) ListRecords(ctx context.Context, req *auditv1.ListRecords
 func (s *Server) ownRecords(ctx context.Context, req *auditv1.ListRecordsRequest) *auditv1.ListRecordsResponse {
 	ctx, cancel := context.WithTimeout(ctx, spared(ctx, searchWithin))
 	defer cancel()
-	return s.cfg.Audit.List(ctx, req, nil)
+	return s.cfg.Audit.List(ctx, req, handover.ShareOf(s.cfg.Name, req.GetInherited()))
 }
 
 func (s *Server) recordsOfAll(ctx context.Context, req *auditv1.ListRecordsRequest, ask question[*auditv1.ListRecordsResponse]) *auditv1.ListRecordsResponse {

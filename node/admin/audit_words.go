@@ -18,6 +18,7 @@ import (
 	auditv1 "github.com/postroad/postroad/proto/postroad/audit/v1"
 	channelv1 "github.com/postroad/postroad/proto/postroad/channel/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	handoverv1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
 	logv1 "github.com/postroad/postroad/proto/postroad/log/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
@@ -102,6 +103,8 @@ func askedOfNodes(req any) string {
 		return "take over the mail of " + typed(r.GetNode())
 	case *nodev1.AcceptLossRequest:
 		return "accept the loss of the spool of " + typed(r.GetNode())
+	case *handoverv1.HandOverRequest:
+		return "hand over the history of " + typed(r.GetNode())
 	case *noticev1.SilenceRequest:
 		finding := joined(" of ", typed(r.GetCheck()), typed(r.GetObject()))
 		return either(r.GetForMs() == 0, "end the silence of "+finding, fmt.Sprintf("silence %s for %v", finding, time.Duration(r.GetForMs())*time.Millisecond))
@@ -211,6 +214,8 @@ func effectOf(resp any) (effect string, failures int) {
 			sum += n
 		}
 		return syntax.Count(sum, "message"), 0
+	case *handoverv1.HandOverResponse:
+		return syntax.Count(r.GetFiles(), "file") + " to " + r.GetHeir(), len(r.GetSkipped())
 	case *trustv1.AddResponse:
 		return either(r.GetChanged(), "", "no changes"), 0
 	}

@@ -47,9 +47,5 @@ func (s *Server) untracked(survey handover.Survey, sinceUnixUs, untilUnixUs int6
 	}
 	retention := cmp.Or(s.cfg.Configuration().Organization().Spec.GetTracking().GetMaxAge().AsDuration(), track.DefaultRetention)
 	oldest := time.Now().Add(-retention).Truncate(24 * time.Hour) // tracking files are removed by the day
-	var until time.Time
-	if untilUnixUs != 0 {
-		until = time.UnixMicro(untilUnixUs)
-	}
-	return survey.Removed(time.UnixMicro(max(sinceUnixUs, oldest.UnixMicro())), until)
+	return survey.Removed(max(sinceUnixUs/1000, oldest.UnixMilli()), untilUnixUs/1000)
 }

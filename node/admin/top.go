@@ -74,6 +74,6 @@ func (t *topService) Top(ctx context.Context, req *trackingv1.TopRequest) (*trac
 	}
 	resp := top.Sum(req, own, sortedByName(answers)...)
 	resp.Missing = missing
-	resp.Removed = lacking(survey(), time.UnixMilli(resp.GetSinceUnixMs()), time.UnixMilli(resp.GetUntilUnixMs()))
+	resp.Removed = lacking(survey(), resp.GetSinceUnixMs(), resp.GetUntilUnixMs())
 	return t.s.withDevices(resp), nil
 }

@@ -91,7 +91,11 @@ func auditDetail(r *auditv1.Record) string {
 func auditResult(r *auditv1.Record) string { return auditOutcome(r) + clause(": ", auditDetail(r)) }
 
 // AuditGaps says in one sentence each what a list of records lacks, apart from the nodes that did not answer.
-func AuditGaps(m *auditv1.ListRecordsResponse) (gaps []string) {
+func AuditGaps(m *auditv1.ListRecordsResponse) []string {
+	return append(auditGaps(m), uncounted(m.GetRemoved(), "records")...)
+}
+
+func auditGaps(m *auditv1.ListRecordsResponse) (gaps []string) {
 	for _, node := range sortedKeys(m.GetIncomplete()) {
 		gaps = append(gaps, fmt.Sprintf("The records of %s are incomplete: %s.", node, OneLine(m.GetIncomplete()[node])))
 	}
@@ -102,7 +106,7 @@ func AuditGaps(m *auditv1.ListRecordsResponse) (gaps []string) {
 	return gaps
 }
 
-// AuditCSV has a row for each record. Each gap becomes a last row with the outcome "incomplete", because a file is
+// AuditCSV has a row for each record. Each gap becomes a last row with the outcome "incomplete" or "removed", because a file is
 // read without the page or the terminal that it came from.
 func AuditCSV(m *auditv1.ListRecordsResponse) []byte {
 	head := []string{"time", "outcome", "result", "who", "role", "from", "node", "command", "method", "change", "object_count", "revision", "reason",
@@ -117,8 +121,11 @@ func AuditCSV(m *auditv1.ListRecordsResponse) []byte {
 	for _, node := range sortedKeys(m.GetMissing()) {
 		silent = append(silent, node+" did not answer: "+m.GetMissing()[node])
 	}
-	for _, gap := range slices.Concat(AuditGaps(m), silent) {
+	for _, gap := range slices.Concat(auditGaps(m), silent) {
 		rows = append(rows, []string{"", "incomplete", gap})
+	}
+	for _, gap := range uncounted(m.GetRemoved(), "records") {
+		rows = append(rows, []string{"", "removed", gap})
 	}
 	return CSV(head, rows)
 }

@@ -27,11 +27,11 @@ func Merge(req *auditv1.ListRecordsRequest, answers []Answer, entries []*directo
 	for _, a := range answers {
 		records := a.checked(req)
 		resp.Records = append(resp.Records, records...)
-		if !a.Exposed {
-			trusted.add(records)
-		}
 		if why := a.gaps(records); why != "" {
 			resp.Incomplete[a.Node] = why
+		}
+		if !a.Exposed {
+			trusted.add(slices.DeleteFunc(records, func(r *auditv1.Record) bool { return r.GetKeptBy() != "" && !wasInternal(req, r.GetNode()) }))
 		}
 		if a.GetLimited() {
 			resp.Limited = true
@@ -46,6 +46,17 @@ func Merge(req *auditv1.ListRecordsRequest, answers []Answer, entries []*directo
 	}
 	shorten(req, resp)
 	return resp
+}
+
+// wasInternal reports whether all removed hosts of a name were outside the perimeter.
+func wasInternal(req *auditv1.ListRecordsRequest, name string) (internal bool) {
+	for _, h := range req.GetInherited() {
+		if h.GetName() == name && h.GetPerimeter() {
+			return false
+		}
+		internal = internal || h.GetName() == name
+	}
+	return internal
 }
 
 // checked returns the records that were asked for, bounded and under the name of their node.
@@ -112,8 +123,7 @@ func (w witnesses) add(records []*auditv1.Record) {
 		if r.GetRevision() != 0 {
 			w.revisions[r.GetRevision()] = append(w.revisions[r.GetRevision()], r)
 		}
-		// A removed host may have been in the perimeter.
-		if r.GetVia()+r.GetKeptBy()+r.GetGap() == "" {
+		if r.GetVia()+r.GetGap() == "" {
 			w.calls[callOf(r.GetNode(), r)] = append(w.calls[callOf(r.GetNode(), r)], r)
 		}
 	}

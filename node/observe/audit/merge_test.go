@@ -9,6 +9,7 @@ import (
 
 	auditv1 "github.com/postroad/postroad/proto/postroad/audit/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	handoverv1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 )
 
 func answerOf(node string, records ...*auditv1.Record) Answer {
@@ -64,6 +65,19 @@ func TestPerimeterSpeaksOnlyForItself(t *testing.T) {
 	}
 	if r := m.GetRecords()[0]; r.GetNode() != "dmz" || r.GetKeptBy() != "" || len(r.GetRelayedTo()) > 0 {
 		t.Errorf("%v", r)
+	}
+}
+
+func TestARemovedHostIsTrustedAsBefore(t *testing.T) {
+	for perimeter, want := range map[bool]int{false: 1, true: 3} {
+		relayed, inherited := purge("ada", "", "delete"), purge("ada", "admin", "delete")
+		relayed.Via = "old"
+		inherited.Node, inherited.KeptBy, inherited.Revision = "old", "oslo", 7
+		req := &auditv1.ListRecordsRequest{Inherited: []*handoverv1.Inheritance{{Heir: "oslo", Name: "old", Perimeter: perimeter}}}
+		m := Merge(req, []Answer{answerOf("oslo", inherited), answerOf("paris", relayed)}, []*directoryv1.LogEntry{{Revision: 7, Time: noon.Format(time.RFC3339)}})
+		if len(m.GetRecords()) != want {
+			t.Errorf("perimeter %v: %v", perimeter, m)
+		}
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/uuid"
 
@@ -17,33 +16,31 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-var always time.Time
-
 // shows compares a report at the node self, and the hosts that it lacks.
 func (w *world) shows(self, words, lacking string) {
 	w.t.Helper()
 	s := w.survey(self)
-	if got, hosts := strings.Join(w.report(s), " "), names(s.Lacking(always, always)); got != words || hosts != lacking {
+	if got, hosts := strings.Join(w.report(s), " "), names(s.Lacking(0, 0)); got != words || hosts != lacking {
 		w.t.Fatalf("the report has %q and lacks %q, want %q and %q", got, hosts, words, lacking)
 	}
 }
 
 func TestWhichPeriodsNameAHost(t *testing.T) {
 	w := newWorld(t, t.TempDir(), "a")
-	before := w.now
+	before := w.now.UnixMilli()
 	w.add("b")
 	w.add("lost")
 	w.add("typo")
-	during := w.now
+	during := w.now.UnixMilli()
 	w.remove("b", "a")
 	w.delete("lost")
 	w.drain("typo", directory.ReasonNeverJoined)
 	w.delete("typo")
 	s := w.survey("a")
 	for _, c := range []struct {
-		since, until time.Time
+		since, until int64
 		want         string
-	}{{always, before, ""}, {before, during, "b at a, lost"}, {during, always, "b at a, lost"}, {w.now, always, ""}} {
+	}{{0, before, ""}, {before, during, "b at a, lost"}, {during, 0, "b at a, lost"}, {w.now.UnixMilli(), 0, ""}} {
 		if got := names(s.Removed(c.since, c.until)); got != c.want {
 			t.Errorf("from %v to %v: %q, want %q", c.since, c.until, got, c.want)
 		}
@@ -118,7 +115,7 @@ func TestASourceSpeaksOnlyForItself(t *testing.T) {
 	parts := claim("edge", 1000)
 	parts[0].Inventory.Removed = []*handoverv1.Membership{{Name: "invented", RemovedUnixMs: w.now.UnixMilli()}}
 	s := NewSurvey(w.conf, "a", map[string]*handoverv1.Inventory{"a": w.hosts["a"].Inventory(), "edge": parts[0].GetInventory()})
-	if got := names(s.Removed(always, always)); got != "c at a" {
+	if got := names(s.Removed(0, 0)); got != "c at a" {
 		t.Errorf("the survey has %q", got)
 	}
 	_, err := w.receive(w.hosts["a"], "edge", parts, whole)

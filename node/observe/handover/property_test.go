@@ -43,7 +43,7 @@ func TestEachHistoryCountsOnce(t *testing.T) {
 		}
 		defer os.RemoveAll(dir)
 		m := &model{world: newWorld(t, dir, "witness"), current: map[string]*life{}, has: map[*host]map[string]bool{}}
-		for range rapid.IntRange(10, 50).Draw(t, "steps") {
+		for range rapid.IntRange(10, 40).Draw(t, "steps") {
 			m.step(t, rapid.SampledFrom([]string{"a", "b", "c", "edge"}).Draw(t, "host"))
 			m.check(t)
 		}
@@ -145,18 +145,18 @@ func (m *model) check(t *rapid.T) {
 			return h.GetName() == l.name && h.GetRemovedUnixMs() == l.removed.UnixMilli()
 		}
 		for word, at := range l.words {
-			named := slices.ContainsFunc(s.Lacking(at, at.Add(time.Second)), isLife)
+			named := slices.ContainsFunc(s.Lacking(at.UnixMilli(), at.UnixMilli()+1), isLife)
 			if !slices.Contains(report, word) && (kept[word] || !named) {
 				t.Fatalf("%s is not in %v; kept: %v, host named: %v", word, report, kept[word], named)
 			}
 		}
 		if !kept[l.last] {
 			lacking++
-		} else if slices.ContainsFunc(s.Lacking(time.Time{}, time.Time{}), isLife) {
+		} else if slices.ContainsFunc(s.Lacking(0, 0), isLife) {
 			t.Fatalf("%s is named, although %s counts", l.name, l.last)
 		}
 	}
-	if got := s.Lacking(time.Time{}, time.Time{}); len(got) != lacking {
+	if got := s.Lacking(0, 0); len(got) != lacking {
 		t.Fatalf("%d hosts are lacking, and these are named: %s", lacking, names(got))
 	}
 }

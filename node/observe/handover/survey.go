@@ -1,10 +1,10 @@
 package handover
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
-	"time"
 
 	handoverv1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -87,13 +87,14 @@ func ShareOf(node string, inherited []*handoverv1.Inheritance) map[string]string
 	return share
 }
 
-// Removed returns the removed hosts whose time overlaps a period, the oldest first. A zero time leaves that end open.
-func (s Survey) Removed(since, until time.Time) []*handoverv1.RemovedHost {
+// Removed returns the removed hosts whose time overlaps a period, the oldest first. The times are
+// milliseconds since 1970, and 0 leaves that end open.
+func (s Survey) Removed(since, until int64) []*handoverv1.RemovedHost {
 	return s.hosts(since, until, func(m *handoverv1.Membership, _ held) (int64, bool) { return m.GetAddedUnixMs(), true })
 }
 
 // Lacking returns those hosts of [Survey.Removed] for which no node has all the history of the period.
-func (s Survey) Lacking(since, until time.Time) []*handoverv1.RemovedHost {
+func (s Survey) Lacking(since, until int64) []*handoverv1.RemovedHost {
 	return s.hosts(since, until, func(m *handoverv1.Membership, h held) (int64, bool) {
 		if h.History == nil || h.GetPartial() {
 			return m.GetAddedUnixMs(), true
@@ -103,17 +104,13 @@ func (s Survey) Lacking(since, until time.Time) []*handoverv1.RemovedHost {
 }
 
 // hosts returns the removed hosts with a gap in a period. A gap ends with the removal, and gap says when it begins.
-func (s Survey) hosts(since, until time.Time, gap func(*handoverv1.Membership, held) (from int64, exists bool)) (hosts []*handoverv1.RemovedHost) {
-	end := int64(math.MaxInt64)
-	if !until.IsZero() {
-		end = until.UnixMilli()
-	}
+func (s Survey) hosts(since, until int64, gap func(*handoverv1.Membership, held) (from int64, exists bool)) (hosts []*handoverv1.RemovedHost) {
 	for _, m := range s.removed {
-		if m.GetNeverJoined() || s.hasReturned(m) || m.GetRemovedUnixMs() < since.UnixMilli() {
+		if m.GetNeverJoined() || s.hasReturned(m) || m.GetRemovedUnixMs() < since {
 			continue
 		}
 		h := s.copyOf(m)
-		if from, exists := gap(m, h); exists && from < end {
+		if from, exists := gap(m, h); exists && from < cmp.Or(until, math.MaxInt64) {
 			hosts = append(hosts, &handoverv1.RemovedHost{Name: m.GetName(), Guid: m.GetGuid(), AddedUnixMs: m.GetAddedUnixMs(),
 				RemovedUnixMs: m.GetRemovedUnixMs(), Heir: h.node, Partial: h.History != nil && !isWhole(h, m)})
 		}

@@ -103,7 +103,9 @@ func Check(req *trackingv1.TopRequest, now time.Time) error {
 }
 
 // ByDay reports whether the daily tables answer a request. Only they outlive a host.
-func ByDay(req *trackingv1.TopRequest, now time.Time) bool { return questionOf(req, now).step == daily.Day }
+func ByDay(req *trackingv1.TopRequest, now time.Time) bool {
+	return questionOf(req, now).step == daily.Day
+}
 
 // Pin gives a checked request a fixed start and end, so that nodes whose clocks differ count the same days.
 // It leaves the last minutes or hours alone, which nodes of every release can answer for.

@@ -45,6 +45,10 @@ func TestPerimeterHasOnlyPort25(t *testing.T) {
 	o.addMailbox(hub, "carol", hub)
 	o.deliver(edge, "carol", hub)
 	o.awaitVia(hub, edge, edge)
+
+	t.Log("the hub fetches the history of the perimeter host over that port")
+	o.await(hub, "node remove "+edge+" --yes --force", "of "+edge+" handed to "+hub)
+	o.await(hub, "top sites --since 90d --csv", "sites,dmz,")
 }
 
 func TestExpiredPerimeterRenewsOverPort25(t *testing.T) {

@@ -7,6 +7,7 @@
 package auditv1
 
 import (
+	v1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -158,7 +159,9 @@ type ListRecordsRequest struct {
 	// accounts for.
 	AllNodes bool `protobuf:"varint,5,opt,name=all_nodes,json=allNodes,proto3" json:"all_nodes,omitempty"`
 	// The node whose records are wanted. The default is the node that gets the call.
-	Node          string `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`
+	Node string `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`
+	// The histories of removed hosts to include. A node that asks all others sets this field itself.
+	Inherited     []*v1.Inheritance `protobuf:"bytes,400,rep,name=inherited,proto3" json:"inherited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -235,6 +238,13 @@ func (x *ListRecordsRequest) GetNode() string {
 	return ""
 }
 
+func (x *ListRecordsRequest) GetInherited() []*v1.Inheritance {
+	if x != nil {
+		return x.Inherited
+	}
+	return nil
+}
+
 // ListRecordsResponse is the answer of the call ListRecords.
 type ListRecordsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -248,8 +258,10 @@ type ListRecordsResponse struct {
 	Limited bool `protobuf:"varint,4,opt,name=limited,proto3" json:"limited,omitempty"`
 	// With limited, the until_unix_ms of a request for the older records.
 	NextUntilUnixMs int64 `protobuf:"varint,5,opt,name=next_until_unix_ms,json=nextUntilUnixMs,proto3" json:"next_until_unix_ms,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The removed hosts whose records of the period are missing, if all nodes were asked.
+	Removed       []*v1.RemovedHost `protobuf:"bytes,400,rep,name=removed,proto3" json:"removed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListRecordsResponse) Reset() {
@@ -315,6 +327,13 @@ func (x *ListRecordsResponse) GetNextUntilUnixMs() int64 {
 		return x.NextUntilUnixMs
 	}
 	return 0
+}
+
+func (x *ListRecordsResponse) GetRemoved() []*v1.RemovedHost {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
 }
 
 // Record is one admin call that did more than read, with its identical repeats of one UTC day. It
@@ -676,14 +695,15 @@ var File_postroad_audit_v1_audit_proto protoreflect.FileDescriptor
 
 const file_postroad_audit_v1_audit_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpostroad/audit/v1/audit.proto\x12\x11postroad.audit.v1\"\xb7\x01\n" +
+	"\x1dpostroad/audit/v1/audit.proto\x12\x11postroad.audit.v1\x1a#postroad/handover/v1/handover.proto\"\xf9\x01\n" +
 	"\x12ListRecordsRequest\x12\"\n" +
 	"\rsince_unix_ms\x18\x01 \x01(\x03R\vsinceUnixMs\x12\"\n" +
 	"\runtil_unix_ms\x18\x02 \x01(\x03R\vuntilUnixMs\x12\x12\n" +
 	"\x04user\x18\x03 \x01(\tR\x04user\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x05R\x05limit\x12\x1b\n" +
 	"\tall_nodes\x18\x05 \x01(\bR\ballNodes\x12\x12\n" +
-	"\x04node\x18\x06 \x01(\tR\x04node\"\xb3\x03\n" +
+	"\x04node\x18\x06 \x01(\tR\x04node\x12@\n" +
+	"\tinherited\x18\x90\x03 \x03(\v2!.postroad.handover.v1.InheritanceR\tinherited\"\xf1\x03\n" +
 	"\x13ListRecordsResponse\x123\n" +
 	"\arecords\x18\x01 \x03(\v2\x19.postroad.audit.v1.RecordR\arecords\x12M\n" +
 	"\amissing\x18\x02 \x03(\v23.postroad.audit.v1.ListRecordsResponse.MissingEntryR\amissing\x12V\n" +
@@ -691,7 +711,8 @@ const file_postroad_audit_v1_audit_proto_rawDesc = "" +
 	"incomplete\x18\x03 \x03(\v26.postroad.audit.v1.ListRecordsResponse.IncompleteEntryR\n" +
 	"incomplete\x12\x18\n" +
 	"\alimited\x18\x04 \x01(\bR\alimited\x12+\n" +
-	"\x12next_until_unix_ms\x18\x05 \x01(\x03R\x0fnextUntilUnixMs\x1a:\n" +
+	"\x12next_until_unix_ms\x18\x05 \x01(\x03R\x0fnextUntilUnixMs\x12<\n" +
+	"\aremoved\x18\x90\x03 \x03(\v2!.postroad.handover.v1.RemovedHostR\aremoved\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
@@ -772,22 +793,26 @@ var file_postroad_audit_v1_audit_proto_goTypes = []any{
 	(*RecordUserResponse)(nil),  // 6: postroad.audit.v1.RecordUserResponse
 	nil,                         // 7: postroad.audit.v1.ListRecordsResponse.MissingEntry
 	nil,                         // 8: postroad.audit.v1.ListRecordsResponse.IncompleteEntry
+	(*v1.Inheritance)(nil),      // 9: postroad.handover.v1.Inheritance
+	(*v1.RemovedHost)(nil),      // 10: postroad.handover.v1.RemovedHost
 }
 var file_postroad_audit_v1_audit_proto_depIdxs = []int32{
-	4, // 0: postroad.audit.v1.ListRecordsResponse.records:type_name -> postroad.audit.v1.Record
-	7, // 1: postroad.audit.v1.ListRecordsResponse.missing:type_name -> postroad.audit.v1.ListRecordsResponse.MissingEntry
-	8, // 2: postroad.audit.v1.ListRecordsResponse.incomplete:type_name -> postroad.audit.v1.ListRecordsResponse.IncompleteEntry
-	0, // 3: postroad.audit.v1.Record.origin:type_name -> postroad.audit.v1.Origin
-	1, // 4: postroad.audit.v1.Record.outcome:type_name -> postroad.audit.v1.Outcome
-	2, // 5: postroad.audit.v1.AuditService.ListRecords:input_type -> postroad.audit.v1.ListRecordsRequest
-	5, // 6: postroad.audit.v1.AuditService.RecordUser:input_type -> postroad.audit.v1.RecordUserRequest
-	3, // 7: postroad.audit.v1.AuditService.ListRecords:output_type -> postroad.audit.v1.ListRecordsResponse
-	6, // 8: postroad.audit.v1.AuditService.RecordUser:output_type -> postroad.audit.v1.RecordUserResponse
-	7, // [7:9] is the sub-list for method output_type
-	5, // [5:7] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	9,  // 0: postroad.audit.v1.ListRecordsRequest.inherited:type_name -> postroad.handover.v1.Inheritance
+	4,  // 1: postroad.audit.v1.ListRecordsResponse.records:type_name -> postroad.audit.v1.Record
+	7,  // 2: postroad.audit.v1.ListRecordsResponse.missing:type_name -> postroad.audit.v1.ListRecordsResponse.MissingEntry
+	8,  // 3: postroad.audit.v1.ListRecordsResponse.incomplete:type_name -> postroad.audit.v1.ListRecordsResponse.IncompleteEntry
+	10, // 4: postroad.audit.v1.ListRecordsResponse.removed:type_name -> postroad.handover.v1.RemovedHost
+	0,  // 5: postroad.audit.v1.Record.origin:type_name -> postroad.audit.v1.Origin
+	1,  // 6: postroad.audit.v1.Record.outcome:type_name -> postroad.audit.v1.Outcome
+	2,  // 7: postroad.audit.v1.AuditService.ListRecords:input_type -> postroad.audit.v1.ListRecordsRequest
+	5,  // 8: postroad.audit.v1.AuditService.RecordUser:input_type -> postroad.audit.v1.RecordUserRequest
+	3,  // 9: postroad.audit.v1.AuditService.ListRecords:output_type -> postroad.audit.v1.ListRecordsResponse
+	6,  // 10: postroad.audit.v1.AuditService.RecordUser:output_type -> postroad.audit.v1.RecordUserResponse
+	9,  // [9:11] is the sub-list for method output_type
+	7,  // [7:9] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_postroad_audit_v1_audit_proto_init() }

@@ -115,6 +115,80 @@ func (x *RemovedHost) GetPartial() bool {
 	return false
 }
 
+// Inheritance tells a node to count the history of a removed host in a report. The node that merges
+// a report chooses one for each history.
+type Inheritance struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node that counts the history.
+	Heir string `protobuf:"bytes,1,opt,name=heir,proto3" json:"heir,omitempty"`
+	// The folder of the History on that node.
+	Folder string `protobuf:"bytes,2,opt,name=folder,proto3" json:"folder,omitempty"`
+	// The name of the removed host.
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// True if that host was in the perimeter.
+	Perimeter     bool `protobuf:"varint,4,opt,name=perimeter,proto3" json:"perimeter,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Inheritance) Reset() {
+	*x = Inheritance{}
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Inheritance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Inheritance) ProtoMessage() {}
+
+func (x *Inheritance) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Inheritance.ProtoReflect.Descriptor instead.
+func (*Inheritance) Descriptor() ([]byte, []int) {
+	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Inheritance) GetHeir() string {
+	if x != nil {
+		return x.Heir
+	}
+	return ""
+}
+
+func (x *Inheritance) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *Inheritance) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Inheritance) GetPerimeter() bool {
+	if x != nil {
+		return x.Perimeter
+	}
+	return false
+}
+
 // HandOverRequest is the request of the call HandOver.
 type HandOverRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -128,7 +202,7 @@ type HandOverRequest struct {
 
 func (x *HandOverRequest) Reset() {
 	*x = HandOverRequest{}
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[1]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -140,7 +214,7 @@ func (x *HandOverRequest) String() string {
 func (*HandOverRequest) ProtoMessage() {}
 
 func (x *HandOverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[1]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -153,7 +227,7 @@ func (x *HandOverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandOverRequest.ProtoReflect.Descriptor instead.
 func (*HandOverRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{1}
+	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *HandOverRequest) GetNode() string {
@@ -187,7 +261,7 @@ type HandOverResponse struct {
 
 func (x *HandOverResponse) Reset() {
 	*x = HandOverResponse{}
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[2]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -199,7 +273,7 @@ func (x *HandOverResponse) String() string {
 func (*HandOverResponse) ProtoMessage() {}
 
 func (x *HandOverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[2]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -212,7 +286,7 @@ func (x *HandOverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandOverResponse.ProtoReflect.Descriptor instead.
 func (*HandOverResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{2}
+	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *HandOverResponse) GetHeir() string {
@@ -252,7 +326,7 @@ type FetchRequest struct {
 
 func (x *FetchRequest) Reset() {
 	*x = FetchRequest{}
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[3]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -264,7 +338,7 @@ func (x *FetchRequest) String() string {
 func (*FetchRequest) ProtoMessage() {}
 
 func (x *FetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[3]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -277,7 +351,7 @@ func (x *FetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRequest.ProtoReflect.Descriptor instead.
 func (*FetchRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{3}
+	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{4}
 }
 
 // FetchResponse is one part of the answer of the call Fetch. The first part has only the inventory,
@@ -302,7 +376,7 @@ type FetchResponse struct {
 
 func (x *FetchResponse) Reset() {
 	*x = FetchResponse{}
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[4]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -314,7 +388,7 @@ func (x *FetchResponse) String() string {
 func (*FetchResponse) ProtoMessage() {}
 
 func (x *FetchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[4]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -327,7 +401,7 @@ func (x *FetchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchResponse.ProtoReflect.Descriptor instead.
 func (*FetchResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{4}
+	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *FetchResponse) GetInventory() *Inventory {
@@ -381,7 +455,7 @@ type GetInventoryRequest struct {
 
 func (x *GetInventoryRequest) Reset() {
 	*x = GetInventoryRequest{}
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[5]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -393,7 +467,7 @@ func (x *GetInventoryRequest) String() string {
 func (*GetInventoryRequest) ProtoMessage() {}
 
 func (x *GetInventoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[5]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -406,7 +480,7 @@ func (x *GetInventoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInventoryRequest.ProtoReflect.Descriptor instead.
 func (*GetInventoryRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{5}
+	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{6}
 }
 
 // GetInventoryResponse is the answer of the call GetInventory.
@@ -420,7 +494,7 @@ type GetInventoryResponse struct {
 
 func (x *GetInventoryResponse) Reset() {
 	*x = GetInventoryResponse{}
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[6]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -432,7 +506,7 @@ func (x *GetInventoryResponse) String() string {
 func (*GetInventoryResponse) ProtoMessage() {}
 
 func (x *GetInventoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[6]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -445,7 +519,7 @@ func (x *GetInventoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInventoryResponse.ProtoReflect.Descriptor instead.
 func (*GetInventoryResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{6}
+	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetInventoryResponse) GetInventory() *Inventory {
@@ -472,7 +546,7 @@ type Inventory struct {
 
 func (x *Inventory) Reset() {
 	*x = Inventory{}
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[7]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -484,7 +558,7 @@ func (x *Inventory) String() string {
 func (*Inventory) ProtoMessage() {}
 
 func (x *Inventory) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[7]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -497,7 +571,7 @@ func (x *Inventory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Inventory.ProtoReflect.Descriptor instead.
 func (*Inventory) Descriptor() ([]byte, []int) {
-	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{7}
+	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Inventory) GetOwn() *History {
@@ -533,7 +607,7 @@ type History struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of the host.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// A random GUID of the data folder. Together with the name, it identifies the history.
+	// A random ID of the data folder. Together with the name, it identifies the history.
 	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	// The subfolder in which the node that has the files stores them. It is empty for its own history.
 	Folder string `protobuf:"bytes,3,opt,name=folder,proto3" json:"folder,omitempty"`
@@ -544,14 +618,16 @@ type History struct {
 	// The revision of the host's Server at that time. A later one means that the host may have worked again.
 	Revision int64 `protobuf:"varint,6,opt,name=revision,proto3" json:"revision,omitempty"`
 	// True if files were left out of this copy.
-	Partial       bool `protobuf:"varint,7,opt,name=partial,proto3" json:"partial,omitempty"`
+	Partial bool `protobuf:"varint,7,opt,name=partial,proto3" json:"partial,omitempty"`
+	// True if the host was in the perimeter when it handed this copy over.
+	Perimeter     bool `protobuf:"varint,8,opt,name=perimeter,proto3" json:"perimeter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *History) Reset() {
 	*x = History{}
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[8]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -563,7 +639,7 @@ func (x *History) String() string {
 func (*History) ProtoMessage() {}
 
 func (x *History) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[8]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -576,7 +652,7 @@ func (x *History) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use History.ProtoReflect.Descriptor instead.
 func (*History) Descriptor() ([]byte, []int) {
-	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{8}
+	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *History) GetName() string {
@@ -628,6 +704,13 @@ func (x *History) GetPartial() bool {
 	return false
 }
 
+func (x *History) GetPerimeter() bool {
+	if x != nil {
+		return x.Perimeter
+	}
+	return false
+}
+
 // Membership is the time that a Server has spent in the configuration, as one node has seen it.
 type Membership struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -651,7 +734,7 @@ type Membership struct {
 
 func (x *Membership) Reset() {
 	*x = Membership{}
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[9]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -663,7 +746,7 @@ func (x *Membership) String() string {
 func (*Membership) ProtoMessage() {}
 
 func (x *Membership) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_handover_v1_handover_proto_msgTypes[9]
+	mi := &file_postroad_handover_v1_handover_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -676,7 +759,7 @@ func (x *Membership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Membership.ProtoReflect.Descriptor instead.
 func (*Membership) Descriptor() ([]byte, []int) {
-	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{9}
+	return file_postroad_handover_v1_handover_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Membership) GetName() string {
@@ -739,7 +822,12 @@ const file_postroad_handover_v1_handover_proto_rawDesc = "" +
 	"\radded_unix_ms\x18\x03 \x01(\x03R\vaddedUnixMs\x12&\n" +
 	"\x0fremoved_unix_ms\x18\x04 \x01(\x03R\rremovedUnixMs\x12\x12\n" +
 	"\x04heir\x18\x05 \x01(\tR\x04heir\x12\x18\n" +
-	"\apartial\x18\x06 \x01(\bR\apartial\"5\n" +
+	"\apartial\x18\x06 \x01(\bR\apartial\"k\n" +
+	"\vInheritance\x12\x12\n" +
+	"\x04heir\x18\x01 \x01(\tR\x04heir\x12\x16\n" +
+	"\x06folder\x18\x02 \x01(\tR\x06folder\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1c\n" +
+	"\tperimeter\x18\x04 \x01(\bR\tperimeter\"5\n" +
 	"\x0fHandOverRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\tR\x02by\"l\n" +
@@ -763,7 +851,7 @@ const file_postroad_handover_v1_handover_proto_rawDesc = "" +
 	"\x03own\x18\x01 \x01(\v2\x1d.postroad.handover.v1.HistoryR\x03own\x125\n" +
 	"\x06copies\x18\x02 \x03(\v2\x1d.postroad.handover.v1.HistoryR\x06copies\x12:\n" +
 	"\aremoved\x18\x03 \x03(\v2 .postroad.handover.v1.MembershipR\aremoved\x12:\n" +
-	"\apresent\x18\x04 \x03(\v2 .postroad.handover.v1.MembershipR\apresent\"\xc3\x01\n" +
+	"\apresent\x18\x04 \x03(\v2 .postroad.handover.v1.MembershipR\apresent\"\xe1\x01\n" +
 	"\aHistory\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -771,7 +859,8 @@ const file_postroad_handover_v1_handover_proto_rawDesc = "" +
 	"\rsince_unix_ms\x18\x04 \x01(\x03R\vsinceUnixMs\x12\"\n" +
 	"\runtil_unix_ms\x18\x05 \x01(\x03R\vuntilUnixMs\x12\x1a\n" +
 	"\brevision\x18\x06 \x01(\x03R\brevision\x12\x18\n" +
-	"\apartial\x18\a \x01(\bR\apartial\"\xea\x01\n" +
+	"\apartial\x18\a \x01(\bR\apartial\x12\x1c\n" +
+	"\tperimeter\x18\b \x01(\bR\tperimeter\"\xea\x01\n" +
 	"\n" +
 	"Membership\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -798,37 +887,38 @@ func file_postroad_handover_v1_handover_proto_rawDescGZIP() []byte {
 	return file_postroad_handover_v1_handover_proto_rawDescData
 }
 
-var file_postroad_handover_v1_handover_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_postroad_handover_v1_handover_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_postroad_handover_v1_handover_proto_goTypes = []any{
 	(*RemovedHost)(nil),          // 0: postroad.handover.v1.RemovedHost
-	(*HandOverRequest)(nil),      // 1: postroad.handover.v1.HandOverRequest
-	(*HandOverResponse)(nil),     // 2: postroad.handover.v1.HandOverResponse
-	(*FetchRequest)(nil),         // 3: postroad.handover.v1.FetchRequest
-	(*FetchResponse)(nil),        // 4: postroad.handover.v1.FetchResponse
-	(*GetInventoryRequest)(nil),  // 5: postroad.handover.v1.GetInventoryRequest
-	(*GetInventoryResponse)(nil), // 6: postroad.handover.v1.GetInventoryResponse
-	(*Inventory)(nil),            // 7: postroad.handover.v1.Inventory
-	(*History)(nil),              // 8: postroad.handover.v1.History
-	(*Membership)(nil),           // 9: postroad.handover.v1.Membership
+	(*Inheritance)(nil),          // 1: postroad.handover.v1.Inheritance
+	(*HandOverRequest)(nil),      // 2: postroad.handover.v1.HandOverRequest
+	(*HandOverResponse)(nil),     // 3: postroad.handover.v1.HandOverResponse
+	(*FetchRequest)(nil),         // 4: postroad.handover.v1.FetchRequest
+	(*FetchResponse)(nil),        // 5: postroad.handover.v1.FetchResponse
+	(*GetInventoryRequest)(nil),  // 6: postroad.handover.v1.GetInventoryRequest
+	(*GetInventoryResponse)(nil), // 7: postroad.handover.v1.GetInventoryResponse
+	(*Inventory)(nil),            // 8: postroad.handover.v1.Inventory
+	(*History)(nil),              // 9: postroad.handover.v1.History
+	(*Membership)(nil),           // 10: postroad.handover.v1.Membership
 }
 var file_postroad_handover_v1_handover_proto_depIdxs = []int32{
-	7, // 0: postroad.handover.v1.FetchResponse.inventory:type_name -> postroad.handover.v1.Inventory
-	7, // 1: postroad.handover.v1.GetInventoryResponse.inventory:type_name -> postroad.handover.v1.Inventory
-	8, // 2: postroad.handover.v1.Inventory.own:type_name -> postroad.handover.v1.History
-	8, // 3: postroad.handover.v1.Inventory.copies:type_name -> postroad.handover.v1.History
-	9, // 4: postroad.handover.v1.Inventory.removed:type_name -> postroad.handover.v1.Membership
-	9, // 5: postroad.handover.v1.Inventory.present:type_name -> postroad.handover.v1.Membership
-	1, // 6: postroad.handover.v1.HandoverService.HandOver:input_type -> postroad.handover.v1.HandOverRequest
-	3, // 7: postroad.handover.v1.HandoverService.Fetch:input_type -> postroad.handover.v1.FetchRequest
-	5, // 8: postroad.handover.v1.HandoverService.GetInventory:input_type -> postroad.handover.v1.GetInventoryRequest
-	2, // 9: postroad.handover.v1.HandoverService.HandOver:output_type -> postroad.handover.v1.HandOverResponse
-	4, // 10: postroad.handover.v1.HandoverService.Fetch:output_type -> postroad.handover.v1.FetchResponse
-	6, // 11: postroad.handover.v1.HandoverService.GetInventory:output_type -> postroad.handover.v1.GetInventoryResponse
-	9, // [9:12] is the sub-list for method output_type
-	6, // [6:9] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	8,  // 0: postroad.handover.v1.FetchResponse.inventory:type_name -> postroad.handover.v1.Inventory
+	8,  // 1: postroad.handover.v1.GetInventoryResponse.inventory:type_name -> postroad.handover.v1.Inventory
+	9,  // 2: postroad.handover.v1.Inventory.own:type_name -> postroad.handover.v1.History
+	9,  // 3: postroad.handover.v1.Inventory.copies:type_name -> postroad.handover.v1.History
+	10, // 4: postroad.handover.v1.Inventory.removed:type_name -> postroad.handover.v1.Membership
+	10, // 5: postroad.handover.v1.Inventory.present:type_name -> postroad.handover.v1.Membership
+	2,  // 6: postroad.handover.v1.HandoverService.HandOver:input_type -> postroad.handover.v1.HandOverRequest
+	4,  // 7: postroad.handover.v1.HandoverService.Fetch:input_type -> postroad.handover.v1.FetchRequest
+	6,  // 8: postroad.handover.v1.HandoverService.GetInventory:input_type -> postroad.handover.v1.GetInventoryRequest
+	3,  // 9: postroad.handover.v1.HandoverService.HandOver:output_type -> postroad.handover.v1.HandOverResponse
+	5,  // 10: postroad.handover.v1.HandoverService.Fetch:output_type -> postroad.handover.v1.FetchResponse
+	7,  // 11: postroad.handover.v1.HandoverService.GetInventory:output_type -> postroad.handover.v1.GetInventoryResponse
+	9,  // [9:12] is the sub-list for method output_type
+	6,  // [6:9] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_postroad_handover_v1_handover_proto_init() }
@@ -842,7 +932,7 @@ func file_postroad_handover_v1_handover_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_handover_v1_handover_proto_rawDesc), len(file_postroad_handover_v1_handover_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

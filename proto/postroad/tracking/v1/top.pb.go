@@ -7,6 +7,7 @@
 package trackingv1
 
 import (
+	v1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -203,7 +204,9 @@ type TopRequest struct {
 	// The start of the period, in milliseconds since 1970, in place of seconds.
 	SinceUnixMs int64 `protobuf:"varint,7,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`
 	// The first moment after the period, in milliseconds since 1970. By default the period ends now.
-	UntilUnixMs   int64 `protobuf:"varint,8,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
+	UntilUnixMs int64 `protobuf:"varint,8,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
+	// The histories of removed hosts to include. A node that asks all others sets this field itself.
+	Inherited     []*v1.Inheritance `protobuf:"bytes,400,rep,name=inherited,proto3" json:"inherited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -294,6 +297,13 @@ func (x *TopRequest) GetUntilUnixMs() int64 {
 	return 0
 }
 
+func (x *TopRequest) GetInherited() []*v1.Inheritance {
+	if x != nil {
+		return x.Inherited
+	}
+	return nil
+}
+
 // TopResponse has the counts of a period.
 type TopResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -313,7 +323,9 @@ type TopResponse struct {
 	Missing map[string]string `protobuf:"bytes,7,rep,name=missing,proto3" json:"missing,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The times for which a node has no counts, because it was not running or did not keep them yet.
 	// In a period of minutes or hours they concern only applications, sites and no_tls.
-	Gaps          []*TopGap `protobuf:"bytes,8,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	Gaps []*TopGap `protobuf:"bytes,8,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	// The removed hosts whose counts of the period are missing, if all nodes were asked.
+	Removed       []*v1.RemovedHost `protobuf:"bytes,400,rep,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -400,6 +412,13 @@ func (x *TopResponse) GetMissing() map[string]string {
 func (x *TopResponse) GetGaps() []*TopGap {
 	if x != nil {
 		return x.Gaps
+	}
+	return nil
+}
+
+func (x *TopResponse) GetRemoved() []*v1.RemovedHost {
+	if x != nil {
+		return x.Removed
 	}
 	return nil
 }
@@ -891,7 +910,7 @@ var File_postroad_tracking_v1_top_proto protoreflect.FileDescriptor
 
 const file_postroad_tracking_v1_top_proto_rawDesc = "" +
 	"\n" +
-	"\x1epostroad/tracking/v1/top.proto\x12\x14postroad.tracking.v1\"\xa6\x02\n" +
+	"\x1epostroad/tracking/v1/top.proto\x12\x14postroad.tracking.v1\x1a#postroad/handover/v1/handover.proto\"\xe8\x02\n" +
 	"\n" +
 	"TopRequest\x12\x18\n" +
 	"\aseconds\x18\x01 \x01(\x03R\aseconds\x12:\n" +
@@ -901,7 +920,8 @@ const file_postroad_tracking_v1_top_proto_rawDesc = "" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x1b\n" +
 	"\tall_nodes\x18\x06 \x01(\bR\ballNodes\x12\"\n" +
 	"\rsince_unix_ms\x18\a \x01(\x03R\vsinceUnixMs\x12\"\n" +
-	"\runtil_unix_ms\x18\b \x01(\x03R\vuntilUnixMs\"\xd8\x03\n" +
+	"\runtil_unix_ms\x18\b \x01(\x03R\vuntilUnixMs\x12@\n" +
+	"\tinherited\x18\x90\x03 \x03(\v2!.postroad.handover.v1.InheritanceR\tinherited\"\x96\x04\n" +
 	"\vTopResponse\x12\"\n" +
 	"\rsince_unix_ms\x18\x01 \x01(\x03R\vsinceUnixMs\x12\"\n" +
 	"\runtil_unix_ms\x18\x02 \x01(\x03R\vuntilUnixMs\x127\n" +
@@ -910,7 +930,8 @@ const file_postroad_tracking_v1_top_proto_rawDesc = "" +
 	"\x06series\x18\x05 \x03(\v2\x1d.postroad.tracking.v1.TopStepR\x06series\x126\n" +
 	"\x06tables\x18\x06 \x03(\v2\x1e.postroad.tracking.v1.TopTableR\x06tables\x12H\n" +
 	"\amissing\x18\a \x03(\v2..postroad.tracking.v1.TopResponse.MissingEntryR\amissing\x120\n" +
-	"\x04gaps\x18\b \x03(\v2\x1c.postroad.tracking.v1.TopGapR\x04gaps\x1a:\n" +
+	"\x04gaps\x18\b \x03(\v2\x1c.postroad.tracking.v1.TopGapR\x04gaps\x12<\n" +
+	"\aremoved\x18\x90\x03 \x03(\v2!.postroad.handover.v1.RemovedHostR\aremoved\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"d\n" +
@@ -994,37 +1015,41 @@ func file_postroad_tracking_v1_top_proto_rawDescGZIP() []byte {
 var file_postroad_tracking_v1_top_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_postroad_tracking_v1_top_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_postroad_tracking_v1_top_proto_goTypes = []any{
-	(TopTableKind)(0),   // 0: postroad.tracking.v1.TopTableKind
-	(TopColumn)(0),      // 1: postroad.tracking.v1.TopColumn
-	(*TopRequest)(nil),  // 2: postroad.tracking.v1.TopRequest
-	(*TopResponse)(nil), // 3: postroad.tracking.v1.TopResponse
-	(*TopGap)(nil),      // 4: postroad.tracking.v1.TopGap
-	(*TopStep)(nil),     // 5: postroad.tracking.v1.TopStep
-	(*TopTotals)(nil),   // 6: postroad.tracking.v1.TopTotals
-	(*TopTable)(nil),    // 7: postroad.tracking.v1.TopTable
-	(*TopRow)(nil),      // 8: postroad.tracking.v1.TopRow
-	(*TopCounts)(nil),   // 9: postroad.tracking.v1.TopCounts
-	nil,                 // 10: postroad.tracking.v1.TopResponse.MissingEntry
+	(TopTableKind)(0),      // 0: postroad.tracking.v1.TopTableKind
+	(TopColumn)(0),         // 1: postroad.tracking.v1.TopColumn
+	(*TopRequest)(nil),     // 2: postroad.tracking.v1.TopRequest
+	(*TopResponse)(nil),    // 3: postroad.tracking.v1.TopResponse
+	(*TopGap)(nil),         // 4: postroad.tracking.v1.TopGap
+	(*TopStep)(nil),        // 5: postroad.tracking.v1.TopStep
+	(*TopTotals)(nil),      // 6: postroad.tracking.v1.TopTotals
+	(*TopTable)(nil),       // 7: postroad.tracking.v1.TopTable
+	(*TopRow)(nil),         // 8: postroad.tracking.v1.TopRow
+	(*TopCounts)(nil),      // 9: postroad.tracking.v1.TopCounts
+	nil,                    // 10: postroad.tracking.v1.TopResponse.MissingEntry
+	(*v1.Inheritance)(nil), // 11: postroad.handover.v1.Inheritance
+	(*v1.RemovedHost)(nil), // 12: postroad.handover.v1.RemovedHost
 }
 var file_postroad_tracking_v1_top_proto_depIdxs = []int32{
 	0,  // 0: postroad.tracking.v1.TopRequest.tables:type_name -> postroad.tracking.v1.TopTableKind
 	1,  // 1: postroad.tracking.v1.TopRequest.sort:type_name -> postroad.tracking.v1.TopColumn
-	6,  // 2: postroad.tracking.v1.TopResponse.totals:type_name -> postroad.tracking.v1.TopTotals
-	5,  // 3: postroad.tracking.v1.TopResponse.series:type_name -> postroad.tracking.v1.TopStep
-	7,  // 4: postroad.tracking.v1.TopResponse.tables:type_name -> postroad.tracking.v1.TopTable
-	10, // 5: postroad.tracking.v1.TopResponse.missing:type_name -> postroad.tracking.v1.TopResponse.MissingEntry
-	4,  // 6: postroad.tracking.v1.TopResponse.gaps:type_name -> postroad.tracking.v1.TopGap
-	6,  // 7: postroad.tracking.v1.TopStep.totals:type_name -> postroad.tracking.v1.TopTotals
-	0,  // 8: postroad.tracking.v1.TopTable.kind:type_name -> postroad.tracking.v1.TopTableKind
-	8,  // 9: postroad.tracking.v1.TopTable.rows:type_name -> postroad.tracking.v1.TopRow
-	9,  // 10: postroad.tracking.v1.TopRow.counts:type_name -> postroad.tracking.v1.TopCounts
-	2,  // 11: postroad.tracking.v1.TopService.Top:input_type -> postroad.tracking.v1.TopRequest
-	3,  // 12: postroad.tracking.v1.TopService.Top:output_type -> postroad.tracking.v1.TopResponse
-	12, // [12:13] is the sub-list for method output_type
-	11, // [11:12] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	11, // 2: postroad.tracking.v1.TopRequest.inherited:type_name -> postroad.handover.v1.Inheritance
+	6,  // 3: postroad.tracking.v1.TopResponse.totals:type_name -> postroad.tracking.v1.TopTotals
+	5,  // 4: postroad.tracking.v1.TopResponse.series:type_name -> postroad.tracking.v1.TopStep
+	7,  // 5: postroad.tracking.v1.TopResponse.tables:type_name -> postroad.tracking.v1.TopTable
+	10, // 6: postroad.tracking.v1.TopResponse.missing:type_name -> postroad.tracking.v1.TopResponse.MissingEntry
+	4,  // 7: postroad.tracking.v1.TopResponse.gaps:type_name -> postroad.tracking.v1.TopGap
+	12, // 8: postroad.tracking.v1.TopResponse.removed:type_name -> postroad.handover.v1.RemovedHost
+	6,  // 9: postroad.tracking.v1.TopStep.totals:type_name -> postroad.tracking.v1.TopTotals
+	0,  // 10: postroad.tracking.v1.TopTable.kind:type_name -> postroad.tracking.v1.TopTableKind
+	8,  // 11: postroad.tracking.v1.TopTable.rows:type_name -> postroad.tracking.v1.TopRow
+	9,  // 12: postroad.tracking.v1.TopRow.counts:type_name -> postroad.tracking.v1.TopCounts
+	2,  // 13: postroad.tracking.v1.TopService.Top:input_type -> postroad.tracking.v1.TopRequest
+	3,  // 14: postroad.tracking.v1.TopService.Top:output_type -> postroad.tracking.v1.TopResponse
+	14, // [14:15] is the sub-list for method output_type
+	13, // [13:14] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_postroad_tracking_v1_top_proto_init() }
