@@ -42,7 +42,7 @@ func TestDirectoryLogOfAllNodes(t *testing.T) {
 		code int
 		want string
 	}{
-		{"--since 30d", exitOK, "2026-05-04 12:30:00 ada console, 192.0.2.1 paris-1 directory log Act delete messages that match size>0 on all nodes " +
+		{"--since 30d", exitOK, "2026-05-04 12:30:00 ada console, 192.0.2.1 paris-1 directory log Act delete messages with the filter size>0 on all nodes " +
 			"partial: 2 messages; no answer from oslo-1 (3 times since 2026-05-04 12:00:00) =1+1"},
 		{"--csv", exitOK, ",'=1+1,3,2026-05-04T12:00:00Z,"},
 		{"--user silent", exitPartial, "no answer from oslo-1: refused"},

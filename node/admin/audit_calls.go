@@ -165,14 +165,14 @@ func (a *action) record(err error) *auditv1.Record {
 	if objects, count := a.changed.Objects(); count > 0 {
 		r.Objects, r.ObjectCount, r.Revision = objects, int64(count), a.changed.Revision()
 	}
-	switch apply := applyIn(a.req); {
-	case err != nil:
+	if err != nil {
 		r.Outcome, r.Result = failureOf(err)
-		r.Target = cmp.Or(r.GetTarget(), attempted(apply))
-	case apply != nil && r.GetObjectCount() == 0:
-		r.Outcome, r.Result = auditv1.Outcome_OUTCOME_DONE, "no changes"
-	default:
-		describeAnswer(r, a.resp)
+		r.Target = cmp.Or(r.GetTarget(), attempted(applyIn(a.req)))
+		return r
+	}
+	describeAnswer(r, a.resp)
+	if onlyWritesObjects(a.req) && r.GetObjectCount() == 0 {
+		r.Result = cmp.Or(r.GetResult(), "no changes")
 	}
 	return r
 }
@@ -213,6 +213,15 @@ func applyIn(req any) *directoryv1.ApplyRequest {
 	}
 	apply, _ := req.(*directoryv1.ApplyRequest)
 	return apply
+}
+
+// onlyWritesObjects reports whether a request has no effect besides the objects that this node changes for it.
+func onlyWritesObjects(req any) bool {
+	switch req.(type) {
+	case *directoryv1.ChangeKeysRequest, *directoryv1.ImportRequest, *directoryv1.UndoRequest, *topologyv1.DrainRequest:
+		return true
+	}
+	return applyIn(req) != nil
 }
 
 func dryRun(req any) bool {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/observe/audit"
 	auditv1 "github.com/postroad/postroad/proto/postroad/audit/v1"
 	channelv1 "github.com/postroad/postroad/proto/postroad/channel/v1"
@@ -62,7 +63,7 @@ func scopeOf(r interface {
 
 func queueAction(r *queuev1.ActRequest) string {
 	like := r.GetLike()
-	named := typed(slices.Concat(r.GetQueues(), r.GetMessages())...)
+	named := joined(" ", typed(r.GetMessages()...), labelled(either(r.GetOnMessages(), "in ", ""), r.GetQueues()...))
 	return joined(" ", enumWord(r.GetAction(), "ACTION_"), either(r.GetOnMessages(), "messages", "queues"), named,
 		labelled("of the kind ", like.GetKind()), labelled("for ", like.GetDestination()), labelled("with the next hop ", like.GetNextHop()),
 		labelled("of the connector ", like.GetConnector()), labelled("to ", r.GetTo()), either(r.GetReport(), "with bounces", ""))
@@ -121,17 +122,17 @@ func askedOfNodes(req any) string {
 func trustChange(r *trustv1.AddRequest) string {
 	var steps []string
 	for _, w := range r.GetWithdrawals()[:min(len(r.GetWithdrawals()), maxNamed)] {
-		steps = append(steps, joined(" ", "revoke", typed(w.GetRole()), typed(w.GetName()), labelled("the key ", w.GetKey())))
+		steps = append(steps, joined(" ", "revoke", typed(w.GetRole()), typed(w.GetName()), labelled(either(w.GetRole() == "", "", "with ")+"the key ", w.GetKey())))
 	}
 	for _, der := range r.GetAuthorities()[:min(len(r.GetAuthorities()), maxNamed)] {
 		if c, err := x509.ParseCertificate(der); err == nil {
-			steps = append(steps, "trust the CA "+c.Subject.CommonName)
+			steps = append(steps, fmt.Sprintf("trust the CA %q with the key %s", c.Subject.CommonName, trust.KeyOf(c)))
 		}
 	}
 	if more := len(r.GetWithdrawals()) + len(r.GetAuthorities()) - len(steps); more > 0 {
 		steps = append(steps, fmt.Sprintf("%d more", more))
 	}
-	return strings.Join(steps, ", ")
+	return cmp.Or(strings.Join(steps, ", "), "store the known CAs and revocations in etcd")
 }
 
 // askedOfDirectory has no words for an apply, because the changed objects tell all.

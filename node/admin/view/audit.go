@@ -67,7 +67,7 @@ func auditChange(r *auditv1.Record, objects []string) string {
 	if more := r.GetObjectCount() - int64(len(objects)); more > 0 {
 		changed += fmt.Sprintf(" and %d more", more)
 	}
-	asked := r.GetTarget() + clause(" that match ", r.GetFilter()) + clause(" on ", r.GetScope())
+	asked := r.GetTarget() + clause(" with the filter ", r.GetFilter()) + clause(" on ", r.GetScope())
 	switch {
 	case asked == "":
 		return changed
