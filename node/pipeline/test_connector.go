@@ -139,6 +139,7 @@ func (v *events) testEnds(e *mail.Envelope, hop mail.Hop, o mail.Outcome) {
 		end.Tally.Passage = e.Passage(hop.Path(), &o) // A failed test does not count, because its error may be temporary.
 	}
 	end.Peer = cmp.Or(o.Remote, hop.Name)
+	end.TLS = o.TLS
 	end.Status = o.Status.String()
 	end.Detail = o.Text
 	end.Tally.Counts = e.Arrival()
@@ -148,6 +149,6 @@ func (v *events) testEnds(e *mail.Envelope, hop mail.Hop, o mail.Outcome) {
 func testEvent(e *mail.Envelope, hop mail.Hop, kind mail.EventKind, source string) mail.Event {
 	return mail.Event{
 		Kind: kind, Source: source, ID: e.ID, Origin: e.Origin, MessageID: e.MessageID, Sender: e.From.String(), Recipients: addresses(e.Recipients),
-		Peer: hop.Name, Connector: hop.ConnectorName, Size: e.Size,
+		Peer: hop.Name, Connector: hop.ConnectorName, Size: e.Size, Tally: e.Tally(0),
 	}
 }
