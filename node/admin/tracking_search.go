@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -21,6 +22,9 @@ func (t *trackingService) Search(ctx context.Context, req *trackingv1.SearchRequ
 	if len(req.GetStates()) > 0 && !req.GetSummary() {
 		return nil, status.Error(codes.InvalidArgument, "states: only a message has a state, not an event; set summary too")
 	}
+	if err := checkHopConditions(req); err != nil {
+		return nil, err
+	}
 	t.logSearch(ctx, req)
 	one := proto.CloneOf(req)
 	one.Node = ""
@@ -28,11 +32,22 @@ func (t *trackingService) Search(ctx context.Context, req *trackingv1.SearchRequ
 	if resp, done, err := forward(ctx, t.s, "node", req.GetNode(), searchWithin, searching(one)); done {
 		return resp, err
 	}
-	q := t.inquiry(patient(ctx, searchWithin), req.GetAllNodes())
+	return t.search(ctx, one, req.GetAllNodes())
+}
+
+// search asks this node, or all nodes. It then also names the removed hosts that it would have asked.
+func (t *trackingService) search(ctx context.Context, req *trackingv1.SearchRequest, everywhere bool) (*trackingv1.SearchResponse, error) {
+	survey := t.s.surveyBeside(ctx, everywhere)
+	q := t.inquiry(patient(ctx, searchWithin), everywhere)
+	answer := q.page
 	if req.GetSummary() {
-		return q.summary(one)
+		answer = q.summary
 	}
-	return q.page(one)
+	resp, err := answer(req)
+	if err == nil {
+		resp.Removed = t.s.untracked(survey(), req.GetSinceUnixUs(), req.GetUntilUnixUs())
+	}
+	return resp, err
 }
 
 // logSearch records who has searched for what, because tracking tells who writes to whom. Each
@@ -50,6 +65,7 @@ func (t *trackingService) logSearchBy(ctx context.Context, by string, req *track
 		{"message_id", req.GetMessage()}, {"sender", req.GetSender()}, {"recipient", req.GetRecipient()},
 		{"host", req.GetHost()}, {"reply_code", req.GetCode()}, {"subject", req.GetSubject()},
 		{"text", req.GetText()}, {"client", req.GetClient()}, {"account", req.GetAccount()},
+		{"tls", strings.Join(req.GetTls(), ",")}, {"connector", req.GetConnector()},
 	} {
 		if f[1] != "" {
 			fields = append(fields, zap.String(f[0], fmt.Sprintf("%.1000s", f[1])))

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/mail"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
@@ -29,7 +30,7 @@ const (
 func storyAddress(id string) string { return "/find/" + url.PathEscape(id) }
 
 type story struct {
-	ID, MessageID, Sender, Recipients, Subject, Client, Account, Accepted, Size string
+	ID, MessageID, Sender, Recipients, Subject, Client, Device, Site, Account, Accepted, Size string
 
 	NoSubjects bool // the organisation is known to record none
 
@@ -70,7 +71,7 @@ type storyHop struct {
 
 type storyMark struct{ X, Level, Title string }
 
-type storyStep struct{ Time, Later, Node, Level, Word, Recipients, Peer, Detail string }
+type storyStep struct{ Time, Later, Node, Level, Word, Recipients, Peer, TLS, Detail string }
 
 func storyPage(r *request) (*content, error) {
 	id := r.PathValue("id")
@@ -79,6 +80,7 @@ func storyPage(r *request) (*content, error) {
 	if err != nil && status.Code(err) != codes.NotFound {
 		return nil, err
 	}
+	removed := append(client.Unsearched(err), trace.GetRemoved()...)
 	s := &story{ID: originIn(trace.GetEvents(), id), NoSubjects: recordsOf(r).lackSubjects()}
 	missing := map[string]string{}
 	maps.Copy(missing, trace.GetMissing())
@@ -102,7 +104,8 @@ func storyPage(r *request) (*content, error) {
 		err = s.addWaits(r, &queuev1.ShowRequest{Message: id, AllNodes: true}, missing)
 		if err == nil && len(s.Waits)+len(missing)+len(trace.GetIncomplete()) == 0 {
 			err = status.Errorf(codes.NotFound,
-				"No node has a record of the message %s. The record may have expired. Search for its sender or its recipient instead.", id)
+				"No node has a record of the message %s. The record may have expired. Search for its sender or its recipient instead.%s",
+				id, strings.TrimSuffix("\n"+view.Untracked(removed), "\n"))
 		}
 		if err != nil {
 			return nil, err
@@ -118,7 +121,7 @@ func storyPage(r *request) (*content, error) {
 		s.addHops(own, waiting, trace.GetClocksAheadUs(), r.now)
 		s.addSteps(own, trace.GetClocksAheadUs())
 	}
-	return &content{title: "Message history", template: "find_story", data: s, missing: searchGaps(missing, trace.GetIncomplete())}, nil
+	return &content{title: "Message history", template: "find_story", data: s, missing: withUntracked(searchGaps(missing, trace.GetIncomplete()), removed)}, nil
 }
 
 func eventsOf(events []*trackingv1.Event, origin string) []*trackingv1.Event {
@@ -156,6 +159,8 @@ func (s *story) addSummary(m *trackingv1.MessageSummary, size int64) (waiting []
 	s.Sender = view.Sender(m.GetSender())
 	s.Subject = m.GetSubject()
 	s.Client = m.GetClient()
+	s.Device = m.GetDevice()
+	s.Site = cmp.Or(m.GetSite(), "unknown")
 	s.Account = view.SignedIn(m.GetAccount(), m.GetApiKey())
 	s.Recipients = view.Some(view.Recipients(m.GetOutcomes()), ", ")
 	s.Accepted = time.UnixMicro(m.GetTimeUnixUs()).Format(zonedTime)
@@ -270,7 +275,7 @@ func (s *story) addSteps(events []*trackingv1.Event, ahead map[string]int64) {
 	for i, row := range mailRows(view.Trace(events, ahead)) {
 		e := events[i]
 		s.Steps = append(s.Steps, storyStep{time.UnixMicro(e.GetTimeUnixUs()).Format(time.DateTime), row.Cell["LATER"], e.GetNode(),
-			stepLevel(e), view.Step(e), view.Few(e.GetRecipients()), row.Cell["PEER"],
+			stepLevel(e), view.Step(e), view.Few(e.GetRecipients()), row.Cell["PEER"], row.Cell["TLS"],
 			strings.TrimRight(row.Cell["DETAIL"], "; ")}) // a rule without a reason leaves a semicolon
 	}
 	s.Clocks = view.ClocksApart(ahead)
