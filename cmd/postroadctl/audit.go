@@ -52,7 +52,7 @@ func (a *auditFlags) request(now time.Time) (*auditv1.ListRecordsRequest, error)
 	return &auditv1.ListRecordsRequest{SinceUnixMs: from / 1000, UntilUnixMs: to / 1000, User: a.user}, withCode(err, exitUsage)
 }
 
-func (c *cli) listAuditRecords(ctx context.Context, flags *auditFlags, limit int32) error {
+func (c *cli) listAuditRecords(flags *auditFlags, limit int32) error {
 	if flags.csv && c.cmd.Flags().Changed("output") {
 		return &failure{fmt.Errorf("--csv and -o %s contradict each other; leave one out", c.format), exitUsage}
 	}
@@ -64,7 +64,11 @@ func (c *cli) listAuditRecords(ctx context.Context, flags *auditFlags, limit int
 		req.Limit = limit
 	}
 	req.Node, req.AllNodes = c.targetNode("")
-	m, err := auditv1.NewAuditServiceClient(c.conn).ListRecords(ctx, req)
+	m, err := client.AuditRecords(req, func(page *auditv1.ListRecordsRequest) (*auditv1.ListRecordsResponse, error) {
+		ctx, cancel := c.within(c.cmd.Context(), c.timeout)
+		defer cancel()
+		return auditv1.NewAuditServiceClient(c.conn).ListRecords(ctx, page)
+	})
 	if err != nil {
 		return err
 	}

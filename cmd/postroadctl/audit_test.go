@@ -48,7 +48,7 @@ func TestDirectoryLogOfAllNodes(t *testing.T) {
 		{"--user silent", exitPartial, "no answer from oslo-1: refused"},
 		{"--user silent --csv", exitPartial, ",incomplete,oslo-1 did not answer: refused"},
 		{"--user gap -o json", exitPartial, `"oslo-1": "the disk was full"`},
-		{"--user many", exitOK, "ask again until 2026-05-04T12:00:00.001Z"},
+		{"--user many --limit 1", exitOK, "ask again until 2026-05-04T12:00:00.001Z"},
 		{"--since soon", exitUsage, "--since soon: must be how long ago"},
 		{"--since 1h --until 2h", exitUsage, "must be later than --since"},
 		{"--csv -o json", exitUsage, "contradict each other"},

@@ -31,13 +31,13 @@ The log keeps the last 1000 changes, or fewer if some of them are large.
 
 With --since, --until, --user or --csv, the command merges the audit records of all nodes instead.
 They cover 400 days, and also have the actions on queues, users, certificates and nodes. COMMAND and
-REASON are what the client said, and CALL is what the node carried out. The list has up to 10000
-records unless --limit is given. The exit code is 6 if a node did not answer or lacks records.`,
+REASON are what the client said, and CALL is what the node carried out. The list has all records
+of the period unless --limit is given. The exit code is 6 if a node did not answer or lacks records.`,
 		Example: "  postroadctl directory log\n  postroadctl directory log --user ada --since 30d\n  postroadctl directory log --since 2026-01-01 --csv > changes.csv",
 		Args:    needs(),
 		RunE: c.run(func(ctx context.Context, _ []string) error {
 			if records.given(c.cmd) {
-				return c.listAuditRecords(ctx, &records, req.GetLimit())
+				return c.listAuditRecords(&records, req.GetLimit())
 			}
 			m, err := directoryv1.NewDirectoryServiceClient(c.conn).Log(ctx, req)
 			if err != nil {
