@@ -87,3 +87,30 @@ func TestRemovalAsksOnlyAboutFailedMailThatStays(t *testing.T) {
 		}
 	})
 }
+
+func TestAFailedHandoverDoesNotStopARemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, c := range []struct {
+			code   codes.Code
+			lasts  time.Duration
+			handed bool
+		}{
+			{codes.Unavailable, sampled, true},
+			{codes.Unavailable, time.Hour, false},
+			{codes.Unimplemented, sampled, false},
+		} {
+			var said strings.Builder
+			r := &removal{cli: &cli{}, name: "paris-1", answers: true, w: io.Discard}
+			r.conn, r.stderr = refusing{code: c.code, until: time.Now().Add(c.lasts)}, &said
+			m, err := r.handOverHistory(t.Context())
+			if err != nil || (m != nil) != c.handed || strings.Contains(said.String(), "handover failed") == c.handed {
+				t.Errorf("%v for %v: got %v, %v after %q", c.code, c.lasts, m, err, said.String())
+			}
+			interrupted, cancel := context.WithCancel(t.Context())
+			cancel()
+			if _, err := r.handOverHistory(interrupted); err == nil {
+				t.Error("the removal goes on after an interruption")
+			}
+		}
+	})
+}

@@ -1,8 +1,10 @@
 package stories
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
+	"maps"
 	"net"
 	"path/filepath"
 	"slices"
@@ -17,6 +19,7 @@ import (
 	"github.com/postroad/postroad/node/admin/operator"
 	"github.com/postroad/postroad/node/notice"
 	"github.com/postroad/postroad/node/observe/devices"
+	"github.com/postroad/postroad/node/observe/handover"
 	"github.com/postroad/postroad/node/observe/top"
 	"github.com/postroad/postroad/node/pipeline"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -73,12 +76,12 @@ func (r *relay) diagnose(w *world) {
 			_, ok := r.Identity.PeerServer(s)
 			return ok
 		},
-		Node: self, Directory: healthyEtcd{}, Catalog: catalogView{c: r.Catalog}, Configuration: r.Catalog.Config,
+		Node: self, Directory: healthyEtcd{c: r.Catalog}, Catalog: catalogView{c: r.Catalog}, Configuration: r.Catalog.Config,
 		Examiner: examiner{checks}, Flows: self.Operator, Notices: alerts, DeviceRecords: r.devices.Records, Sessions: r.devices.Sessions,
-		SessionsOf: r.devices.SessionsOf,
+		SessionsOf: r.devices.SessionsOf, Handover: r.openHandover(w),
 		Top: func(req *trackingv1.TopRequest) (*trackingv1.TopResponse, error) {
 			_ = r.Tracking.Flush()
-			return r.top.Top(req, time.Now())
+			return r.top.Top(req, time.Now(), slices.Collect(maps.Keys(handover.ShareOf(name, req.GetInherited())))...)
 		},
 	})
 	must(w.t, err)
@@ -91,6 +94,16 @@ func (r *relay) diagnose(w *world) {
 		})
 		r.run(w.t, func(ctx context.Context) error { return alerts.Run(ctx, surveyor{server}) })
 	}
+}
+
+func (r *relay) openHandover(w *world) *handover.Book {
+	if !w.handsOver {
+		return nil
+	}
+	book := handover.Open(handover.Config{Dir: r.Data, Name: r.Self.Name, Stores: map[string]handover.Store{"top": r.top},
+		LowOnSpace: func() bool { return false }, Now: time.Now, Logger: r.Logger})
+	r.atStop(r.Catalog.Subscribe(book.Observe))
+	return book
 }
 
 // examiner runs only the simulated checks of a node.
@@ -144,7 +157,15 @@ func (nodeView) AcceptLoss([][16]byte) error { return nil }
 func (nodeView) Ledger() *nodev1.NodeLedger  { return &nodev1.NodeLedger{} }
 
 // healthyEtcd has the calls that the checks make. Any other call panics.
-type healthyEtcd struct{ admin.Directory }
+type healthyEtcd struct {
+	admin.Directory
+	c *catalog.Catalog
+}
+
+func (e healthyEtcd) Get(_ context.Context, kind, name string) (*directoryv1.Object, error) {
+	objects, err := e.c.Objects(kind, name)
+	return cmp.Or(objects...), err
+}
 
 func (healthyEtcd) HasMajority(context.Context) bool { return true }
 

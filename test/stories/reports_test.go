@@ -14,6 +14,7 @@ import (
 
 	"github.com/postroad/postroad/internal/testsize"
 	"github.com/postroad/postroad/node/admin/view"
+	handoverv1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
@@ -51,6 +52,12 @@ func TestTrafficReportsEqualTheHostsRecords(t *testing.T) {
 				a.settle()
 				a.compare(90 * 24 * time.Hour)
 				a.compare(24 * time.Hour)
+				a.removeSecond()
+				for range 10 {
+					a.step()
+				}
+				a.settle()
+				a.compare(90 * 24 * time.Hour)
 			})
 		})
 	}
@@ -59,6 +66,7 @@ func TestTrafficReportsEqualTheHostsRecords(t *testing.T) {
 func newAudit(t *testing.T, seed uint64) *audit {
 	a := &audit{world: newWorld(t), random: rand.New(rand.NewPCG(seed, 125)), entries: map[string][]string{}, runs: map[string]int{}}
 	a.reviews = true // for the admin API
+	a.handsOver = true
 	a.nodes, a.sites = append(a.nodes, "second", "far"), []string{"far"}
 	a.secondCopy = "mode: prefer, takeOverAfter: 1m"
 	a.connectors = []connector{
@@ -122,7 +130,35 @@ func (a *audit) mail(node int) {
 	a.entries[name] = []string{"sites " + a.groupOf(a.nodes[node]), "applications " + application}
 }
 
+// removeSecond hands the history of an empty node over, and deletes its Server. The first attempt is called off.
+func (a *audit) removeSecond() {
+	handOver := func() {
+		a.emptied = "second"
+		a.publish()
+		a.wait(time.Second)
+		_, err := handoverv1.NewHandoverServiceClient(a.adminConnection()).HandOver(a.t.Context(), &handoverv1.HandOverRequest{Node: "second"})
+		must(a.t, err)
+	}
+	handOver()
+	a.emptied = ""
+	a.publish()
+	a.wait(time.Minute)
+	a.mail(1)
+	a.settle()
+	a.compare(90 * 24 * time.Hour)
+	for i, c := range a.connectors {
+		a.connectors[i].fields = strings.NewReplacer(", second]", "]", "[second]", "[relay]").Replace(c.fields)
+	}
+	handOver()
+	a.removed = "second"
+	a.relays[1].stop()
+	a.publish()
+}
+
 func (a *audit) restartNode(node int) {
+	if a.nodes[node] == a.removed {
+		return
+	}
 	a.relays[node].stop()
 	a.mu.Lock()
 	a.runs[a.nodes[node]]++
@@ -192,6 +228,9 @@ func (a *audit) compare(period time.Duration) {
 	must(a.t, err)
 	if len(m.GetMissing()) > 0 || m.GetTotals().GetMessages() != int64(a.sent) {
 		a.t.Errorf("%v: %d messages were sent, but the totals are %v without %v", period, a.sent, m.GetTotals(), m.GetMissing())
+	}
+	if len(m.GetRemoved()) > 0 {
+		a.t.Errorf("%v: the report lacks %v", period, m.GetRemoved())
 	}
 	want := a.records()
 	for _, table := range m.GetTables() {

@@ -45,6 +45,9 @@ type world struct {
 	moreObjects   string // entries of a YAML list
 	truePorts     bool   // nodes see at which port a client has connected, without which they cannot replay its sessions
 
+	emptied, removed string // the node at that step of `node remove`
+	handsOver        bool   // nodes keep the record of removed hosts
+
 	stored   []*directoryv1.Object // the last result of objects
 	created  uint64
 	revision int64
@@ -126,10 +129,17 @@ func (w *world) objects() []*directoryv1.Object {
 - {kind: RoutingGroup, name: office, spec: {secondCopy: {` + cmp.Or(w.secondCopy, "mode: off") + `}}}
 `
 	for i, name := range w.nodes {
+		drain := ""
+		switch name {
+		case w.removed:
+			continue
+		case w.emptied:
+			drain = ", drain: hard, drainNote: {reason: " + directory.ReasonEmptied + "}"
+		}
 		text += fmt.Sprintf(`
-- {kind: Server, name: %[1]s, spec: {routingGroup: %[4]s, fqdn: %[1]s.example.com, smtpAddress: "%[2]s:25", gossipAddress: "%[2]s:691"}}
+- {kind: Server, name: %[1]s, spec: {routingGroup: %[4]s, fqdn: %[1]s.example.com, smtpAddress: "%[2]s:25", gossipAddress: "%[2]s:691"%[6]s}}
 - {kind: VirtualServer, name: %[1]s, spec: {server: %[1]s, bindings: ["%[2]s:25", "%[2]s:2525"], relay: {networks: [198.51.100.0/24], only: %[5]t}, %[3]s}}
-`, name, fmt.Sprint("198.51.100.", i+1), w.virtualServer, w.groupOf(name), w.relayOnly)
+`, name, fmt.Sprint("198.51.100.", i+1), w.virtualServer, w.groupOf(name), w.relayOnly, drain)
 	}
 	if w.diagnosis {
 		text += "- {kind: Channel, name: pager, spec: {type: webhook, urlFile: /etc/postroad/pager.url}}\n"
