@@ -102,7 +102,7 @@ func (h *handoverService) inherit(ctx context.Context, from directory.Server) (*
 		return nil, err
 	}
 	h.s.cfg.Logger.Info("host_history_inherited", zap.String("server", from.Name), zap.Int64("files", resp.GetFiles()),
-		zap.Int64("bytes", resp.GetBytes()), zap.Strings("skipped", resp.GetSkipped()))
+		zap.Int64("bytes", resp.GetBytes()), zap.Strings("skipped_files", resp.GetSkipped()))
 	return resp, nil
 }
 

@@ -35,9 +35,9 @@ func (s *Server) surveyBeside(ctx context.Context, wanted bool) func() handover.
 	if !wanted {
 		return func() handover.Survey { return handover.Survey{} }
 	}
-	result := sync.OnceValue(func() handover.Survey { return s.survey(ctx) })
-	go result()
-	return result
+	result := make(chan handover.Survey, 1)
+	go func() { result <- s.survey(ctx) }()
+	return sync.OnceValue(func() handover.Survey { return <-result })
 }
 
 // untracked returns the removed hosts that a search of a period would have asked. A time of 0 leaves that end open.

@@ -113,7 +113,9 @@ func TestEveryMethodIsClassified(t *testing.T) {
 	reads = append(reads, "ListSilences", "Share", "Relay")
 	operates = append(operates, "Silence")
 	reads = append(reads, "CheckFiles", "Review")
-	reads = append(reads, "ListRecords")
+	reads = append(reads, "ListRecords", "GetInventory")
+	forwardable = append(forwardable, "HandOver")
+	impersonal = append(impersonal, "GetInventory")
 	ada := w.identity(trust.RoleAdmin, "ada")
 	paris := w.identity(trust.RoleServer, "paris")
 	for service, info := range r.servers[0].GetServiceInfo() {

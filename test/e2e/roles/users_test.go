@@ -289,6 +289,7 @@ func leastRole(m protoreflect.MethodDescriptor) trust.Role {
 	}
 	operators := map[string]string{"QueueService": "Act Outbound Retry Quarantine Dequeue", "ProbeService": "Matrix Dialogue Send", "ChannelService": "TestChannels"}
 	viewers["AuditService"] = "ListRecords"
+	viewers["HandoverService"] = "GetInventory"
 	viewers["DeviceService"] = "ListDevices GetDeviceRecords ListAPIKeys"
 	viewers["NoticeService"], operators["NoticeService"] = "ListSilences", "Silence"
 	switch {
