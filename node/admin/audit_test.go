@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"crypto/x509"
 	"fmt"
 	"os"
 	"strings"
@@ -169,5 +170,23 @@ func TestRecordHasNoTextOfAnError(t *testing.T) {
 	r := recordsAt(t, conn).GetRecords()[0]
 	if r.GetOutcome() != auditv1.Outcome_OUTCOME_FAILED || r.GetResult() != "invalid input" || r.GetTarget() != "apply RoutingGroup/rome" {
 		t.Errorf("%v", r)
+	}
+}
+
+func TestRecordOfTheConsoleHasTheBrowser(t *testing.T) {
+	w := newWorld(t)
+	paris := w.audited(&fakeNode{name: "paris"}, func(c *Config) { c.Console = struct{ Console }{} })
+	conn, err := paris.ConnectAs(Person{Chain: []*x509.Certificate{w.identity(trust.RoleOperator, "ada").Certificate().Leaf}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	ctx := client.Claim{Command: "/queues/act", Browser: "[::ffff:192.0.2.1]:4711"}.Attach(t.Context())
+	if _, err := queuev1.NewQueueServiceClient(conn).Retry(ctx, &queuev1.RetryRequest{}); err != nil {
+		t.Fatal(err)
+	}
+	r := recordsAt(t, w.local(paris)).GetRecords()[0]
+	if got := fmt.Sprintln(r.GetWho(), r.GetRole(), r.GetOrigin(), r.GetAddress(), r.GetCommand()); got != "ada operator ORIGIN_CONSOLE 192.0.2.1 /queues/act\n" {
+		t.Error(got)
 	}
 }
