@@ -14,10 +14,12 @@ import (
 
 	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/observe/audit"
 	auditv1 "github.com/postroad/postroad/proto/postroad/audit/v1"
 	channelv1 "github.com/postroad/postroad/proto/postroad/channel/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	handoverv1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
 	logv1 "github.com/postroad/postroad/proto/postroad/log/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
@@ -62,7 +64,7 @@ func scopeOf(r interface {
 
 func queueAction(r *queuev1.ActRequest) string {
 	like := r.GetLike()
-	named := typed(slices.Concat(r.GetQueues(), r.GetMessages())...)
+	named := joined(" ", typed(r.GetMessages()...), labelled(either(r.GetOnMessages(), "in ", ""), r.GetQueues()...))
 	return joined(" ", enumWord(r.GetAction(), "ACTION_"), either(r.GetOnMessages(), "messages", "queues"), named,
 		labelled("of the kind ", like.GetKind()), labelled("for ", like.GetDestination()), labelled("with the next hop ", like.GetNextHop()),
 		labelled("of the connector ", like.GetConnector()), labelled("to ", r.GetTo()), either(r.GetReport(), "with bounces", ""))
@@ -102,6 +104,8 @@ func askedOfNodes(req any) string {
 		return "take over the mail of " + typed(r.GetNode())
 	case *nodev1.AcceptLossRequest:
 		return "accept the loss of the spool of " + typed(r.GetNode())
+	case *handoverv1.HandOverRequest:
+		return "hand over the history of " + typed(r.GetNode())
 	case *noticev1.SilenceRequest:
 		finding := joined(" of ", typed(r.GetCheck()), typed(r.GetObject()))
 		return either(r.GetForMs() == 0, "end the silence of "+finding, fmt.Sprintf("silence %s for %v", finding, time.Duration(r.GetForMs())*time.Millisecond))
@@ -121,17 +125,17 @@ func askedOfNodes(req any) string {
 func trustChange(r *trustv1.AddRequest) string {
 	var steps []string
 	for _, w := range r.GetWithdrawals()[:min(len(r.GetWithdrawals()), maxNamed)] {
-		steps = append(steps, joined(" ", "revoke", typed(w.GetRole()), typed(w.GetName()), labelled("the key ", w.GetKey())))
+		steps = append(steps, joined(" ", "revoke", typed(w.GetRole()), typed(w.GetName()), labelled(either(w.GetRole() == "", "", "with ")+"the key ", w.GetKey())))
 	}
 	for _, der := range r.GetAuthorities()[:min(len(r.GetAuthorities()), maxNamed)] {
 		if c, err := x509.ParseCertificate(der); err == nil {
-			steps = append(steps, "trust the CA "+c.Subject.CommonName)
+			steps = append(steps, fmt.Sprintf("trust the CA %q with the key %s", c.Subject.CommonName, trust.KeyOf(c)))
 		}
 	}
 	if more := len(r.GetWithdrawals()) + len(r.GetAuthorities()) - len(steps); more > 0 {
 		steps = append(steps, fmt.Sprintf("%d more", more))
 	}
-	return strings.Join(steps, ", ")
+	return cmp.Or(strings.Join(steps, ", "), "store the known CAs and revocations in etcd")
 }
 
 // askedOfDirectory has no words for an apply, because the changed objects tell all.
@@ -211,6 +215,8 @@ func effectOf(resp any) (effect string, failures int) {
 			sum += n
 		}
 		return syntax.Count(sum, "message"), 0
+	case *handoverv1.HandOverResponse:
+		return syntax.Count(r.GetFiles(), "file") + " to " + r.GetHeir(), len(r.GetSkipped())
 	case *trustv1.AddResponse:
 		return either(r.GetChanged(), "", "no changes"), 0
 	}
