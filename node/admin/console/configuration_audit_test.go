@@ -25,7 +25,7 @@ func TestAuditRecords(t *testing.T) {
 	if days := time.Since(time.UnixMilli(asked.GetSinceUnixMs())).Round(24*time.Hour) / (24 * time.Hour); asked.GetUser() != "ada" || days != 90 || !asked.GetAllNodes() {
 		t.Errorf("asked for %v", asked)
 	}
-	r.get(trust.RoleViewer, "/configuration/audit.csv").is(http.StatusOK).has("'=cmd()", ",incomplete,oslo-1 did not answer", ",incomplete,The list ends")
+	r.get(trust.RoleViewer, "/configuration/audit.csv").is(http.StatusOK).has("'=cmd()", ",incomplete,oslo-1 did not answer", `,incomplete,"The list ends`)
 	r.get(trust.RoleViewer, "/configuration/audit?since=soon").is(http.StatusBadRequest)
 	r.get(trust.RoleViewer, "/configuration/history?user=ada").is(http.StatusSeeOther)
 }
