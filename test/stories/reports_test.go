@@ -50,6 +50,7 @@ func TestTrafficReportsEqualTheHostsRecords(t *testing.T) {
 					a.step()
 				}
 				a.settle()
+				a.retryInClearText()
 				a.compare(90 * 24 * time.Hour)
 				a.compare(24 * time.Hour)
 				a.removeSecond()
@@ -107,15 +108,34 @@ func (a *audit) step() {
 	case n == 13:
 		h.offered.Store(new(pick(a.random, clearText, untrusted, verified)))
 	default:
-		busy := pick(a.random, "ada@", "bob@")
-		h.follow(func(at stage, about string) (r reaction) {
-			if at == atRcpt && strings.Contains(about, busy) {
-				r.reply = "450 4.2.1 Mailbox busy"
-			}
-			return r
-		})
+		deferRecipient(h, pick(a.random, "ada@", "bob@"))
 	}
 	a.wait(pick(a.random, time.Second, 5*time.Second, 20*time.Second, 90*time.Second))
+}
+
+func deferRecipient(h *host, busy string) {
+	h.follow(func(at stage, about string) (r reaction) {
+		if at == atRcpt && strings.Contains(about, busy) {
+			r.reply = "450 4.2.1 Mailbox busy"
+		}
+		return r
+	})
+}
+
+// retryInClearText makes messages leave in two parts without a restart in between, which random steps seldom do.
+func (a *audit) retryInClearText() {
+	for name := range connectorOfHost {
+		h := a.host(name)
+		h.offered.Store(new(clearText))
+		h.stop() // An open connection would keep its TLS.
+		h.recover()
+		deferRecipient(h, "bob@")
+	}
+	for range 8 {
+		a.mail(a.random.IntN(len(a.nodes)))
+	}
+	a.wait(2 * time.Minute)
+	a.settle()
 }
 
 func (a *audit) mail(node int) {
