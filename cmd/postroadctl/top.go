@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
+	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -133,6 +134,10 @@ func (o *topFlags) setPeriod(req *trackingv1.TopRequest, now time.Time) error {
 	from, to, err := searchedTime(o.since, o.until, now)
 	if now.UnixMicro()-from > byDays.Microseconds() { // local midnight would add a part of another UTC day, and so all of it
 		from, to, err = searchedTime(o.since, o.until, now.UTC())
+		// The day of `--until 30d` belongs to `--since 30d`, so that the two periods add up.
+		if midnight := time.UnixMicro(to).Truncate(24 * time.Hour).UnixMicro(); isAgo(o.until) && midnight > from {
+			to = midnight
+		}
 	}
 	length := time.Duration(now.UnixMicro()-from) * time.Microsecond
 	req.Seconds, req.SinceUnixMs, req.UntilUnixMs = 0, from/1000, 0
@@ -151,6 +156,11 @@ func (o *topFlags) setPeriod(req *trackingv1.TopRequest, now time.Time) error {
 	return nil
 }
 
+func isAgo(text string) bool {
+	ago, err := syntax.ParseTime(text)
+	return err == nil && ago > 0
+}
+
 func (p *printer) printTop(m *trackingv1.TopResponse, req *trackingv1.TopRequest) error {
 	if done, err := p.message(p.out, m); done {
 		return err
@@ -158,6 +168,7 @@ func (p *printer) printTop(m *trackingv1.TopResponse, req *trackingv1.TopRequest
 	var err error
 	if p.format != "name" {
 		err = printText(p.out, view.TopSummary(m, time.Local))
+		p.printSummary(view.TopGaps(m, time.Local))
 	} else {
 		p.note(view.TopGaps(m, time.Local))
 	}

@@ -113,8 +113,10 @@ func trafficAge(period time.Duration) time.Duration {
 		return live
 	case period <= 7*wholeDay:
 		return 15 * time.Second
+	case period <= 30*wholeDay:
+		return time.Minute
 	}
-	return time.Minute
+	return 10 * time.Minute
 }
 
 func loadTraffic(r *request) (*content, error) {

@@ -35,7 +35,7 @@ func TopSummary(m *trackingv1.TopResponse, place *time.Location) string {
 	if TopByDay(m) {
 		period += ", counted by UTC days"
 	}
-	period = strings.Join(append([]string{period}, TopGaps(m, place)...), "\n") + "\n"
+	period += "\n"
 	if TopUnknown(m) {
 		return period + "In:   unknown\nOut:  unknown\n"
 	}

@@ -22,8 +22,11 @@ func twoDays() *trackingv1.TopResponse {
 
 func TestTopSaysFromWhenItHasCounts(t *testing.T) {
 	m := twoDays()
-	want := "From 2026-05-04 00:00 to 2026-05-05 16:00:00 UTC, counted by UTC days\n" +
-		"The counts of oslo, paris are complete only from 2026-05-05 07:00 UTC. Earlier mail is unknown, not zero.\nIn:   7 messages"
+	want := "From 2026-05-04 00:00 to 2026-05-05 16:00:00 UTC, counted by UTC days\nIn:   7 messages"
+	gap := "The counts of oslo, paris are complete only from 2026-05-05 07:00 UTC. Earlier mail is unknown, not zero."
+	if got := TopGaps(m, time.FixedZone("EST", -5*3600)); len(got) != 1 || got[0] != gap {
+		t.Errorf("the gaps are %q", got)
+	}
 	if got := TopSummary(m, time.FixedZone("EST", -5*3600)); !strings.HasPrefix(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

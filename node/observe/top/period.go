@@ -3,6 +3,7 @@ package top
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"sync"
 )
 
 // The tables of a period, in the order of the API's TopTableKind.
@@ -90,6 +91,9 @@ func appendCounts(b []byte, c *counts) []byte {
 	return b
 }
 
+// largeTable is the size in bytes from which a table is worth reading beside the others.
+const largeTable = 32 << 10
+
 // read adds the frames of a file to the period and returns their totals. It stops at a frame that
 // is damaged or that a crash cut short.
 func (p *period) read(file []byte) (sum totals) {
@@ -101,12 +105,17 @@ func (p *period) read(file []byte) (sum totals) {
 		}
 		content := reader(rest[:size])
 		sum.add(&totals{content.counts(), content.number(), content.number()})
+		var large sync.WaitGroup
 		for i := range p.tables {
-			table := content.part()
-			if !p.skip[i] {
+			switch table := content.part(); {
+			case p.skip[i]:
+			case len(table) > largeTable:
+				large.Go(func() { p.tables[i].read(table, p.room) })
+			default:
 				p.tables[i].read(table, p.room)
 			}
 		}
+		large.Wait()
 		p.from = max(p.from, content.number())
 		file = rest[size:]
 	}
