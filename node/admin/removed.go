@@ -35,9 +35,9 @@ func (s *Server) surveyBeside(ctx context.Context, wanted bool) func() handover.
 	if !wanted {
 		return func() handover.Survey { return handover.Survey{} }
 	}
-	result := sync.OnceValue(func() handover.Survey { return s.survey(ctx) })
-	go result()
-	return result
+	result := make(chan handover.Survey, 1)
+	go func() { result <- s.survey(ctx) }()
+	return sync.OnceValue(func() handover.Survey { return <-result })
 }
 
 // untracked returns the removed hosts that a search of a period would have asked. A time of 0 leaves that end open.
@@ -47,9 +47,5 @@ func (s *Server) untracked(survey handover.Survey, sinceUnixUs, untilUnixUs int6
 	}
 	retention := cmp.Or(s.cfg.Configuration().Organization().Spec.GetTracking().GetMaxAge().AsDuration(), track.DefaultRetention)
 	oldest := time.Now().Add(-retention).Truncate(24 * time.Hour) // tracking files are removed by the day
-	var until time.Time
-	if untilUnixUs != 0 {
-		until = time.UnixMicro(untilUnixUs)
-	}
-	return survey.Removed(time.UnixMicro(max(sinceUnixUs, oldest.UnixMicro())), until)
+	return survey.Removed(max(sinceUnixUs/1000, oldest.UnixMilli()), untilUnixUs/1000)
 }

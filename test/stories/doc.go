@@ -75,4 +75,6 @@
 // -first-episode.
 // TestPredictionsComeTrue draws recipients, groups, rules, rewriting, checks and connectors for three nodes, and compares `route explain`
 // and package simulate with what the nodes do. Its flag is -organisations.
+// TestTrafficReportsEqualTheHostsRecords draws failover, deferrals, restarts and takeovers, and compares the tables of `top` with the
+// hosts' logs. Its flag is -audits.
 package stories

@@ -25,6 +25,11 @@ func (c *counts) add(d *counts) {
 // lead. In this form two rankings are merged by plain addition.
 type row struct{ sure, lead counts }
 
+func (x *row) add(d *row) {
+	x.sure.add(&d.sure)
+	x.lead.add(&d.lead)
+}
+
 // ranking counts by name in bounded memory. It is exact until it has more names than its room.
 type ranking struct {
 	rows map[string]*row
@@ -46,38 +51,41 @@ func (r *ranking) add(name string, d *row, room int) {
 		to = new(row)
 		r.rows[name] = to
 	}
-	to.sure.add(&d.sure)
-	to.lead.add(&d.lead)
+	to.add(d)
 	if len(r.rows) > room {
 		r.forget(room / keptShare)
 	}
 }
 
-// forget drops the names that are not among the keep highest of any column.
+// forget drops the names that are not among the keep highest of any column. A report on a year spends
+// much of its time here, so one pass serves all columns.
 func (r *ranking) forget(keep int) {
-	var bar, raise counts
-	leads := make([]int64, 0, len(r.rows))
-	for c := range columns {
-		leads = leads[:0]
-		for _, x := range r.rows {
-			if x.lead[c] > 0 {
-				leads = append(leads, x.lead[c])
+	var leads [columns][]int64
+	for _, x := range r.rows {
+		for c, lead := range x.lead {
+			if lead > 0 {
+				leads[c] = append(leads[c], lead)
 			}
 		}
-		if len(leads) > keep {
-			slices.Sort(leads)
-			bar[c] = leads[len(leads)-keep-1]
+	}
+	var bar, raise counts
+	for c, all := range leads {
+		if len(all) > keep {
+			slices.Sort(all)
+			bar[c] = all[len(all)-keep-1]
 		}
 	}
+	kept := make(map[string]*row, len(r.rows))
 	for name, x := range r.rows {
 		if x.exceeds(&bar) {
+			kept[name] = x
 			continue
 		}
 		for c := range columns {
 			raise[c] = max(raise[c], x.lead[c])
 		}
-		delete(r.rows, name)
 	}
+	r.rows = kept
 	r.floor.add(&raise)
 	for _, x := range r.rows {
 		for c := range columns {
