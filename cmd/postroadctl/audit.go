@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -83,10 +84,15 @@ func (c *cli) listAuditRecords(flags *auditFlags, limit int32) error {
 	for _, gap := range view.AuditGaps(m) {
 		fmt.Fprintln(c.stderr, gap)
 	}
-	if err := c.missing(m.GetMissing()); err != nil || len(m.GetIncomplete()) == 0 {
+	switch err := c.missing(m.GetMissing()); {
+	case err != nil:
 		return err
+	case len(m.GetIncomplete()) > 0:
+		return &failure{fmt.Errorf("the records of %s are incomplete", syntax.Count(len(m.GetIncomplete()), "node")), exitPartial}
+	case m.GetLimited() && req.GetLimit() == 0:
+		return &failure{errors.New("the list lacks older records; choose a shorter period, or ask each node with --node"), exitPartial}
 	}
-	return &failure{fmt.Errorf("the records of %s are incomplete", syntax.Count(len(m.GetIncomplete()), "node")), exitPartial}
+	return nil
 }
 
 // recordUser tells the node of a certificate that was issued on this host. That has happened, so a failure is only a warning.

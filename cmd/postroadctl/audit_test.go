@@ -27,8 +27,10 @@ func (fakeAudit) ListRecords(ctx context.Context, req *auditv1.ListRecordsReques
 		m.Missing = map[string]string{"oslo-1": "refused"}
 	case "gap":
 		m.Incomplete = map[string]string{"oslo-1": "the disk was full"}
+	case "new":
+		m.BeginUnixMs = map[string]int64{"oslo-1": 1777896000000, "paris-1": 1777896000001}
 	case "many":
-		m.Limited, m.NextUntilUnixMs = true, 1777896000001
+		m.Limited, m.NextBeforeUnixMs = true, 1777896000001
 	}
 	return m, nil
 }
@@ -49,6 +51,9 @@ func TestDirectoryLogOfAllNodes(t *testing.T) {
 		{"--user silent --csv", exitPartial, ",incomplete,oslo-1 did not answer: refused"},
 		{"--user gap -o json", exitPartial, `"oslo-1": "the disk was full"`},
 		{"--user many --limit 1", exitOK, "ask again until 2026-05-04T12:00:00.001Z"},
+		{"--user many", exitPartial, "the list lacks older records"},
+		{"--user new", exitOK, "The records of oslo-1, paris-1 begin on 2026-05-04."},
+		{"--user new --csv", exitOK, `,begin,"The records of oslo-1, paris-1 begin on 2026-05-04."`},
 		{"--since soon", exitUsage, "--since soon: must be how long ago"},
 		{"--since 1h --until 2h", exitUsage, "must be later than --since"},
 		{"--csv -o json", exitUsage, "contradict each other"},

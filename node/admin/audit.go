@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -16,6 +17,7 @@ import (
 	"github.com/postroad/postroad/node/observe/handover"
 	auditv1 "github.com/postroad/postroad/proto/postroad/audit/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/daily"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -67,7 +69,14 @@ func (a *auditService) ListRecords(ctx context.Context, req *auditv1.ListRecords
 func (s *Server) ownRecords(ctx context.Context, req *auditv1.ListRecordsRequest) *auditv1.ListRecordsResponse {
 	ctx, cancel := context.WithTimeout(ctx, spared(ctx, searchWithin))
 	defer cancel()
-	return s.cfg.Audit.List(ctx, req, handover.ShareOf(s.cfg.Name, req.GetInherited()))
+	resp := s.cfg.Audit.List(ctx, req, handover.ShareOf(s.cfg.Name, req.GetInherited()))
+	if s.cfg.Handover == nil {
+		return resp
+	}
+	if begin := s.cfg.Handover.Inventory().GetOwn().GetSinceUnixMs(); begin > max(req.GetSinceUnixMs(), time.Now().Add(-daily.Keep).UnixMilli()) {
+		resp.BeginUnixMs = map[string]int64{s.cfg.Name: begin}
+	}
+	return resp
 }
 
 func (s *Server) recordsOfAll(ctx context.Context, req *auditv1.ListRecordsRequest, ask question[*auditv1.ListRecordsResponse]) *auditv1.ListRecordsResponse {

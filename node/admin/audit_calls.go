@@ -130,8 +130,8 @@ func (a *action) log(err error) {
 	if objects, count := a.changed.Objects(); count > 0 {
 		fields = append(fields, zap.Strings("objects", objects), zap.Int("object_count", count))
 	}
-	if dryRun(a.req) {
-		fields = append(fields, zap.Bool("dry_run", true))
+	if _, offered := a.req.(interface{ GetDryRun() bool }); offered || dryRun(a.req) {
+		fields = append(fields, zap.Bool("dry_run", dryRun(a.req)))
 	}
 	switch r := a.req.(type) {
 	case *topologyv1.DrainRequest:
@@ -191,6 +191,9 @@ func (a *action) identify(r *auditv1.Record) {
 		r.Origin, r.Address = auditv1.Origin_ORIGIN_CONSOLE, hostOf(a.claim.Browser)
 	case a.s.fromNode(a.ctx):
 		r.Origin, r.Via, r.Role = auditv1.Origin_ORIGIN_NODE, caller(a.ctx), ""
+		if a.s.exposed(r.GetVia()) {
+			r.Role = audit.Perimeter
+		}
 	default:
 		r.Origin, r.Address = auditv1.Origin_ORIGIN_NETWORK, hostOf(from.Addr.String())
 	}

@@ -19,33 +19,33 @@ func AuditRecords(req *auditv1.ListRecordsRequest, ask func(*auditv1.ListRecords
 	}
 	req = proto.CloneOf(req)
 	for pages := 1; all.GetLimited() && pages < maxAuditPages; pages++ {
-		until := all.GetNextUntilUnixMs()
-		if until <= req.GetSinceUnixMs() || req.GetUntilUnixMs() != 0 && until >= req.GetUntilUnixMs() {
+		before := all.GetNextBeforeUnixMs()
+		if before <= req.GetSinceUnixMs() || req.GetBeforeUnixMs() != 0 && before >= req.GetBeforeUnixMs() {
 			break
 		}
-		req.UntilUnixMs = until
+		req.BeforeUnixMs = before
 		page, err := ask(req)
 		if err != nil {
 			return nil, err
 		}
-		addAuditPage(all, page, until)
+		addAuditPage(all, page, before)
 	}
 	return all, nil
 }
 
-// addAuditPage takes the records that end before until from the page, and keeps the others.
-func addAuditPage(all, page *auditv1.ListRecordsResponse, until int64) {
-	all.Records = slices.DeleteFunc(all.Records, func(r *auditv1.Record) bool { return r.GetLastUnixMs() < until })
+// addAuditPage takes the records that end before a time from the page, and keeps the others.
+func addAuditPage(all, page *auditv1.ListRecordsResponse, before int64) {
+	all.Records = slices.DeleteFunc(all.Records, func(r *auditv1.Record) bool { return r.GetLastUnixMs() < before })
 	revisions := map[int64]bool{}
 	for _, r := range all.GetRecords() {
 		revisions[r.GetRevision()] = true
 	}
 	for _, r := range page.GetRecords() {
 		// The entry in etcd's log is a little older than its record, which the earlier page has.
-		if r.GetLastUnixMs() < until && (r.GetOrigin() != auditv1.Origin_ORIGIN_ETCD || !revisions[r.GetRevision()]) {
+		if r.GetOrigin() != auditv1.Origin_ORIGIN_ETCD || !revisions[r.GetRevision()] {
 			all.Records = append(all.Records, r)
 		}
 	}
-	all.Limited, all.NextUntilUnixMs = page.GetLimited(), page.GetNextUntilUnixMs()
+	all.Limited, all.NextBeforeUnixMs = page.GetLimited(), page.GetNextBeforeUnixMs()
 	proto.Merge(all, &auditv1.ListRecordsResponse{Missing: page.GetMissing(), Incomplete: page.GetIncomplete()})
 }

@@ -22,10 +22,10 @@ func TestAuditPagesHaveEachRecordOnce(t *testing.T) {
 		m, err := AuditRecords(&auditv1.ListRecordsRequest{}, func(req *auditv1.ListRecordsRequest) (*auditv1.ListRecordsResponse, error) {
 			calls++
 			page := &auditv1.ListRecordsResponse{Records: slices.DeleteFunc(slices.Clone(stored), func(r *auditv1.Record) bool {
-				return req.GetUntilUnixMs() != 0 && r.GetFirstUnixMs() >= req.GetUntilUnixMs()
+				return req.GetBeforeUnixMs() != 0 && r.GetLastUnixMs() >= req.GetBeforeUnixMs()
 			})}
 			if len(page.GetRecords()) > 5 {
-				page.Records, page.Limited, page.NextUntilUnixMs = page.Records[:5], true, page.Records[5].GetLastUnixMs()+1
+				page.Records, page.Limited, page.NextBeforeUnixMs = page.Records[:5], true, page.Records[5].GetLastUnixMs()+1
 			}
 			if calls == 2 {
 				page.Missing = map[string]string{"oslo-1": "refused"}

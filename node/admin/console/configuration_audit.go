@@ -55,7 +55,7 @@ func auditRecords(r *request, limit int32) (*auditv1.ListRecordsResponse, error)
 	}
 	req := &auditv1.ListRecordsRequest{SinceUnixMs: from / 1000, UntilUnixMs: to / 1000, User: f.User, Limit: limit, AllNodes: true}
 	if text := r.Form.Get("before"); text != "" {
-		if req.UntilUnixMs, err = strconv.ParseInt(text, 10, 64); err != nil {
+		if req.BeforeUnixMs, err = strconv.ParseInt(text, 10, 64); err != nil {
 			return nil, status.Errorf(codes.InvalidArgument, "%q is not the start of a page. Search again.", text)
 		}
 	}
@@ -68,14 +68,14 @@ func auditPage(r *request) (*content, error) {
 		return nil, err
 	}
 	list := auditList{Filter: auditFilterOf(r.Form), Table: plainTable(view.AuditRecords(m.GetRecords(), false)),
-		Download: address(auditPath+".csv", r.URL.Query(), nil)}
+		Download: address(auditPath+".csv", r.URL.Query(), []string{"before", ""})}
 	for i, record := range m.GetRecords() {
 		if record.GetRevision() != 0 {
 			list.Table.Rows[i].Cells[0].Link = loggedChangeLink(record.GetRevision())
 		}
 	}
 	if m.GetLimited() {
-		list.Older = address(auditPath, r.URL.Query(), []string{"before", strconv.FormatInt(m.GetNextUntilUnixMs(), 10)})
+		list.Older = address(auditPath, r.URL.Query(), []string{"before", strconv.FormatInt(m.GetNextBeforeUnixMs(), 10)})
 		m.Limited = false // the link says it
 	}
 	return &content{title: "Who changed what", template: "configuration_audit", data: list, missing: append(silence(m.GetMissing()), view.AuditGaps(m)...)}, nil

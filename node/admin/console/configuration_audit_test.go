@@ -16,13 +16,17 @@ func TestAuditRecords(t *testing.T) {
 		asked = req
 		return &auditv1.ListRecordsResponse{
 			Records: []*auditv1.Record{{Who: hostile, Command: hostile, Target: hostile, Reason: "=cmd()", Revision: 9}},
-			Missing: map[string]string{"oslo-1": "refused"}, Incomplete: map[string]string{"rome-1": hostile}, Limited: true, NextUntilUnixMs: 77,
+			Missing: map[string]string{"oslo-1": "refused"}, Incomplete: map[string]string{"rome-1": hostile}, Limited: true, NextBeforeUnixMs: 77,
 		}, nil
 	})
 	r := newRig(t, f)
 	r.get(trust.RoleViewer, "/configuration/audit?user=ada&since=90d").is(http.StatusOK).isInert().
 		has("/configuration/history/9", "oslo-1", "The records of rome-1 are incomplete", "before=77", `value="90d" selected`, "/configuration/audit.csv?")
 	if days := time.Since(time.UnixMilli(asked.GetSinceUnixMs())).Round(24*time.Hour) / (24 * time.Hour); asked.GetUser() != "ada" || days != 90 || !asked.GetAllNodes() {
+		t.Errorf("asked for %v", asked)
+	}
+	r.get(trust.RoleViewer, "/configuration/audit?before=99").is(http.StatusOK).has(`"/configuration/audit.csv"`)
+	if asked.GetBeforeUnixMs() != 99 {
 		t.Errorf("asked for %v", asked)
 	}
 	r.get(trust.RoleViewer, "/configuration/audit.csv").is(http.StatusOK).has("'=cmd()", ",incomplete,oslo-1 did not answer", `,incomplete,"The list ends`)

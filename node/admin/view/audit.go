@@ -92,7 +92,20 @@ func auditResult(r *auditv1.Record) string { return auditOutcome(r) + clause(": 
 
 // AuditGaps says in one sentence each what a list of records lacks, apart from the nodes that did not answer.
 func AuditGaps(m *auditv1.ListRecordsResponse) []string {
-	return append(auditGaps(m), uncounted(m.GetRemoved(), "records")...)
+	return slices.Concat(auditGaps(m), lateRecords(m), uncounted(m.GetRemoved(), "records"))
+}
+
+// lateRecords keeps the time before an upgrade or a new disk from being read as a time without changes.
+func lateRecords(m *auditv1.ListRecordsResponse) (notes []string) {
+	nodesOf := map[string][]string{}
+	for _, node := range sortedKeys(m.GetBeginUnixMs()) {
+		day := auditTime(m.GetBeginUnixMs()[node], time.DateOnly)
+		nodesOf[day] = append(nodesOf[day], node)
+	}
+	for _, day := range sortedKeys(nodesOf) {
+		notes = append(notes, fmt.Sprintf("The records of %s begin on %s.", strings.Join(nodesOf[day], ", "), day))
+	}
+	return notes
 }
 
 func auditGaps(m *auditv1.ListRecordsResponse) (gaps []string) {
@@ -101,13 +114,13 @@ func auditGaps(m *auditv1.ListRecordsResponse) (gaps []string) {
 	}
 	if m.GetLimited() {
 		gaps = append(gaps, fmt.Sprintf("The list ends after %s. For older ones, ask again until %s.",
-			syntax.Count(len(m.GetRecords()), "record"), auditTime(m.GetNextUntilUnixMs(), time.RFC3339Nano)))
+			syntax.Count(len(m.GetRecords()), "record"), auditTime(m.GetNextBeforeUnixMs(), time.RFC3339Nano)))
 	}
 	return gaps
 }
 
-// AuditCSV has a row for each record. Each gap becomes a last row with the outcome "incomplete" or "removed", because a file is
-// read without the page or the terminal that it came from.
+// AuditCSV has a row for each record. Each gap becomes a last row with the outcome "incomplete", "begin" or "removed",
+// because a file is read without the page or the terminal that it came from.
 func AuditCSV(m *auditv1.ListRecordsResponse) []byte {
 	head := []string{"time", "outcome", "result", "who", "role", "from", "node", "command", "method", "change", "object_count", "revision", "reason",
 		"count", "first_time", "relayed_to"}
@@ -123,6 +136,9 @@ func AuditCSV(m *auditv1.ListRecordsResponse) []byte {
 	}
 	for _, gap := range slices.Concat(auditGaps(m), silent) {
 		rows = append(rows, []string{"", "incomplete", gap})
+	}
+	for _, note := range lateRecords(m) {
+		rows = append(rows, []string{"", "begin", note})
 	}
 	for _, gap := range uncounted(m.GetRemoved(), "records") {
 		rows = append(rows, []string{"", "removed", gap})

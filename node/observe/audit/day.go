@@ -14,23 +14,26 @@ import (
 	"github.com/postroad/postroad/store/safefile"
 )
 
-// Each of the four shares of a file takes whole records up to wholeRoom, and then one count for each user and method
+// Each of the five shares of a file takes whole records up to wholeRoom, and then one count for each user and method
 // up to countRoom. The rest of the share is for the counts that name nobody.
 const (
 	wholeRoom = 448 << 10
 	countRoom = 508 << 10
-	maxFile   = 4 * 512 << 10
+	maxFile   = 5 * 512 << 10
 )
 
 const gapOfRoom = "the day's room for such callers was used up"
 
+// Perimeter is the role in the record of a call that a node in the perimeter has relayed.
+const Perimeter = "perimeter"
+
 // shareOf names the callers whose records share their room in a file.
 func shareOf(r *auditv1.Record) string {
 	switch {
+	case r.GetRole() == "operator", r.GetRole() == "helpdesk", r.GetRole() == Perimeter:
+		return r.GetRole()
 	case r.GetOrigin() == auditv1.Origin_ORIGIN_NODE:
 		return "nodes"
-	case r.GetRole() == "operator", r.GetRole() == "helpdesk":
-		return r.GetRole()
 	}
 	return "admin"
 }

@@ -39,7 +39,12 @@ func Check(req *auditv1.ListRecordsRequest) error {
 // matches reports whether a record belongs in the answer. A gap that names nobody may hide the calls of any user.
 func matches(req *auditv1.ListRecordsRequest, r *auditv1.Record) bool {
 	anybody := req.GetUser() == "" || r.GetGap() != "" && r.GetWho() == ""
-	return inPeriod(req, r.GetFirstUnixMs(), r.GetLastUnixMs()) && (anybody || names(r.GetWho(), req.GetUser()))
+	return inPeriod(req, r.GetFirstUnixMs(), r.GetLastUnixMs()) && onPage(req, r.GetLastUnixMs()) && (anybody || names(r.GetWho(), req.GetUser()))
+}
+
+// onPage goes by the time that orders the list, so that each page gets further, however long a call was repeated.
+func onPage(req *auditv1.ListRecordsRequest, last int64) bool {
+	return req.GetBeforeUnixMs() == 0 || last < req.GetBeforeUnixMs()
 }
 
 func inPeriod(req *auditv1.ListRecordsRequest, first, last int64) bool {
@@ -73,7 +78,8 @@ func (l *Log) List(ctx context.Context, req *auditv1.ListRecordsRequest, adopted
 		if resp.GetLimited() && !e.Day.Equal(files[i-1].Day) || e.Day.Add(daily.Day).UnixMilli() <= req.GetSinceUnixMs() {
 			break
 		}
-		if !inPeriod(req, e.Day.Add(-daily.Day).UnixMilli(), e.Day.Add(daily.Day).UnixMilli()) { // a gap may begin before its file's day
+		earliest := e.Day.Add(-daily.Day).UnixMilli() // a gap may begin before its file's day
+		if !inPeriod(req, earliest, e.Day.Add(daily.Day).UnixMilli()) || !onPage(req, earliest) {
 			continue
 		}
 		records, err := l.read(ctx, e, adopted)
@@ -126,7 +132,7 @@ func shorten(req *auditv1.ListRecordsRequest, resp *auditv1.ListRecordsResponse)
 	for i, r := range resp.GetRecords() {
 		if size += proto.Size(r); size > maxAnswer || i == limitOf(req) {
 			resp.Records, resp.Limited = resp.Records[:i], true
-			resp.NextUntilUnixMs = max(resp.GetNextUntilUnixMs(), r.GetLastUnixMs()+1)
+			resp.NextBeforeUnixMs = max(resp.GetNextBeforeUnixMs(), r.GetLastUnixMs()+1)
 			return
 		}
 	}

@@ -101,14 +101,19 @@ func TestFloodStaysInItsShare(t *testing.T) {
 	l := open(dir)
 	l.Add(purge("desk", "helpdesk", "the first"), noon)
 	const calls = 300
-	for _, role := range []string{"helpdesk", "operator", "relayed", "admin"} {
+	for _, role := range []string{"helpdesk", "operator", Perimeter, "relayed", "admin"} {
+		if role == "relayed" {
+			r := purge("ada", "", "after the flood")
+			r.Origin = auditv1.Origin_ORIGIN_NODE
+			l.Add(r, noon)
+		}
 		if role == "admin" {
 			l = open(dir)
 			l.Add(purge("ada", "admin", "after the flood"), noon)
 		}
 		for i := range calls {
 			r := longest(fmt.Sprint(i, strings.Repeat(`"`, 200)), role, i)
-			if role == "relayed" {
+			if role == "relayed" || role == Perimeter {
 				r.Origin = auditv1.Origin_ORIGIN_NODE
 			}
 			l.Add(r, noon)
@@ -128,8 +133,8 @@ func TestFloodStaysInItsShare(t *testing.T) {
 			named++
 		}
 	}
-	if sum != 4*calls+2 || whole != 2 || named == 0 {
-		t.Errorf("%d calls are counted, %d of two records are whole, and %d counts name a user", sum, whole, named)
+	if sum != 5*calls+3 || whole != 3 || named == 0 {
+		t.Errorf("%d calls are counted, %d of three records are whole, and %d counts name a user", sum, whole, named)
 	}
 	if why := listed(l, &auditv1.ListRecordsRequest{User: "nobody"}).GetIncomplete()["paris-1"]; !strings.Contains(why, "were not recorded") {
 		t.Errorf("a search for a user does not tell of the calls without a name: %q", why)
@@ -210,7 +215,9 @@ func TestWrongClockErasesNothing(t *testing.T) {
 func TestPagesHaveEachRecord(t *testing.T) {
 	l := open(t.TempDir())
 	for i := range 25 {
-		l.Add(purge("ada", "admin", fmt.Sprint(i)), noon.Add(time.Duration(i)*5*time.Hour))
+		at := noon.Add(time.Duration(i) * 5 * time.Hour)
+		l.Add(purge("ada", "admin", fmt.Sprint(i)), at.Truncate(24*time.Hour)) // its repeats span the end of a page
+		l.Add(purge("ada", "admin", fmt.Sprint(i)), at)
 	}
 	req, next := &auditv1.ListRecordsRequest{Limit: 4}, 24
 	for more := true; more; {
@@ -221,7 +228,7 @@ func TestPagesHaveEachRecord(t *testing.T) {
 			}
 			next--
 		}
-		more, req.UntilUnixMs = m.GetLimited(), m.GetNextUntilUnixMs()
+		more, req.BeforeUnixMs = m.GetLimited(), m.GetNextBeforeUnixMs()
 	}
 	if next != -1 {
 		t.Errorf("%d is missing", next)

@@ -22,7 +22,7 @@ type Answer struct {
 // Merge joins the answers of nodes, whose records it changes. A relayed call becomes a part of the record of the node
 // that relayed it. The entries of etcd's log that no record accounts for become records too.
 func Merge(req *auditv1.ListRecordsRequest, answers []Answer, entries []*directoryv1.LogEntry) *auditv1.ListRecordsResponse {
-	resp := &auditv1.ListRecordsResponse{Incomplete: map[string]string{}}
+	resp := &auditv1.ListRecordsResponse{Incomplete: map[string]string{}, BeginUnixMs: map[string]int64{}}
 	trusted := witnesses{calls: map[call][]*auditv1.Record{}, revisions: map[int64][]*auditv1.Record{}}
 	for _, a := range answers {
 		records := a.checked(req)
@@ -30,12 +30,15 @@ func Merge(req *auditv1.ListRecordsRequest, answers []Answer, entries []*directo
 		if why := a.gaps(records); why != "" {
 			resp.Incomplete[a.Node] = why
 		}
+		if begin, late := a.GetBeginUnixMs()[a.Node]; late {
+			resp.BeginUnixMs[a.Node] = begin
+		}
 		if !a.Exposed {
 			trusted.add(slices.DeleteFunc(records, func(r *auditv1.Record) bool { return r.GetKeptBy() != "" && !wasInternal(req, r.GetNode()) }))
 		}
 		if a.GetLimited() {
 			resp.Limited = true
-			resp.NextUntilUnixMs = max(resp.GetNextUntilUnixMs(), a.GetNextUntilUnixMs())
+			resp.NextBeforeUnixMs = max(resp.GetNextBeforeUnixMs(), a.GetNextBeforeUnixMs())
 		}
 	}
 	resp.Records = slices.DeleteFunc(resp.Records, trusted.absorb)

@@ -160,6 +160,9 @@ type ListRecordsRequest struct {
 	AllNodes bool `protobuf:"varint,5,opt,name=all_nodes,json=allNodes,proto3" json:"all_nodes,omitempty"`
 	// The node whose records are wanted. The default is the node that gets the call.
 	Node string `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`
+	// For the next page of a list, the next_before_unix_ms of the last answer. Only records whose last
+	// repeat is earlier match.
+	BeforeUnixMs int64 `protobuf:"varint,7,opt,name=before_unix_ms,json=beforeUnixMs,proto3" json:"before_unix_ms,omitempty"`
 	// The histories of removed hosts to include. A node that asks all others sets this field itself.
 	Inherited     []*v1.Inheritance `protobuf:"bytes,400,rep,name=inherited,proto3" json:"inherited,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -238,6 +241,13 @@ func (x *ListRecordsRequest) GetNode() string {
 	return ""
 }
 
+func (x *ListRecordsRequest) GetBeforeUnixMs() int64 {
+	if x != nil {
+		return x.BeforeUnixMs
+	}
+	return 0
+}
+
 func (x *ListRecordsRequest) GetInherited() []*v1.Inheritance {
 	if x != nil {
 		return x.Inherited
@@ -256,8 +266,11 @@ type ListRecordsResponse struct {
 	Incomplete map[string]string `protobuf:"bytes,3,rep,name=incomplete,proto3" json:"incomplete,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// True if older records were left out, because of the limit or the size of the answer.
 	Limited bool `protobuf:"varint,4,opt,name=limited,proto3" json:"limited,omitempty"`
-	// With limited, the until_unix_ms of a request for the older records.
-	NextUntilUnixMs int64 `protobuf:"varint,5,opt,name=next_until_unix_ms,json=nextUntilUnixMs,proto3" json:"next_until_unix_ms,omitempty"`
+	// With limited, the before_unix_ms of a request for the older records.
+	NextBeforeUnixMs int64 `protobuf:"varint,5,opt,name=next_before_unix_ms,json=nextBeforeUnixMs,proto3" json:"next_before_unix_ms,omitempty"`
+	// The nodes whose records begin later than the period, each with that time. They were installed
+	// or upgraded then, or got a new data folder.
+	BeginUnixMs map[string]int64 `protobuf:"bytes,6,rep,name=begin_unix_ms,json=beginUnixMs,proto3" json:"begin_unix_ms,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The removed hosts whose records of the period are missing, if all nodes were asked.
 	Removed       []*v1.RemovedHost `protobuf:"bytes,400,rep,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -322,11 +335,18 @@ func (x *ListRecordsResponse) GetLimited() bool {
 	return false
 }
 
-func (x *ListRecordsResponse) GetNextUntilUnixMs() int64 {
+func (x *ListRecordsResponse) GetNextBeforeUnixMs() int64 {
 	if x != nil {
-		return x.NextUntilUnixMs
+		return x.NextBeforeUnixMs
 	}
 	return 0
+}
+
+func (x *ListRecordsResponse) GetBeginUnixMs() map[string]int64 {
+	if x != nil {
+		return x.BeginUnixMs
+	}
+	return nil
 }
 
 func (x *ListRecordsResponse) GetRemoved() []*v1.RemovedHost {
@@ -348,7 +368,8 @@ type Record struct {
 	Count int64 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
 	// The name in the caller's certificate, signature or console session, or else the user of the socket.
 	Who string `protobuf:"bytes,4,opt,name=who,proto3" json:"who,omitempty"`
-	// The caller's role. It is empty for a socket without a signature, and for a relayed call.
+	// The caller's role. It is empty for a socket without a signature. For a relayed call it is
+	// "perimeter" if the relaying node is in the perimeter, and otherwise empty.
 	Role string `protobuf:"bytes,5,opt,name=role,proto3" json:"role,omitempty"`
 	// How the call reached the node.
 	Origin Origin `protobuf:"varint,6,opt,name=origin,proto3,enum=postroad.audit.v1.Origin" json:"origin,omitempty"`
@@ -695,30 +716,35 @@ var File_postroad_audit_v1_audit_proto protoreflect.FileDescriptor
 
 const file_postroad_audit_v1_audit_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpostroad/audit/v1/audit.proto\x12\x11postroad.audit.v1\x1a#postroad/handover/v1/handover.proto\"\xf9\x01\n" +
+	"\x1dpostroad/audit/v1/audit.proto\x12\x11postroad.audit.v1\x1a#postroad/handover/v1/handover.proto\"\x9f\x02\n" +
 	"\x12ListRecordsRequest\x12\"\n" +
 	"\rsince_unix_ms\x18\x01 \x01(\x03R\vsinceUnixMs\x12\"\n" +
 	"\runtil_unix_ms\x18\x02 \x01(\x03R\vuntilUnixMs\x12\x12\n" +
 	"\x04user\x18\x03 \x01(\tR\x04user\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x05R\x05limit\x12\x1b\n" +
 	"\tall_nodes\x18\x05 \x01(\bR\ballNodes\x12\x12\n" +
-	"\x04node\x18\x06 \x01(\tR\x04node\x12@\n" +
-	"\tinherited\x18\x90\x03 \x03(\v2!.postroad.handover.v1.InheritanceR\tinherited\"\xf1\x03\n" +
+	"\x04node\x18\x06 \x01(\tR\x04node\x12$\n" +
+	"\x0ebefore_unix_ms\x18\a \x01(\x03R\fbeforeUnixMs\x12@\n" +
+	"\tinherited\x18\x90\x03 \x03(\v2!.postroad.handover.v1.InheritanceR\tinherited\"\x90\x05\n" +
 	"\x13ListRecordsResponse\x123\n" +
 	"\arecords\x18\x01 \x03(\v2\x19.postroad.audit.v1.RecordR\arecords\x12M\n" +
 	"\amissing\x18\x02 \x03(\v23.postroad.audit.v1.ListRecordsResponse.MissingEntryR\amissing\x12V\n" +
 	"\n" +
 	"incomplete\x18\x03 \x03(\v26.postroad.audit.v1.ListRecordsResponse.IncompleteEntryR\n" +
 	"incomplete\x12\x18\n" +
-	"\alimited\x18\x04 \x01(\bR\alimited\x12+\n" +
-	"\x12next_until_unix_ms\x18\x05 \x01(\x03R\x0fnextUntilUnixMs\x12<\n" +
+	"\alimited\x18\x04 \x01(\bR\alimited\x12-\n" +
+	"\x13next_before_unix_ms\x18\x05 \x01(\x03R\x10nextBeforeUnixMs\x12[\n" +
+	"\rbegin_unix_ms\x18\x06 \x03(\v27.postroad.audit.v1.ListRecordsResponse.BeginUnixMsEntryR\vbeginUnixMs\x12<\n" +
 	"\aremoved\x18\x90\x03 \x03(\v2!.postroad.handover.v1.RemovedHostR\aremoved\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fIncompleteEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa1\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
+	"\x10BeginUnixMsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa1\x05\n" +
 	"\x06Record\x12\"\n" +
 	"\rfirst_unix_ms\x18\x01 \x01(\x03R\vfirstUnixMs\x12 \n" +
 	"\flast_unix_ms\x18\x02 \x01(\x03R\n" +
@@ -782,7 +808,7 @@ func file_postroad_audit_v1_audit_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_audit_v1_audit_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postroad_audit_v1_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_postroad_audit_v1_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_postroad_audit_v1_audit_proto_goTypes = []any{
 	(Origin)(0),                 // 0: postroad.audit.v1.Origin
 	(Outcome)(0),                // 1: postroad.audit.v1.Outcome
@@ -793,26 +819,28 @@ var file_postroad_audit_v1_audit_proto_goTypes = []any{
 	(*RecordUserResponse)(nil),  // 6: postroad.audit.v1.RecordUserResponse
 	nil,                         // 7: postroad.audit.v1.ListRecordsResponse.MissingEntry
 	nil,                         // 8: postroad.audit.v1.ListRecordsResponse.IncompleteEntry
-	(*v1.Inheritance)(nil),      // 9: postroad.handover.v1.Inheritance
-	(*v1.RemovedHost)(nil),      // 10: postroad.handover.v1.RemovedHost
+	nil,                         // 9: postroad.audit.v1.ListRecordsResponse.BeginUnixMsEntry
+	(*v1.Inheritance)(nil),      // 10: postroad.handover.v1.Inheritance
+	(*v1.RemovedHost)(nil),      // 11: postroad.handover.v1.RemovedHost
 }
 var file_postroad_audit_v1_audit_proto_depIdxs = []int32{
-	9,  // 0: postroad.audit.v1.ListRecordsRequest.inherited:type_name -> postroad.handover.v1.Inheritance
+	10, // 0: postroad.audit.v1.ListRecordsRequest.inherited:type_name -> postroad.handover.v1.Inheritance
 	4,  // 1: postroad.audit.v1.ListRecordsResponse.records:type_name -> postroad.audit.v1.Record
 	7,  // 2: postroad.audit.v1.ListRecordsResponse.missing:type_name -> postroad.audit.v1.ListRecordsResponse.MissingEntry
 	8,  // 3: postroad.audit.v1.ListRecordsResponse.incomplete:type_name -> postroad.audit.v1.ListRecordsResponse.IncompleteEntry
-	10, // 4: postroad.audit.v1.ListRecordsResponse.removed:type_name -> postroad.handover.v1.RemovedHost
-	0,  // 5: postroad.audit.v1.Record.origin:type_name -> postroad.audit.v1.Origin
-	1,  // 6: postroad.audit.v1.Record.outcome:type_name -> postroad.audit.v1.Outcome
-	2,  // 7: postroad.audit.v1.AuditService.ListRecords:input_type -> postroad.audit.v1.ListRecordsRequest
-	5,  // 8: postroad.audit.v1.AuditService.RecordUser:input_type -> postroad.audit.v1.RecordUserRequest
-	3,  // 9: postroad.audit.v1.AuditService.ListRecords:output_type -> postroad.audit.v1.ListRecordsResponse
-	6,  // 10: postroad.audit.v1.AuditService.RecordUser:output_type -> postroad.audit.v1.RecordUserResponse
-	9,  // [9:11] is the sub-list for method output_type
-	7,  // [7:9] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	9,  // 4: postroad.audit.v1.ListRecordsResponse.begin_unix_ms:type_name -> postroad.audit.v1.ListRecordsResponse.BeginUnixMsEntry
+	11, // 5: postroad.audit.v1.ListRecordsResponse.removed:type_name -> postroad.handover.v1.RemovedHost
+	0,  // 6: postroad.audit.v1.Record.origin:type_name -> postroad.audit.v1.Origin
+	1,  // 7: postroad.audit.v1.Record.outcome:type_name -> postroad.audit.v1.Outcome
+	2,  // 8: postroad.audit.v1.AuditService.ListRecords:input_type -> postroad.audit.v1.ListRecordsRequest
+	5,  // 9: postroad.audit.v1.AuditService.RecordUser:input_type -> postroad.audit.v1.RecordUserRequest
+	3,  // 10: postroad.audit.v1.AuditService.ListRecords:output_type -> postroad.audit.v1.ListRecordsResponse
+	6,  // 11: postroad.audit.v1.AuditService.RecordUser:output_type -> postroad.audit.v1.RecordUserResponse
+	10, // [10:12] is the sub-list for method output_type
+	8,  // [8:10] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_postroad_audit_v1_audit_proto_init() }
@@ -826,7 +854,7 @@ func file_postroad_audit_v1_audit_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_audit_v1_audit_proto_rawDesc), len(file_postroad_audit_v1_audit_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
