@@ -57,7 +57,7 @@ func trackingQuery(conf *directory.Configuration, req *trackingv1.SearchRequest)
 			return q, err
 		}
 	}
-	if text := strings.TrimSpace(req.GetText()); text != "" || mail.IsHop(e.Kind, e.Source) {
+	if text := strings.TrimSpace(req.GetText()); text != "" {
 		q.AnyOf = meanings(conf, text)
 	}
 	for _, kind := range req.GetKinds() {
