@@ -19,6 +19,9 @@ import (
 // unrecordedTLS keeps "nothing found" from being read as "all mail had TLS".
 const unrecordedTLS = "an older version has recorded some of this mail without its TLS; search for the TLS level unknown to list it"
 
+// tooManyToJoin does the same for a search that has read only the latest mail of a busy client.
+const tooManyToJoin = "too much mail matches the text, client, account or subject to look at all its hops; leave that condition out, or search a shorter time"
+
 // checkHopConditions refuses the searches that could only find nothing.
 func checkHopConditions(req *trackingv1.SearchRequest) error {
 	if err := mail.CheckTLSLevels(req.GetTls()); err != nil {
@@ -81,6 +84,9 @@ func (q *inquiry) narrowToHops(m *trackingv1.MessageSummary, events []*trackingv
 		} else if level == mail.LevelUnknown && q.incomplete[e.GetNode()] == "" {
 			q.incomplete[e.GetNode()] = unrecordedTLS
 		}
+	}
+	if len(req.GetTls()) > 0 {
+		events = nil // mail leaves under its final addresses, so no alias may stand for them
 	}
 	return journey.Narrow(m, events, func(address string) bool { return took[strings.ToLower(address)] })
 }

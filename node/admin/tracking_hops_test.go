@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/postroad/postroad/node/admin/client"
+	"github.com/postroad/postroad/node/mail/journey"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
@@ -82,6 +83,21 @@ func TestASummaryJoinsTheArrivalAndTheHop(t *testing.T) {
 		resp, err := client.Search(t.Context(), conn, c.req)
 		if got := recipientsIn(resp); err != nil || got != c.want || len(resp.GetIncomplete()) > 0 {
 			t.Errorf("%v: found %q, incomplete %v, %v; want %q", c.req, got, resp.GetIncomplete(), err, c.want)
+		}
+	}
+}
+
+// The members of a group were not named on arrival, so each of them might be behind any other address.
+func TestAMemberOfAGroupKeepsItsOwnTLS(t *testing.T) {
+	ada, bob := event(3, "oslo", send, "1", "1", "", "ada@b.test"), event(4, "oslo", send, "1", "1", "", "bob@c.test")
+	ada.Tls, bob.Tls = &trackingv1.TLS{Level: "verified"}, &trackingv1.TLS{Level: "none"}
+	events := []*trackingv1.Event{event(1, "oslo", receive, "1", "1", "", "all@a.test"),
+		event(2, "oslo", trackingv1.EventKind_EVENT_KIND_ROUTE, "1", "1", "", "ada@b.test", "bob@c.test"), ada, bob}
+	for text, want := range map[string]bool{"ada@b.test": false, "bob@c.test": true, "all@a.test": true} {
+		req, m := &trackingv1.SearchRequest{Text: text, Tls: []string{"none"}}, journey.Summaries(events, journey.Sources{})[0]
+		narrow(m, events, req)
+		if got := new(inquiry).narrowToHops(m, events, req); got != want {
+			t.Errorf("%s: found is %v, with %v", text, got, m.GetOutcomes())
 		}
 	}
 }

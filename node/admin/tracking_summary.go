@@ -63,7 +63,13 @@ func (q *inquiry) summary(req *trackingv1.SearchRequest) (*trackingv1.SearchResp
 		}
 		looked += size
 		tired := looked >= maxSummaryEvents || proto.Size(resp) > maxSummarySize || dropsMessages && time.Since(began) > searchWithin
-		if until == 0 || len(resp.Messages) >= limit || tired {
+		if until == 0 || len(resp.Messages) >= limit {
+			break
+		}
+		if tired {
+			if client.JoinsEvents(req) {
+				q.incomplete[q.s.cfg.Node.Status().GetName()] = tooManyToJoin
+			}
 			break
 		}
 	}

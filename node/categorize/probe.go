@@ -17,7 +17,7 @@ func (c *Categorizer) probe(env *mail.Envelope) (res Result, err error) {
 			res.Events = append(res.Events, mail.Event{
 				Kind: mail.EventDeliver, Source: "PROBE", ID: env.ID, Origin: env.Origin, MessageID: env.MessageID, Sender: mail.ProbeSender,
 				Recipients: []string{to.Address.String()}, Peer: "no mailbox", Status: mail.StatusOK.String(),
-				Detail: "the probe has arrived and was discarded", Size: env.Size,
+				Detail: "the probe has arrived and was discarded", Size: env.Size, TLS: mail.NoNetwork,
 			})
 		default:
 			res.Targets = append(res.Targets, mail.Target{Address: to.Address, Recipient: i, Notify: to.Notify,

@@ -59,6 +59,8 @@ type findings struct {
 type foundMessage struct {
 	Link, Time, Sender, Recipients, Subject, Device, Account, Site string
 	Fates                                                          []fate // the first for each state, worst first
+	// TLS is that of all recipients, so that one verified hop does not hide another in clear text.
+	TLS string
 	// Allow and Route are the links of a client that was not allowed to relay.
 	Allow, Route string
 }
@@ -141,6 +143,9 @@ func (f *findings) addResults(m *trackingv1.SearchResponse, search url.Values) (
 	return withUntracked(searchGaps(m.GetMissing(), m.GetIncomplete()), m.GetRemoved())
 }
 
+// mostHops has room for each level and version of TLS without a name.
+const mostHops = 8
+
 func newFoundMessage(s *trackingv1.MessageSummary) foundMessage {
 	found := foundMessage{Time: time.UnixMicro(s.GetTimeUnixUs()).Format(zonedTime), Sender: view.Sender(s.GetSender()), Subject: s.GetSubject(),
 		Recipients: view.Few(view.Recipients(s.GetOutcomes())), Device: s.GetDevice(), Account: view.SignedIn(s.GetAccount(), s.GetApiKey()), Site: s.GetSite()}
@@ -159,6 +164,15 @@ func newFoundMessage(s *trackingv1.MessageSummary) foundMessage {
 			}
 		}
 	}
+	var hops []string
+	for _, f := range found.Fates {
+		if f.TLS != "" {
+			hops = append(hops, f.TLS)
+		}
+	}
+	slices.Sort(hops) // the verified hops, which differ by name, come last
+	hops = slices.Compact(hops)
+	found.TLS = strings.Join(hops[:min(len(hops), mostHops)], "; ")
 	found.Fates = append(found.Fates, unknownOthers(s)...)
 	found.Fates = slices.CompactFunc(found.Fates, func(a, b fate) bool { return a.Word == b.Word })
 	return found

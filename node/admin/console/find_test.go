@@ -59,6 +59,16 @@ func TestFindListsEachMessageOnce(t *testing.T) {
 	r.get(trust.RoleViewer, "/find?q=ada@example.com&day=Monday").is(http.StatusBadRequest).has("is not a day")
 }
 
+func TestAListNamesEachLevelOfTLS(t *testing.T) {
+	sent := func(level string) *trackingv1.Outcome {
+		return &trackingv1.Outcome{State: trackingv1.State_STATE_SENT,
+			Event: &trackingv1.Event{Kind: trackingv1.EventKind_EVENT_KIND_SEND, Recipients: []string{level + "@a.test"}, Tls: &trackingv1.TLS{Level: level}}}
+	}
+	r := newRig(t, newFake().set(searchMethod, &trackingv1.SearchResponse{Filtered: true,
+		Messages: []*trackingv1.MessageSummary{{OriginId: "A", Outcomes: []*trackingv1.Outcome{sent("verified"), sent("none"), sent("verified")}}}}))
+	r.get(trust.RoleViewer, "/find?q=@a.test").has("TLS: none; verified<")
+}
+
 func TestTheStoryOfAMessage(t *testing.T) {
 	r := newRig(t, fakeStory())
 	r.get(trust.RoleViewer, "/find/B").is(http.StatusOK).isInert().lacks(`name="verb"`).has("oslo-1 did not answer", `href="/find/C"`,

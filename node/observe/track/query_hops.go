@@ -20,7 +20,7 @@ func (m *matcher) leftWith(levels []string) {
 	for _, level := range levels {
 		keys = append(keys, keyOf(tlsClass, level))
 	}
-	condition := func(e *mail.Event) bool { return e.Left() && slices.Contains(levels, e.TLS.Level()) }
+	condition := func(e *mail.Event) bool { return e.Left() && !e.IsProbe() && slices.Contains(levels, e.TLS.Level()) }
 	if slices.Contains(levels, mail.LevelUnknown) {
 		m.require(condition, "")
 		slices.Sort(keys)

@@ -54,6 +54,13 @@ func TestHopsOfOlderVersionsAreUnknown(t *testing.T) {
 	}
 }
 
+func TestProbesAreNoMailThatLeft(t *testing.T) {
+	lines := linesOf(mail.Event{At: noon, Kind: mail.EventDeliver, Source: "PROBE", Sender: mail.ProbeSender})
+	if found := foundIn(t, Query{TLS: []string{"unknown"}}, zap.NewNop(), lines); len(found.Events) > 0 {
+		t.Errorf("a probe would make each search by TLS incomplete: %+v", found)
+	}
+}
+
 func TestASearchByHopsIsAScan(t *testing.T) {
 	levelOf := map[mail.TLS]string{"": "unknown", "future 2.0": "unknown", "none": "none", "local": "local", "encrypted 1.2": "encrypted",
 		`verified 1.3 ca none"`: "verified"}
