@@ -38,7 +38,7 @@ func (l *line) MarshalLogObject(to zapcore.ObjectEncoder) error {
 		addText(to, f.name, f.value)
 	}
 	if e.TLS != "" {
-		to.AddString("tls", e.TLS.Level())
+		to.AddString("tls_level", e.TLS.Level())
 		addText(to, "tls_version", e.TLS.Version())
 		addText(to, "tls_verified_by", e.TLS.Method())
 		addText(to, "tls_verified_name", e.TLS.Name())
