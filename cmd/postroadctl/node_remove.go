@@ -88,6 +88,8 @@ type removal struct {
 	w       io.Writer
 	// warnings are those of the whole removal, from before its first step.
 	warnings []string
+	// cannotInherit says that the node to which the command is connected does not know the handover.
+	cannotInherit bool
 }
 
 func (r *removal) remove(ctx context.Context, typed string) error {
@@ -191,6 +193,7 @@ func (r *removal) inspect(ctx context.Context, l layout.Layout, server *director
 		return &failure{fmt.Errorf("%s does not answer (%s), and may hold mail; start it, or use --lost if it is gone or has never joined",
 			r.name, nodes.GetMissing()[r.name]), exitUnavailable}
 	}
+	r.checkHandover(ctx, asked.GetName())
 	return nil
 }
 

@@ -17,6 +17,15 @@ import (
 // handoverTries is how often a handover that breaks off is tried. The next step makes it impossible.
 const handoverTries = 3
 
+// checkHandover warns before the first step, while another node can still be chosen.
+func (r *removal) checkHandover(ctx context.Context, connected string) {
+	_, err := handoverv1.NewHandoverServiceClient(r.conn).GetInventory(ctx, &handoverv1.GetInventoryRequest{})
+	if r.cannotInherit = !r.lost && status.Code(err) == codes.Unimplemented; r.cannotInherit {
+		r.warnOfHistory("%s is too old to take over history, so any daily tables and audit records of %s are lost; to keep them, "+
+			"name an upgraded node with --endpoint", connected, r.name)
+	}
+}
+
 // handOverHistory returns nil if no node has the host's history. Only an interruption stops the removal.
 func (r *removal) handOverHistory(ctx context.Context) (m *handoverv1.HandOverResponse, err error) {
 	const history = "daily tables and audit records"
@@ -26,9 +35,11 @@ func (r *removal) handOverHistory(ctx context.Context) (m *handoverv1.HandOverRe
 	case r.lost:
 		r.warnOfHistory("the tracking events of %s are lost, and so are its %s unless it has handed them over before", r.name, history)
 		return nil, nil
+	case r.cannotInherit:
 	case r.dryRun:
 		fmt.Fprintf(r.w, "%s of %s handed to an internal node%s\n", history, r.name, view.DryRunMark(true))
 	default:
+		r.note([]string{"handing over the history of " + r.name})
 		m, err = r.handOver(ctx)
 	}
 	switch {

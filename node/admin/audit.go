@@ -58,6 +58,11 @@ func (a *auditService) ListRecords(ctx context.Context, req *auditv1.ListRecords
 		one.Inherited = survey.Inherited()
 		resp := s.recordsOfAll(ctx, one, ask)
 		resp.Removed = survey.Lacking(req.GetSinceUnixMs(), req.GetUntilUnixMs())
+		for node, why := range survey.Doubts(resp.GetRemoved()) {
+			if resp.GetMissing()[node] == "" {
+				resp.Incomplete[node] = joined("; ", resp.GetIncomplete()[node], why)
+			}
+		}
 		return resp, nil
 	}
 	if s.fromNode(ctx) { // that node merges

@@ -39,7 +39,7 @@ func (h *handoverService) HandOver(ctx context.Context, req *handoverv1.HandOver
 	if err != nil {
 		return nil, err
 	}
-	inventories := h.s.inventories(ctx)
+	inventories, _ := h.s.inventories(ctx)
 	if heir := handover.Heir(conf, from.Name, from.Revision, inventories); heir != "" {
 		return &handoverv1.HandOverResponse{Heir: heir}, nil
 	}

@@ -11,15 +11,15 @@ import (
 	handoverv1 "github.com/postroad/postroad/proto/postroad/handover/v1"
 )
 
-// inventories returns those of all nodes that answer. The search or the report itself names the silent nodes.
-func (s *Server) inventories(ctx context.Context) map[string]*handoverv1.Inventory {
-	answers, _ := all(ctx, s.peers, asking(handoverv1.NewHandoverServiceClient, handoverv1.HandoverServiceClient.GetInventory,
+// inventories returns those of all nodes that answer, and the silent nodes.
+func (s *Server) inventories(ctx context.Context) (map[string]*handoverv1.Inventory, map[string]string) {
+	answers, silent := all(ctx, s.peers, asking(handoverv1.NewHandoverServiceClient, handoverv1.HandoverServiceClient.GetInventory,
 		&handoverv1.GetInventoryRequest{}))
 	inventories := map[string]*handoverv1.Inventory{s.cfg.Name: s.cfg.Handover.Inventory()}
 	for node, a := range answers {
 		inventories[node] = a.GetInventory()
 	}
-	return inventories
+	return inventories, silent
 }
 
 // survey finds out which hosts have been removed, and which node counts the history of each.
@@ -27,7 +27,8 @@ func (s *Server) survey(ctx context.Context) handover.Survey {
 	if s.cfg.Handover == nil {
 		return handover.Survey{}
 	}
-	return handover.NewSurvey(s.cfg.Configuration(), s.cfg.Name, s.inventories(ctx))
+	inventories, silent := s.inventories(ctx)
+	return handover.NewSurvey(s.cfg.Configuration(), s.cfg.Name, inventories, silent)
 }
 
 // surveyBeside starts a survey, if one is wanted, so that a silent node does not hold a search up twice. The result waits for it.

@@ -66,14 +66,20 @@ func (t *topService) Top(ctx context.Context, req *trackingv1.TopRequest) (*trac
 		ctx = patient(ctx, searchWithin)
 	}
 	answers, missing := all(ctx, t.s.peers, ask)
+	removed := lacking(survey(), own.GetSinceUnixMs(), own.GetUntilUnixMs())
+	doubts := survey().Doubts(removed)
 	for name, a := range answers {
-		if client.CheckTopPeriod(one, a) != nil || a.GetStepSeconds() != own.GetStepSeconds() {
+		switch {
+		case client.CheckTopPeriod(one, a) != nil || a.GetStepSeconds() != own.GetStepSeconds():
 			missing[name] = client.ErrOtherPeriod.Error()
-			delete(answers, name)
+		case top.ByDay(one, now) && doubts[name] != "":
+			missing[name] = doubts[name]
+		default:
+			continue
 		}
+		delete(answers, name)
 	}
 	resp := top.Sum(req, own, sortedByName(answers)...)
-	resp.Missing = missing
-	resp.Removed = lacking(survey(), resp.GetSinceUnixMs(), resp.GetUntilUnixMs())
+	resp.Missing, resp.Removed = missing, removed
 	return t.s.withDevices(resp), nil
 }

@@ -69,7 +69,7 @@ func (t *trackingService) logSearchBy(ctx context.Context, by string, req *track
 		{"message_id", req.GetMessage()}, {"sender", req.GetSender()}, {"recipient", req.GetRecipient()},
 		{"host", req.GetHost()}, {"reply_code", req.GetCode()}, {"subject", req.GetSubject()},
 		{"text", req.GetText()}, {"client", req.GetClient()}, {"account", req.GetAccount()},
-		{"tls", strings.Join(req.GetTls(), ",")}, {"connector", req.GetConnector()},
+		{"tls_level", strings.Join(req.GetTls(), ",")}, {"connector", req.GetConnector()},
 	} {
 		if f[1] != "" {
 			fields = append(fields, zap.String(f[0], fmt.Sprintf("%.1000s", f[1])))

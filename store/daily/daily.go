@@ -159,6 +159,8 @@ func (f *Folder) Adopt(file File) error {
 	switch {
 	case !ok:
 		return fmt.Errorf("file name %.80q: must look like 2026-05-04%s", file.Name, f.Suffix)
+	case time.Until(day) > Keep: // it would never expire
+		return fmt.Errorf("%s: the day is too far in the future", file.Name)
 	case !isHost(file.Host):
 		return fmt.Errorf("host %.80q: must be 32 hex digits", file.Host)
 	case len(file.Data) > f.MaxSize:

@@ -81,6 +81,7 @@ func TestAdoptRefuses(t *testing.T) {
 	}
 	for want, file := range map[string]File{
 		"must look like": {host(1), "../2026-01-01.day", nil},
+		"in the future":  {host(1), "9999-01-01.day", nil},
 		"32 hex digits":  {"..", "2026-01-01.day", nil},
 		"10 bytes":       {host(1), "2026-01-01.day", make([]byte, 11)},
 		"damaged":        {host(1), "2026-01-01.day", []byte("bad")},

@@ -3,6 +3,7 @@ package handover
 import (
 	"errors"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -59,6 +60,7 @@ func Open(cfg Config) *Book {
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		cfg.Logger.Error("host_history_record_damaged", zap.String("file", b.path()), zap.Error(err))
+		_ = os.Rename(b.path(), b.path()+".damaged") // it names the inherited folders, and the fault may pass
 	}
 	if err != nil || b.state.GetOwn().GetName() != cfg.Name {
 		b.note(&handoverv1.Inventory{Own: &handoverv1.History{Name: cfg.Name, Id: uuid.NewString(), SinceUnixMs: cfg.Now().UnixMilli()}})

@@ -97,6 +97,30 @@ func TestADamagedBookKeepsTheOwnHistory(t *testing.T) {
 	w.must(os.WriteFile(filepath.Join(w.hosts["b"].dir, bookFile), []byte(`{"own": `), 0o600))
 	w.start(w.hosts["b"])
 	w.shows("a", "own", "c")
+	if kept, err := os.ReadFile(filepath.Join(w.hosts["b"].dir, bookFile+".damaged")); string(kept) != `{"own": ` {
+		t.Errorf("the damaged book is %q, %v", kept, err)
+	}
+}
+
+func TestANamesakeThatHasNotJoinedHidesNoHistory(t *testing.T) {
+	w := newWorld(t, t.TempDir(), "a", "b")
+	w.write(w.hosts["b"], "old")
+	w.remove("b", "a")
+	w.add("b").off = true
+	w.drain("b", directory.ReasonNeverJoined)
+	w.shows("a", "old", "")
+}
+
+func TestASilentNodeMayBeTheHeir(t *testing.T) {
+	w := newWorld(t, t.TempDir(), "a", "heir", "other", "c")
+	w.remove("c", "heir")
+	for off, want := range map[string]int{"heir": 1, "other": 0} {
+		w.hosts[off].off = true
+		if s := w.survey("a"); len(s.Doubts(s.Lacking(0, 0))) != want {
+			t.Errorf("without %s, the doubts are %v", off, s.Doubts(s.Lacking(0, 0)))
+		}
+		w.hosts[off].off = false
+	}
 }
 
 func TestASourceSpeaksOnlyForItself(t *testing.T) {
@@ -114,7 +138,7 @@ func TestASourceSpeaksOnlyForItself(t *testing.T) {
 
 	parts := claim("edge", 1000)
 	parts[0].Inventory.Removed = []*handoverv1.Membership{{Name: "invented", RemovedUnixMs: w.now.UnixMilli()}}
-	s := NewSurvey(w.conf, "a", map[string]*handoverv1.Inventory{"a": w.hosts["a"].Inventory(), "edge": parts[0].GetInventory()})
+	s := NewSurvey(w.conf, "a", map[string]*handoverv1.Inventory{"a": w.hosts["a"].Inventory(), "edge": parts[0].GetInventory()}, nil)
 	if got := names(s.Removed(0, 0)); got != "c at a" {
 		t.Errorf("the survey has %q", got)
 	}

@@ -13,6 +13,7 @@ import (
 // Survey says where each history is counted, and which hosts a search or a report lacks. The zero value knows of no host.
 type Survey struct {
 	own     map[string]*handoverv1.History // of the nodes that have answered
+	silent  map[string]string
 	counted map[identity]held
 	removed []*handoverv1.Membership
 }
@@ -28,8 +29,9 @@ type held struct {
 }
 
 // NewSurvey draws the survey of the node self from the inventories of the nodes that have answered, which include its own.
-func NewSurvey(conf *directory.Configuration, self string, inventories map[string]*handoverv1.Inventory) Survey {
-	s := Survey{own: map[string]*handoverv1.History{}, counted: map[identity]held{}}
+// silent has the nodes that were asked in vain. A host that has never joined is not asked.
+func NewSurvey(conf *directory.Configuration, self string, inventories map[string]*handoverv1.Inventory, silent map[string]string) Survey {
+	s := Survey{own: map[string]*handoverv1.History{}, silent: silent, counted: map[identity]held{}}
 	for node, inv := range inventories {
 		s.own[node] = inv.GetOwn()
 	}
@@ -39,7 +41,7 @@ func NewSurvey(conf *directory.Configuration, self string, inventories map[strin
 		}
 		s.removed = append(s.removed, latest(inventories[node].GetRemoved())...)
 		for _, h := range inventories[node].GetCopies() {
-			if best, found := s.counted[identityOf(h)]; s.isOrphan(conf, h) && (!found || isBetter(h, best.History)) {
+			if best, found := s.counted[identityOf(h)]; s.isOrphan(h) && (!found || isBetter(h, best.History)) {
 				s.counted[identityOf(h)] = held{h, node}
 			}
 		}
@@ -49,12 +51,24 @@ func NewSurvey(conf *directory.Configuration, self string, inventories map[strin
 }
 
 // isOrphan reports whether it is certain that no host answers for a history itself. A silent host may still answer the report.
-func (s Survey) isOrphan(conf *directory.Configuration, h *handoverv1.History) bool {
+func (s Survey) isOrphan(h *handoverv1.History) bool {
 	if own, answered := s.own[h.GetName()]; answered {
 		return own.GetId() != h.GetId()
 	}
-	_, exists := conf.Server(h.GetName())
-	return !exists
+	_, silent := s.silent[h.GetName()]
+	return !silent
+}
+
+// Doubts returns the nodes that may keep the history of a lacking host, but have not said so, each with the reason. A report that such
+// a node answers is not complete.
+func (s Survey) Doubts(lacking []*handoverv1.RemovedHost) map[string]string {
+	doubts := map[string]string{}
+	for node := range s.silent {
+		if len(lacking) > 0 {
+			doubts[node] = "it did not say in time whether it keeps the history of a removed host; try again"
+		}
+	}
+	return doubts
 }
 
 // isBetter compares two copies of one history. A later revision is a later removal, so it has all that an earlier one has.

@@ -181,7 +181,13 @@ func (w *world) survey(self string) Survey {
 	for _, h := range w.running() {
 		inventories[h.name] = h.Inventory()
 	}
-	return NewSurvey(w.conf, self, inventories)
+	silent := map[string]string{}
+	for name, o := range w.servers {
+		if w.hosts[name].off && !directory.NeverJoined(o.GetServer()) {
+			silent[name] = "off"
+		}
+	}
+	return NewSurvey(w.conf, self, inventories, silent)
 }
 
 // report returns the words that all running nodes count, in order.

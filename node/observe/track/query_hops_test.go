@@ -104,8 +104,8 @@ func TestTheLogLineHasTheHopAndTheEntry(t *testing.T) {
 	if err := l.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	want := `{"kind":"SEND","device":"mfp","site":"paris","tls":"verified","tls_version":"1.3","tls_verified_by":"dane","tls_verified_name":"mx.example.net"}
-{"kind":"SEND","tls":"none"}
+	want := `{"kind":"SEND","device":"mfp","site":"paris","tls_level":"verified","tls_version":"1.3","tls_verified_by":"dane","tls_verified_name":"mx.example.net"}
+{"kind":"SEND","tls_level":"none"}
 `
 	if logs.String() != want {
 		t.Errorf("logged\n%swant\n%s", &logs, want)
