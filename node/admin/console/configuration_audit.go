@@ -40,6 +40,7 @@ type auditList struct {
 	Filter          auditFilter
 	Table           table
 	Download, Older string
+	Begins          []string
 }
 
 func auditRecords(r *request, limit int32) (*auditv1.ListRecordsResponse, error) {
@@ -78,6 +79,7 @@ func auditPage(r *request) (*content, error) {
 		list.Older = address(auditPath, r.URL.Query(), []string{"before", strconv.FormatInt(m.GetNextBeforeUnixMs(), 10)})
 		m.Limited = false // the link says it
 	}
+	list.Begins, m.BeginUnixMs = view.LateRecords(m), nil // a new node is no fault
 	return &content{title: "Who changed what", template: "configuration_audit", data: list, missing: append(silence(m.GetMissing()), view.AuditGaps(m)...)}, nil
 }
 

@@ -17,11 +17,12 @@ func TestAuditRecords(t *testing.T) {
 		return &auditv1.ListRecordsResponse{
 			Records: []*auditv1.Record{{Who: hostile, Command: hostile, Target: hostile, Reason: "=cmd()", Revision: 9}},
 			Missing: map[string]string{"oslo-1": "refused"}, Incomplete: map[string]string{"rome-1": hostile}, Limited: true, NextBeforeUnixMs: 77,
+			BeginUnixMs: map[string]int64{"paris-1": 1},
 		}, nil
 	})
 	r := newRig(t, f)
 	r.get(trust.RoleViewer, "/configuration/audit?user=ada&since=90d").is(http.StatusOK).isInert().
-		has("/configuration/history/9", "oslo-1", "The records of rome-1 are incomplete", "before=77", `value="90d" selected`, "/configuration/audit.csv?")
+		has("/configuration/history/9", "oslo-1", "The records of rome-1 are incomplete", "<span>The records of paris-1 begin on", "before=77", `value="90d" selected`, "/configuration/audit.csv?")
 	if days := time.Since(time.UnixMilli(asked.GetSinceUnixMs())).Round(24*time.Hour) / (24 * time.Hour); asked.GetUser() != "ada" || days != 90 || !asked.GetAllNodes() {
 		t.Errorf("asked for %v", asked)
 	}

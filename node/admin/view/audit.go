@@ -92,11 +92,11 @@ func auditResult(r *auditv1.Record) string { return auditOutcome(r) + clause(": 
 
 // AuditGaps says in one sentence each what a list of records lacks, apart from the nodes that did not answer.
 func AuditGaps(m *auditv1.ListRecordsResponse) []string {
-	return slices.Concat(auditGaps(m), lateRecords(m), uncounted(m.GetRemoved(), "records"))
+	return slices.Concat(auditGaps(m), LateRecords(m), uncounted(m.GetRemoved(), "records"))
 }
 
-// lateRecords keeps the time before an upgrade or a new disk from being read as a time without changes.
-func lateRecords(m *auditv1.ListRecordsResponse) (notes []string) {
+// LateRecords keeps the time before an upgrade or a new disk from being read as a time without changes.
+func LateRecords(m *auditv1.ListRecordsResponse) (notes []string) {
 	nodesOf := map[string][]string{}
 	for _, node := range sortedKeys(m.GetBeginUnixMs()) {
 		day := auditTime(m.GetBeginUnixMs()[node], time.DateOnly)
@@ -137,7 +137,7 @@ func AuditCSV(m *auditv1.ListRecordsResponse) []byte {
 	for _, gap := range slices.Concat(auditGaps(m), silent) {
 		rows = append(rows, []string{"", "incomplete", gap})
 	}
-	for _, note := range lateRecords(m) {
+	for _, note := range LateRecords(m) {
 		rows = append(rows, []string{"", "begin", note})
 	}
 	for _, gap := range uncounted(m.GetRemoved(), "records") {

@@ -3,6 +3,7 @@ package view
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -31,7 +32,7 @@ func TopTime(m *trackingv1.TopResponse, ms int64, place *time.Location) time.Tim
 // TopGaps says for which times nodes have no counts, and which removed hosts are missing. Gaps that begin and end on the same days share a sentence.
 func TopGaps(m *trackingv1.TopResponse, place *time.Location) (lines []string) {
 	const mostLines = 6
-	groups := joinedGaps(m.GetGaps())
+	groups := joinedGaps(m.GetGaps(), m.GetUntilUnixMs())
 	at := func(ms int64) string { return TopTime(m, ms, place).Format("2006-01-02 15:04 MST") }
 	for _, g := range groups[:min(len(groups), mostLines)] {
 		subject := "The counts of " + Some(g.nodes, ", ")
@@ -58,8 +59,11 @@ type gapOfNodes struct {
 	since, until int64
 }
 
-func joinedGaps(gaps []*trackingv1.TopGap) (groups []gapOfNodes) {
+func joinedGaps(gaps []*trackingv1.TopGap, end int64) (groups []gapOfNodes) {
 	days := func(since, until int64) []int64 {
+		if until >= end { // such a gap has a sentence of its own
+			until = math.MaxInt64
+		}
 		return []int64{since / 1000 / secondsOfDay, until / 1000 / secondsOfDay}
 	}
 	for _, g := range slices.SortedFunc(slices.Values(gaps), func(a, b *trackingv1.TopGap) int {

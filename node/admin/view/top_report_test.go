@@ -33,6 +33,10 @@ func TestTopSaysFromWhenItHasCounts(t *testing.T) {
 	if notes := strings.Join(TopTable(m.GetTables()[0], 0).Notes, " "); !strings.Contains(notes, "too many domains to") || !strings.Contains(notes, "more than 2 messages") {
 		t.Errorf("the notes are %q", notes)
 	}
+	m.Gaps = append(m.Gaps, &trackingv1.TopGap{Node: "rome", SinceUnixMs: m.GetSinceUnixMs(), UntilUnixMs: m.GetUntilUnixMs()})
+	if got := TopGaps(m, time.UTC); len(got) != 2 || got[0] != gap || got[1] != "The counts of rome do not cover this period." {
+		t.Errorf("beside a node without counts, the gaps are %q", got)
+	}
 	m.Series = m.Series[:1]
 	if got := TopSummary(m, time.UTC); !strings.HasSuffix(got, "In:   unknown\nOut:  unknown\n") {
 		t.Errorf("a period without counts:\n%s", got)

@@ -82,7 +82,7 @@ func TestASearchByHopsIsAScan(t *testing.T) {
 			e.Source = string(rune('a' + i))
 			left := e.NextNode == "" && (e.Kind == mail.EventSend || e.Kind == mail.EventDeliver)
 			hasTLS := len(q.TLS) == 0 || left && slices.Contains(q.TLS, levelOf[e.TLS])
-			if hasTLS && (q.Connector == "" || strings.ToLower(q.Connector) == strings.ToLower(e.Connector)) {
+			if hasTLS && (q.Connector == "" || strings.EqualFold(q.Connector, e.Connector)) {
 				want += e.Source
 			}
 		}
