@@ -73,7 +73,14 @@ func TestEveryMethodClaimsItsMemory(t *testing.T) {
 				continue
 			}
 			served++
-			err := intaketest.Call(t.Context(), conn, method, intaketest.Heavy(t, method, port.size), grpc.UseCompressor("gzip"))
+			call := func() error {
+				return intaketest.Call(t.Context(), conn, method, intaketest.Heavy(t, method, port.size), grpc.UseCompressor("gzip"))
+			}
+			err := call()
+			// The test borrows the certificate of a running node, whose own stream of second copies may replace this one.
+			for tries := 0; tries < 20 && strings.Contains(status.Convert(err).Message(), "a newer stream has taken its place"); tries++ {
+				err = call()
+			}
 			if !strings.Contains(status.Convert(err).Message(), budget.ErrBusy.Error()) {
 				t.Errorf("%s at %s ended with %v", method, port.address, err)
 			}
