@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/postroad/postroad/internal/syntax"
-	"github.com/postroad/postroad/movein/convert"
+	"github.com/postroad/postroad/migration/convert"
 	"github.com/postroad/postroad/node/admin/client"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"

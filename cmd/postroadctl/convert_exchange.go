@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/postroad/postroad/internal/syntax"
-	"github.com/postroad/postroad/movein/convert"
-	"github.com/postroad/postroad/movein/convert/exchange"
+	"github.com/postroad/postroad/migration/convert"
+	"github.com/postroad/postroad/migration/convert/exchange"
 )
 
 // maxExport is room for some 4,000 objects, each of which takes about 60 kB.

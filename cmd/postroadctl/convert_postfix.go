@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/postroad/postroad/movein/convert"
-	"github.com/postroad/postroad/movein/convert/postfix"
+	"github.com/postroad/postroad/migration/convert"
+	"github.com/postroad/postroad/migration/convert/postfix"
 	"github.com/postroad/postroad/store/safefile"
 )
 

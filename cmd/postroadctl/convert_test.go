@@ -9,7 +9,7 @@ import (
 )
 
 func TestConvertExitCodes(t *testing.T) {
-	const sample = "../../movein/convert/exchange/testdata/connectors-and-domains.clixml"
+	const sample = "../../migration/convert/exchange/testdata/connectors-and-domains.clixml"
 	for _, c := range []struct {
 		args           string
 		code           int

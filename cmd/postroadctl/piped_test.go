@@ -149,7 +149,7 @@ func TestEveryTableInTheSourceIsDeclared(t *testing.T) {
 	}
 	declared := read(pipedFile)
 	newTable := regexp.MustCompile(`NewTable\(("[^"]+"(?:,\s+"[^"]+")*)\)`)
-	for _, folder := range []string{".", "../../node/admin/view", "../../movein/replay"} {
+	for _, folder := range []string{".", "../../node/admin/view", "../../migration/replay"} {
 		files, err := filepath.Glob(folder + "/*.go")
 		if len(files) == 0 {
 			t.Fatalf("no source in %s: %v", folder, err)

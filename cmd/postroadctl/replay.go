@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/postroad/postroad/internal/syntax"
-	"github.com/postroad/postroad/movein/maillog"
-	"github.com/postroad/postroad/movein/replay"
+	"github.com/postroad/postroad/migration/maillog"
+	"github.com/postroad/postroad/migration/replay"
 	"github.com/postroad/postroad/node/admin/client"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"

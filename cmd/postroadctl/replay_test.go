@@ -45,7 +45,7 @@ func TestReplayThatJudgesNothingFails(t *testing.T) {
 func TestReplayWritesDevicesOnce(t *testing.T) {
 	file := t.TempDir() + "/devices.yaml"
 	replay := func(more ...string) (int, string, string) {
-		return run(t, "", append([]string{"replay", "-f", "testdata/replay.yaml", "../../movein/maillog/testdata/postfix.log"}, more...)...)
+		return run(t, "", append([]string{"replay", "-f", "testdata/replay.yaml", "../../migration/maillog/testdata/postfix.log"}, more...)...)
 	}
 	if _, _, stderr := replay("--devices", file); !strings.Contains(stderr, "has 1 device") {
 		t.Fatal(stderr)
@@ -60,7 +60,7 @@ func TestReplayWritesDevicesOnce(t *testing.T) {
 
 func TestReplayListsClientsOfALogWithoutRecipientsAndAllowsNone(t *testing.T) {
 	file := t.TempDir() + "/devices.yaml"
-	code, stdout, stderr := run(t, "", "replay", "-f", "testdata/replay.yaml", "--devices", file, "../../movein/maillog/testdata/iis-default-fields.log")
+	code, stdout, stderr := run(t, "", "replay", "-f", "testdata/replay.yaml", "--devices", file, "../../migration/maillog/testdata/iis-default-fields.log")
 	for _, want := range []string{"10.20.4.8        2 messages, last seen 2026-05-0", "203.0.113.9      0 messages, 1 refusal", "URI Query", "was not written"} {
 		if !strings.Contains(stdout+stderr, want) {
 			t.Errorf("%q is missing from\n%s%s", want, stdout, stderr)

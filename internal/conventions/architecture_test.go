@@ -15,7 +15,7 @@ func TestEveryPackageCanBeFound(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	described := regexp.MustCompile(`^(node/\w+|store|movein)`)
+	described := regexp.MustCompile(`^(node/\w+|store|migration)`)
 	for _, p := range packages(t) {
 		name := strings.TrimPrefix(p.ImportPath, module)
 		servesTests := strings.HasSuffix(name, "test") || name == "node/cluster/topo/mailsim"

@@ -31,7 +31,7 @@ var impure = []string{"net", "os", "context", "log", "log/slog", "go.uber.org/za
 var layers = [][]string{
 	{"cmd/", "deploy/", "docs/", "internal/conventions", "test/"},
 	{"node", "docs", "internal/testnode", "cmd/contexts", "cmd/endpoints"},
-	{"movein/"},
+	{"migration/"},
 	{"node/admin/examine"},
 	{"node/admin", "node/admin/console", "node/admin/operator", "node/admin/overview", "node/notice"},
 	{"node/admin/client", "node/review", "node/admin/view", "node/notice/troubles"},
@@ -220,10 +220,10 @@ var rules = []rule{
 	{pkg: "store/spool/salvage"},
 	{pkg: "store/textfile", imports: []string{"internal/syntax"}, not: impure},
 
-	// movein reads what other mail servers leave behind. Only postroadctl imports it.
-	{pkg: "movein/maillog", imports: []string{"proto/", "store/textfile"}},
-	{pkg: "movein/replay", imports: []string{"filter", "movein/maillog", "node/admin/view", "node/border/mailrule", "node/inbound/localsenders", "node/inbound/vserver", "node/mail/", "node/outbound/resolve", "node/simulate", "proto/", "store/directory", "internal/syntax"}},
-	{pkg: "movein/convert/", imports: []string{"filter", "movein/convert", "node/mail", "node/mail/provider", "node/mail/access", "node/mail/recode", "node/outbound/hostusers", "proto/", "store/directory", "store/directory/document", "store/textfile", "internal/syntax"}},
+	// migration reads what other mail servers leave behind. Only postroadctl imports it.
+	{pkg: "migration/maillog", imports: []string{"proto/", "store/textfile"}},
+	{pkg: "migration/replay", imports: []string{"filter", "migration/maillog", "node/admin/view", "node/border/mailrule", "node/inbound/localsenders", "node/inbound/vserver", "node/mail/", "node/outbound/resolve", "node/simulate", "proto/", "store/directory", "internal/syntax"}},
+	{pkg: "migration/convert/", imports: []string{"filter", "migration/convert", "node/mail", "node/mail/provider", "node/mail/access", "node/mail/recode", "node/outbound/hostusers", "proto/", "store/directory", "store/directory/document", "store/textfile", "internal/syntax"}},
 
 	// These packages know nothing of a node. Other programs may import linkstate, routing and filter.
 	{pkg: "linkstate", not: impure},
@@ -257,7 +257,7 @@ var rules = []rule{
 	{pkg: "cmd/endpoints", imports: []string{"store/safefile"}},
 	{pkg: "cmd/postroad/steward/kube"},
 	{pkg: "cmd/postroad/", imports: []string{"docs", "node/review", "cmd/render", "internal/container", "internal/journald", "node/admin/verify", "cmd/backupfile", "cmd/buildinfo", "cmd/cmdline", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/post", "node/authority/changes", "node/authority/grants", "node/authority/consoleusers", "node/authority/issuer", "node/authority/member", "node/cluster/reach", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/mail/rewrite", "node/mail/provider", "node/observe/pressure", "node/queue", "node/secondcopy", "node/outbound/hostusers", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax", "store/secretfile"}},
-	{pkg: "cmd/postroadctl/", imports: []string{"node/admin/connector", "internal/nameless", "cmd/render", "node/review", "internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/cmdline", "cmd/contexts", "cmd/endpoints", "filter", "movein/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/overview", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/mail", "node/mail/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
+	{pkg: "cmd/postroadctl/", imports: []string{"node/admin/connector", "internal/nameless", "cmd/render", "node/review", "internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/cmdline", "cmd/contexts", "cmd/endpoints", "filter", "migration/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/overview", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/mail", "node/mail/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
 
 	// End-to-end tests see the product from outside only. reference writes pages; only tests
 	// import the packages that those pages describe. The harness reads an organisation's file to make it strict,

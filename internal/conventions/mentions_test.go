@@ -45,7 +45,7 @@ func TestMentionedPagesExist(t *testing.T) {
 		}
 		return err
 	}
-	for _, root := range strings.Fields("Makefile .ci cmd deploy filter internal linkstate movein node proto routing store test") {
+	for _, root := range strings.Fields("Makefile .ci cmd deploy filter internal linkstate migration node proto routing store test") {
 		if err := filepath.WalkDir(root, check); err != nil {
 			t.Fatal(err)
 		}

@@ -60,7 +60,7 @@ func wrongPatch(line string) (err error) {
 func TestPatchCommandsFitTheSchema(t *testing.T) {
 	atTop(t)
 	texts := pages(t)
-	for _, root := range []string{"cmd", "movein", "node", "store"} {
+	for _, root := range []string{"cmd", "migration", "node", "store"} {
 		err := filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
 			if err != nil || e.IsDir() || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "testdata") {
 				return err

@@ -16,8 +16,8 @@ import (
 var foreignReaders = map[string]string{
 	"internal/secret/yaml.go":               "the YAML libraries",
 	"internal/syntax/stray.go":              "the YAML library",
-	"movein/maillog/exchange_proxy.go":      "the log of Exchange",
-	"movein/maillog/postfix":                "the log of Postfix",
+	"migration/maillog/exchange_proxy.go":   "the log of Exchange",
+	"migration/maillog/postfix":             "the log of Postfix",
 	"node/outbound/signin/problem.go":       "the OAuth library, and providers",
 	"node/cluster/gossip/dial.go":           "gRPC",
 	"node/authority/issuer/wire.go":         "crypto/tls",
@@ -57,7 +57,7 @@ func TestCausesAreNotReadFromSentences(t *testing.T) {
 // eachProgramFile visits the Go files of the programs, without their tests.
 func eachProgramFile(t *testing.T, visit func(path, text string)) {
 	t.Helper()
-	for _, root := range []string{"cmd", "internal", "movein", "node", "store"} {
+	for _, root := range []string{"cmd", "internal", "migration", "node", "store"} {
 		err := filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
