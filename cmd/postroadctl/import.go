@@ -16,11 +16,11 @@ import (
 	"github.com/postroad/postroad/node/admin/view"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
-	"github.com/postroad/postroad/store/export"
+	"github.com/postroad/postroad/store/importfile"
 )
 
 func importCommand(c *cli) *cobra.Command {
-	var opt export.Options
+	var opt importfile.Options
 	var homes []string
 	req := &directoryv1.ImportRequest{}
 	cmd := &cobra.Command{
@@ -99,7 +99,7 @@ func homeServerRules(flags []string) (rules []*directoryv1.HomeServerRule, err e
 }
 
 // readExport reads the file to import, and prints how its columns were understood.
-func (c *cli) readExport(name string, opt export.Options) (file *export.File, err error) {
+func (c *cli) readExport(name string, opt importfile.Options) (file *importfile.File, err error) {
 	var data []byte
 	if name == "-" {
 		name = "standard input"
@@ -110,7 +110,7 @@ func (c *cli) readExport(name string, opt export.Options) (file *export.File, er
 	if err != nil {
 		return nil, &failure{err, exitUsage}
 	}
-	if file, err = export.Read(data, opt); errors.Is(err, export.ErrNoDomain) {
+	if file, err = importfile.Read(data, opt); errors.Is(err, importfile.ErrNoDomain) {
 		policies, unanswered := client.Get(c.cmd.Context(), c.timeout, c.conn, &directoryv1.GetRequest{Kind: directory.KindRecipientPolicy})
 		if unanswered != nil {
 			return nil, unanswered
@@ -121,7 +121,7 @@ func (c *cli) readExport(name string, opt export.Options) (file *export.File, er
 		}
 		if domains := conf.Domains(); len(domains) == 1 {
 			opt.Domain = domains[0]
-			file, err = export.Read(data, opt)
+			file, err = importfile.Read(data, opt)
 		} else if len(domains) > 1 {
 			err = fmt.Errorf("%w: yours are %s", err, view.Some(domains, ", "))
 		}
@@ -142,7 +142,7 @@ func (c *cli) readExport(name string, opt export.Options) (file *export.File, er
 }
 
 // printImportOf prints the result of an import. JSON and YAML also say how the file was read.
-func (p *printer) printImportOf(file *export.File, resp *directoryv1.ImportResponse, dryRun bool) error {
+func (p *printer) printImportOf(file *importfile.File, resp *directoryv1.ImportResponse, dryRun bool) error {
 	if !p.structured() {
 		return p.printImported(resp, dryRun)
 	}

@@ -189,7 +189,7 @@ var rules = []rule{
 	{pkg: "node/admin/operator", imports: []string{"filter", "linkstate", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 	{pkg: "node/admin/overview", imports: []string{"node/admin/client", "node/admin/doctor", "node/admin/view", "proto/"}},
 	{pkg: "node/admin/verify", imports: []string{"node/border/mtasts", "node/cluster/topo", "node/mail", "proto/", "routing", "internal/syntax"}, not: impure},
-	{pkg: "node/admin/view", imports: []string{"node/admin/connector", "filter", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/mail", "node/mail/codes", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "store/export", "internal/syntax"}, not: impure},
+	{pkg: "node/admin/view", imports: []string{"node/admin/connector", "filter", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/mail", "node/mail/codes", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "store/importfile", "internal/syntax"}, not: impure},
 
 	// pipeline connects the stages, and node starts and stops everything.
 	{pkg: "node/pipeline", imports: []string{"internal/recent", "internal/container", "filter", "linkstate", "node/border/", "node/authority/", "node/categorize", "node/cluster/", "node/post", "node/inbound/", "node/mail/", "node/notice/channel", "node/outbound/", "node/pipeline/precheck", "node/observe/flow", "node/observe/pressure", "node/observe/webhook", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
@@ -209,7 +209,7 @@ var rules = []rule{
 	{pkg: "store/directory/vocabulary", imports: []string{"filter", "proto/", "store/directory"}, not: impure},
 	{pkg: "store/etcd", imports: []string{"internal/tcpline", "proto/", "store/directory", "store/directory/essential", "store/directory/vocabulary", "store/etcd/protocol", "store/safefile"}},
 	{pkg: "store/etcd/protocol", imports: []string{"proto/", "store/directory"}},
-	{pkg: "store/export", imports: []string{"proto/", "store/people", "store/textfile", "internal/syntax"}, not: impure},
+	{pkg: "store/importfile", imports: []string{"proto/", "store/people", "store/textfile", "internal/syntax"}, not: impure},
 	{pkg: "store/ldap", imports: []string{"proto/", "store/directory", "store/people", "store/secretfile"}},
 	{pkg: "store/maildir", imports: []string{"store/safefile"}},
 	{pkg: "store/people", imports: []string{"proto/", "internal/syntax"}, not: impure},
@@ -257,7 +257,7 @@ var rules = []rule{
 	{pkg: "cmd/endpoints", imports: []string{"store/safefile"}},
 	{pkg: "cmd/postroad/steward/kube"},
 	{pkg: "cmd/postroad/", imports: []string{"docs", "node/review", "cmd/render", "internal/container", "internal/journald", "node/admin/verify", "cmd/backupfile", "cmd/buildinfo", "cmd/cmdline", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/post", "node/authority/changes", "node/authority/grants", "node/authority/consoleusers", "node/authority/issuer", "node/authority/member", "node/cluster/reach", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/mail/rewrite", "node/mail/provider", "node/observe/pressure", "node/queue", "node/secondcopy", "node/outbound/hostusers", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax", "store/secretfile"}},
-	{pkg: "cmd/postroadctl/", imports: []string{"node/admin/connector", "internal/nameless", "cmd/render", "node/review", "internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/cmdline", "cmd/contexts", "cmd/endpoints", "filter", "migration/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/overview", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/mail", "node/mail/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
+	{pkg: "cmd/postroadctl/", imports: []string{"node/admin/connector", "internal/nameless", "cmd/render", "node/review", "internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/cmdline", "cmd/contexts", "cmd/endpoints", "filter", "migration/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/overview", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/mail", "node/mail/codes", "proto/", "store/directory/", "store/importfile", "store/safefile", "store/textfile", "internal/syntax"}},
 
 	// End-to-end tests see the product from outside only. reference writes pages; only tests
 	// import the packages that those pages describe. The harness reads an organisation's file to make it strict,

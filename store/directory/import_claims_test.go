@@ -10,13 +10,13 @@ import (
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
-	"github.com/postroad/postroad/store/export"
+	"github.com/postroad/postroad/store/importfile"
 )
 
 // file is the request that import-recipients makes of a text.
 func (o *office) file(text string) *directoryv1.ImportRequest {
 	o.t.Helper()
-	f, err := export.Read([]byte(text), export.Options{Domain: "x.test"})
+	f, err := importfile.Read([]byte(text), importfile.Options{Domain: "x.test"})
 	if err != nil {
 		o.t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/verify"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
-	"github.com/postroad/postroad/store/export"
+	"github.com/postroad/postroad/store/importfile"
 )
 
 // Sources lists the LDAP sources, with their problems as notes.
@@ -85,7 +85,7 @@ func SourceHold(name string, h *directoryv1.ImportHold) string {
 }
 
 // ImportFile says which format a file was read as, and which field each of its columns fills.
-func ImportFile(name string, file *export.File) string {
+func ImportFile(name string, file *importfile.File) string {
 	w := &strings.Builder{}
 	fmt.Fprintf(w, "%s: %s\n", name, strings.TrimSuffix(file.Format+" in "+file.Encoding+", "+file.Layout, ", "))
 	t := tabwriter.NewWriter(w, 0, 0, 1, ' ', 0)

@@ -117,7 +117,7 @@ func TestMailFollowsTheFile(t *testing.T) {
 // All that the readers make of their samples can be stored, and is found again.
 func TestEachFormatIsImportedOnce(t *testing.T) {
 	w := world{t, harness.Up(t, organization)}
-	names, _ := filepath.Glob(filepath.Join(harness.Root(t), "store/export/testdata/*.golden"))
+	names, _ := filepath.Glob(filepath.Join(harness.Root(t), "store/importfile/testdata/*.golden"))
 	if len(names) == 0 {
 		t.Fatal("no samples")
 	}
