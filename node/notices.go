@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/postroad/postroad/node/notice"
-	"github.com/postroad/postroad/node/notice/troubles"
+	"github.com/postroad/postroad/node/alerting"
+	"github.com/postroad/postroad/node/alerting/troubles"
 )
 
 // noticeSpeedVariable lets end-to-end tests divide the waiting times of notices, and the times for which a node reports its kills.
@@ -18,8 +18,8 @@ func noticeSpeed() int {
 	return speed
 }
 
-func (n *Node) newNotifier(v view) *notice.Notifier {
-	return notice.New(notice.Config{
+func (n *Node) newNotifier(v view) *alerting.Notifier {
+	return alerting.New(alerting.Config{
 		Server: n.cfg.Name, File: filepath.Join(n.cfg.Data, "notices"), Directory: v.catalog.Config, Channels: v.stages.Channels,
 		Speed: troubles.Speed(noticeSpeed()), Logger: n.log.Named("notice"),
 	})

@@ -33,15 +33,15 @@ var layers = [][]string{
 	{"node", "docs", "internal/testnode", "cmd/contexts", "cmd/endpoints"},
 	{"migration/"},
 	{"node/admin/examine"},
-	{"node/admin", "node/admin/console", "node/admin/operator", "node/admin/overview", "node/notice"},
-	{"node/admin/client", "node/review", "node/admin/view", "node/notice/troubles"},
+	{"node/admin", "node/admin/console", "node/admin/operator", "node/admin/overview", "node/alerting"},
+	{"node/admin/client", "node/review", "node/admin/view", "node/alerting/troubles"},
 	{"node/admin/draw"},
 	{"node/admin/connector"},
 	{"node/admin/doctor"},
 	{"node/admin/manual", "node/admin/verify"},
 	{"node/pipeline", "node/simulate"},
 	{"node/pipeline/precheck"},
-	{"node/inbound/", "node/categorize", "node/route/", "node/queue/", "node/secondcopy/", "node/outbound/", "node/observe/", "node/notice/channel"},
+	{"node/inbound/", "node/categorize", "node/route/", "node/queue/", "node/secondcopy/", "node/outbound/", "node/observe/", "node/alerting/channel"},
 	{"node/border/", "node/post"},
 	{"node/authority/", "node/cluster/"},
 	{"store/"},
@@ -110,9 +110,9 @@ var rules = []rule{
 	{pkg: "node/observe/webhook", imports: []string{"filter", "node/post", "node/mail", "node/mail/codes", "proto/", "store/directory", "store/spool"}},
 	{pkg: "node/observe/track", imports: []string{"node/mail", "store/safefile", "internal/syntax"}},
 
-	{pkg: "node/notice", imports: []string{"node/admin/doctor", "node/post", "node/notice/", "proto/", "store/directory", "store/safefile"}},
-	{pkg: "node/notice/troubles", imports: []string{"node/admin/doctor", "proto/", "internal/syntax"}, not: impure},
-	{pkg: "node/notice/channel", imports: []string{"node/mail/oneshot", "node/post", "node/mail", "proto/", "store/directory", "internal/syntax"}},
+	{pkg: "node/alerting", imports: []string{"node/admin/doctor", "node/post", "node/alerting/", "proto/", "store/directory", "store/safefile"}},
+	{pkg: "node/alerting/troubles", imports: []string{"node/admin/doctor", "proto/", "internal/syntax"}, not: impure},
+	{pkg: "node/alerting/channel", imports: []string{"node/mail/oneshot", "node/post", "node/mail", "proto/", "store/directory", "internal/syntax"}},
 	{pkg: "node/post", imports: []string{"internal/envproxy", "store/secretfile"}},
 
 	// border checks, filters and signs mail.
@@ -192,7 +192,7 @@ var rules = []rule{
 	{pkg: "node/admin/view", imports: []string{"node/admin/connector", "filter", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/mail", "node/mail/codes", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "store/importfile", "internal/syntax"}, not: impure},
 
 	// pipeline connects the stages, and node starts and stops everything.
-	{pkg: "node/pipeline", imports: []string{"internal/recent", "internal/container", "filter", "linkstate", "node/border/", "node/authority/", "node/categorize", "node/cluster/", "node/post", "node/inbound/", "node/mail/", "node/notice/channel", "node/outbound/", "node/pipeline/precheck", "node/observe/flow", "node/observe/pressure", "node/observe/webhook", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
+	{pkg: "node/pipeline", imports: []string{"internal/recent", "internal/container", "filter", "linkstate", "node/border/", "node/authority/", "node/categorize", "node/cluster/", "node/post", "node/inbound/", "node/mail/", "node/alerting/channel", "node/outbound/", "node/pipeline/precheck", "node/observe/flow", "node/observe/pressure", "node/observe/webhook", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
 	{pkg: "node/simulate", imports: []string{"linkstate", "node/inbound/smtpd", "filter", "node/border/mailrule", "node/border/scanticket", "node/categorize", "node/cluster/topo", "node/inbound/vserver", "node/mail/", "node/outbound/local", "node/outbound/resolve", "node/pipeline/precheck", "node/route", "proto/", "store/directory"}},
 	{pkg: "node/pipeline/precheck", imports: []string{"filter", "node/categorize", "node/mail", "node/outbound/local", "node/route", "proto/", "routing", "store/directory", "internal/syntax"}},
 	{pkg: "internal/testnode", imports: []string{"deploy/scenarios", "node/", "proto/", "store/"}},

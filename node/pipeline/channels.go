@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/postroad/postroad/node/alerting/channel"
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/notice/channel"
 	"github.com/postroad/postroad/node/outbound/deliver"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/postroad/postroad/node/admin/overview"
 	"github.com/postroad/postroad/node/admin/view"
+	"github.com/postroad/postroad/node/alerting/channel"
 	"github.com/postroad/postroad/node/authority/trust"
-	"github.com/postroad/postroad/node/notice/channel"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"

@@ -17,7 +17,7 @@ import (
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/examine"
 	"github.com/postroad/postroad/node/admin/operator"
-	"github.com/postroad/postroad/node/notice"
+	"github.com/postroad/postroad/node/alerting"
 	"github.com/postroad/postroad/node/observe/devices"
 	"github.com/postroad/postroad/node/observe/handover"
 	"github.com/postroad/postroad/node/observe/top"
@@ -66,7 +66,7 @@ func (r *relay) diagnose(w *world) {
 		Host: examine.Host{Name: name, Organization: "example", Data: r.Data}, Stages: r.Pipeline, Operator: self.Operator, Status: self.Status,
 		Started: self.started, LastSent: r.devices.LastSent, FormerClients: r.devices.FormerClients,
 	}
-	alerts := notice.New(notice.Config{
+	alerts := alerting.New(alerting.Config{
 		Server: name, File: filepath.Join(r.Data, "notices"), Directory: r.Catalog.Config, Channels: pager{w.journal}, Logger: r.Logger,
 	})
 	server, err := admin.New(admin.Config{

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/notice/channel"
+	"github.com/postroad/postroad/node/alerting/channel"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 

@@ -1,4 +1,4 @@
-// Package notice tells people what doctor finds.
+// Package alerting tells people what doctor finds.
 //
 // One node, the sender, runs the checks of the whole cluster and sends to the channels. All nodes keep a
 // copy of its log, so that another can take over. Package troubles makes the decisions, and package
@@ -7,7 +7,7 @@
 // Alerts matter most while etcd is down, so neither the choice of the sender nor the silences are stored there. There
 // is one sender because causes can be told from effects only where all findings meet. A compromised node could claim
 // that role or forge a silence, so nodes in the perimeter take no part.
-package notice
+package alerting
 
 import (
 	"context"
@@ -18,8 +18,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/internal/pace"
-	"github.com/postroad/postroad/node/notice/channel"
-	"github.com/postroad/postroad/node/notice/troubles"
+	"github.com/postroad/postroad/node/alerting/channel"
+	"github.com/postroad/postroad/node/alerting/troubles"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	noticev1 "github.com/postroad/postroad/proto/postroad/notice/v1"
 	"github.com/postroad/postroad/store/directory"

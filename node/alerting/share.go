@@ -1,4 +1,4 @@
-package notice
+package alerting
 
 import (
 	"bytes"
@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/internal/pace"
-	"github.com/postroad/postroad/node/notice/troubles"
+	"github.com/postroad/postroad/node/alerting/troubles"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	noticev1 "github.com/postroad/postroad/proto/postroad/notice/v1"
 	"github.com/postroad/postroad/store/directory"

@@ -1,6 +1,6 @@
 //go:build race
 
-package notice
+package alerting
 
 import (
 	"os"

@@ -1,6 +1,6 @@
 //go:build integration
 
-package notice
+package alerting
 
 import (
 	"fmt"

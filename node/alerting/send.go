@@ -1,4 +1,4 @@
-package notice
+package alerting
 
 import (
 	"context"
@@ -14,8 +14,8 @@ import (
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/notice/channel"
-	"github.com/postroad/postroad/node/notice/troubles"
+	"github.com/postroad/postroad/node/alerting/channel"
+	"github.com/postroad/postroad/node/alerting/troubles"
 	"github.com/postroad/postroad/node/post"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	noticev1 "github.com/postroad/postroad/proto/postroad/notice/v1"

@@ -1,4 +1,4 @@
-package notice
+package alerting
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/notice/channel"
+	"github.com/postroad/postroad/node/alerting/channel"
 	"github.com/postroad/postroad/node/post"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
