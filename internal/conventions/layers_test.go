@@ -42,7 +42,7 @@ var layers = [][]string{
 	{"node/pipeline", "node/simulate"},
 	{"node/pipeline/precheck"},
 	{"node/inbound/", "node/categorize", "node/route/", "node/queue/", "node/secondcopy/", "node/outbound/", "node/observe/", "node/alerting/channel"},
-	{"node/border/", "node/post"},
+	{"node/border/", "node/httppost"},
 	{"node/authority/", "node/cluster/"},
 	{"store/"},
 	{"node/mail/"},
@@ -107,13 +107,13 @@ var rules = []rule{
 	{pkg: "node/observe/probe", imports: []string{"node/mail", "proto/", "store/directory"}},
 	{pkg: "node/observe/runs", imports: []string{"store/safefile"}},
 	{pkg: "node/observe/top", imports: []string{"internal/recent", "node/mail", "proto/", "store/daily", "store/safefile"}},
-	{pkg: "node/observe/webhook", imports: []string{"filter", "node/post", "node/mail", "node/mail/codes", "proto/", "store/directory", "store/spool"}},
+	{pkg: "node/observe/webhook", imports: []string{"filter", "node/httppost", "node/mail", "node/mail/codes", "proto/", "store/directory", "store/spool"}},
 	{pkg: "node/observe/track", imports: []string{"node/mail", "store/safefile", "internal/syntax"}},
 
-	{pkg: "node/alerting", imports: []string{"node/admin/doctor", "node/post", "node/alerting/", "proto/", "store/directory", "store/safefile"}},
+	{pkg: "node/alerting", imports: []string{"node/admin/doctor", "node/httppost", "node/alerting/", "proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/alerting/troubles", imports: []string{"node/admin/doctor", "proto/", "internal/syntax"}, not: impure},
-	{pkg: "node/alerting/channel", imports: []string{"node/mail/oneshot", "node/post", "node/mail", "proto/", "store/directory", "internal/syntax"}},
-	{pkg: "node/post", imports: []string{"internal/envproxy", "store/secretfile"}},
+	{pkg: "node/alerting/channel", imports: []string{"node/mail/oneshot", "node/httppost", "node/mail", "proto/", "store/directory", "internal/syntax"}},
+	{pkg: "node/httppost", imports: []string{"internal/envproxy", "store/secretfile"}},
 
 	// border checks, filters and signs mail.
 	{pkg: "node/border/acme", imports: []string{"internal/envproxy", "proto/", "store/directory", "store/safefile", "store/secretfile"}},
@@ -192,7 +192,7 @@ var rules = []rule{
 	{pkg: "node/admin/view", imports: []string{"node/admin/connector", "filter", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/mail", "node/mail/codes", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "store/importfile", "internal/syntax"}, not: impure},
 
 	// pipeline connects the stages, and node starts and stops everything.
-	{pkg: "node/pipeline", imports: []string{"internal/recent", "internal/container", "filter", "linkstate", "node/border/", "node/authority/", "node/categorize", "node/cluster/", "node/post", "node/inbound/", "node/mail/", "node/alerting/channel", "node/outbound/", "node/pipeline/precheck", "node/observe/flow", "node/observe/pressure", "node/observe/webhook", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
+	{pkg: "node/pipeline", imports: []string{"internal/recent", "internal/container", "filter", "linkstate", "node/border/", "node/authority/", "node/categorize", "node/cluster/", "node/httppost", "node/inbound/", "node/mail/", "node/alerting/channel", "node/outbound/", "node/pipeline/precheck", "node/observe/flow", "node/observe/pressure", "node/observe/webhook", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
 	{pkg: "node/simulate", imports: []string{"linkstate", "node/inbound/smtpd", "filter", "node/border/mailrule", "node/border/scanticket", "node/categorize", "node/cluster/topo", "node/inbound/vserver", "node/mail/", "node/outbound/local", "node/outbound/resolve", "node/pipeline/precheck", "node/route", "proto/", "store/directory"}},
 	{pkg: "node/pipeline/precheck", imports: []string{"filter", "node/categorize", "node/mail", "node/outbound/local", "node/route", "proto/", "routing", "store/directory", "internal/syntax"}},
 	{pkg: "internal/testnode", imports: []string{"deploy/scenarios", "node/", "proto/", "store/"}},
@@ -256,7 +256,7 @@ var rules = []rule{
 	{pkg: "cmd/contexts", imports: []string{"internal/container", "node/authority/trust", "store/directory/document", "store/safefile", "store/textfile", "internal/syntax"}},
 	{pkg: "cmd/endpoints", imports: []string{"store/safefile"}},
 	{pkg: "cmd/postroad/steward/kube"},
-	{pkg: "cmd/postroad/", imports: []string{"docs", "node/review", "cmd/render", "internal/container", "internal/journald", "node/admin/verify", "cmd/backupfile", "cmd/buildinfo", "cmd/cmdline", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/post", "node/authority/changes", "node/authority/grants", "node/authority/consoleusers", "node/authority/issuer", "node/authority/member", "node/cluster/reach", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/mail/rewrite", "node/mail/provider", "node/observe/pressure", "node/queue", "node/secondcopy", "node/outbound/hostusers", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax", "store/secretfile"}},
+	{pkg: "cmd/postroad/", imports: []string{"docs", "node/review", "cmd/render", "internal/container", "internal/journald", "node/admin/verify", "cmd/backupfile", "cmd/buildinfo", "cmd/cmdline", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/httppost", "node/authority/changes", "node/authority/grants", "node/authority/consoleusers", "node/authority/issuer", "node/authority/member", "node/cluster/reach", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/mail/rewrite", "node/mail/provider", "node/observe/pressure", "node/queue", "node/secondcopy", "node/outbound/hostusers", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax", "store/secretfile"}},
 	{pkg: "cmd/postroadctl/", imports: []string{"node/admin/connector", "internal/nameless", "cmd/render", "node/review", "internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/cmdline", "cmd/contexts", "cmd/endpoints", "filter", "migration/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/overview", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/mail", "node/mail/codes", "proto/", "store/directory/", "store/importfile", "store/safefile", "store/textfile", "internal/syntax"}},
 
 	// End-to-end tests see the product from outside only. reference writes pages; only tests

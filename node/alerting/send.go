@@ -16,7 +16,7 @@ import (
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/alerting/channel"
 	"github.com/postroad/postroad/node/alerting/troubles"
-	"github.com/postroad/postroad/node/post"
+	"github.com/postroad/postroad/node/httppost"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	noticev1 "github.com/postroad/postroad/proto/postroad/notice/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -196,7 +196,7 @@ func (n *Notifier) Relay(ctx context.Context, req *noticev1.RelayRequest) *notic
 		return &noticev1.RelayResponse{}
 	}
 	resp := &noticev1.RelayResponse{Error: err.Error()}
-	if refusal, ok := errors.AsType[*post.Error](err); ok {
+	if refusal, ok := errors.AsType[*httppost.Error](err); ok {
 		resp.RetryAfterMs = refusal.RetryAfter.Milliseconds()
 	}
 	return resp

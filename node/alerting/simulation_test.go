@@ -18,7 +18,7 @@ import (
 
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/alerting/channel"
-	"github.com/postroad/postroad/node/post"
+	"github.com/postroad/postroad/node/httppost"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	noticev1 "github.com/postroad/postroad/proto/postroad/notice/v1"
@@ -341,7 +341,9 @@ func TestWarningsAreCalm(t *testing.T) {
 
 func TestChannelThatIsAway(t *testing.T) {
 	simulate(t, "a b c d e", channels, func(w *world) {
-		w.set(func() { w.refusal = &post.Error{Text: "too many requests", Status: 429, RetryAfter: 20 * time.Minute} })
+		w.set(func() {
+			w.refusal = &httppost.Error{Text: "too many requests", Status: 429, RetryAfter: 20 * time.Minute}
+		})
 		w.fail(fault(doctor.Fail, doctor.EtcdDown, doctor.Etcd))
 		w.expect(19 * time.Minute)
 		w.set(func() {

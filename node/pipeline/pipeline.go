@@ -32,6 +32,7 @@ import (
 	"github.com/postroad/postroad/node/cluster/mailports"
 	"github.com/postroad/postroad/node/cluster/rollback"
 	"github.com/postroad/postroad/node/cluster/transport"
+	"github.com/postroad/postroad/node/httppost"
 	"github.com/postroad/postroad/node/inbound/checkpoint"
 	"github.com/postroad/postroad/node/inbound/httpd"
 	"github.com/postroad/postroad/node/inbound/localsenders"
@@ -56,7 +57,6 @@ import (
 	"github.com/postroad/postroad/node/outbound/signin"
 	"github.com/postroad/postroad/node/outbound/sizes"
 	"github.com/postroad/postroad/node/pipeline/precheck"
-	"github.com/postroad/postroad/node/post"
 	"github.com/postroad/postroad/node/queue"
 	"github.com/postroad/postroad/node/queue/providers"
 	"github.com/postroad/postroad/node/queue/schedule"
@@ -152,7 +152,7 @@ type Pipeline struct {
 	departure *departure.Rules
 
 	Webhooks      *webhook.Set
-	webhookClient *post.Client
+	webhookClient *httppost.Client
 
 	providers providers.Usage
 	Sizes     *sizes.Limits

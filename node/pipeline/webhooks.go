@@ -3,15 +3,15 @@ package pipeline
 import (
 	"context"
 
+	"github.com/postroad/postroad/node/httppost"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/observe/pressure"
 	"github.com/postroad/postroad/node/observe/webhook"
-	"github.com/postroad/postroad/node/post"
 )
 
 // wireWebhooks loads the webhooks before any mail moves, so that none misses an event.
 func (p *Pipeline) wireWebhooks() {
-	p.webhookClient = post.NewClient()
+	p.webhookClient = httppost.NewClient()
 	p.Webhooks = webhook.New(webhook.Config{
 		Server: p.Self.Name, Spool: p.Spool, Post: p.webhookClient.Post, Logger: p.Logger.Named("webhook"),
 		Waiting: func(ctx context.Context) error { return p.Queues.NoteWaiting(ctx) }, DiskShort: p.diskShort,

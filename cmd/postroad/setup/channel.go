@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/postroad/postroad/node/httppost"
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/post"
 )
 
 // channelFile holds the URL of the first channel.
@@ -62,7 +62,7 @@ func (a *Answers) readChannelURL() error {
 	if err := checkRereadable(a.ChannelURLFile); err != nil {
 		return fmt.Errorf("--channel-url-file: %s %w", a.ChannelURLFile, err)
 	}
-	text, err := post.ReadSecret(a.ChannelURLFile)
+	text, err := httppost.ReadSecret(a.ChannelURLFile)
 	if err == nil {
 		a.channelURL, err = checkChannelURL(text)
 	}
@@ -73,7 +73,7 @@ func (a *Answers) readChannelURL() error {
 }
 
 func checkChannelURL(s string) (string, error) {
-	if _, ok := post.ParseURL(s); !ok {
+	if _, ok := httppost.ParseURL(s); !ok {
 		return "", errors.New("must be a URL that begins with https:// or http://")
 	}
 	return s, nil
@@ -84,7 +84,7 @@ func (f *founder) writeChannel(a Answers, p progress) error {
 	if a.channelURL == "" {
 		return nil
 	}
-	if old, err := post.ReadSecret(f.etc(channelFile)); err == nil && old != a.channelURL {
+	if old, err := httppost.ReadSecret(f.etc(channelFile)); err == nil && old != a.channelURL {
 		return fmt.Errorf("%s has another URL, and nothing is overwritten; delete the file, or name it with --channel-url-file", f.etc(channelFile))
 	}
 	// In a container, a folder with other files than setup.json would be taken for the user's own.

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/node/httppost"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/oneshot"
-	"github.com/postroad/postroad/node/post"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -49,7 +49,7 @@ func (s *Sender) ways(ch directory.Channel) ([]Way, error) {
 	now := time.Now()
 	from, err := mail.ParseAddress(cmp.Or(ch.Spec.GetFrom(), directory.Postmaster(conf.Organization().Spec, conf.FirstDomain())))
 	if err != nil {
-		return nil, &post.Error{Text: "the mail has no sender address", Cure: "set the field from of the Channel"}
+		return nil, &httppost.Error{Text: "the mail has no sender address", Cure: "set the field from of the Channel"}
 	}
 	var random [10]byte
 	rand.Read(random[:])
@@ -62,13 +62,13 @@ func (s *Sender) ways(ch directory.Channel) ([]Way, error) {
 	}
 	ways, err := s.cfg.Mailer.Ways(e)
 	if err != nil {
-		return nil, &post.Error{Text: line(err.Error(), 300), Cure: "correct the field to of the Channel"}
+		return nil, &httppost.Error{Text: line(err.Error(), 300), Cure: "correct the field to of the Channel"}
 	}
 	for _, w := range ways {
 		if w.Hop.Kind != mail.HopNode || w.Targets[0].Destination.Place == mail.PlaceServer {
 			continue
 		}
-		err := &post.Error{
+		err := &httppost.Error{
 			Text: fmt.Sprintf("mail to %s leaves from another node, so this one cannot send it past the queues", w.Targets[0].Address),
 			Cure: "add a bridgehead of the connector " + w.Hop.Exit + " that has no hashedRecipients to the field servers of the Channel, or use another type",
 		}
@@ -112,7 +112,7 @@ func (s *Sender) deliver(ctx context.Context, w Way, c oneshot.Content) (results
 		return s.cfg.Mailer.Serve(ctx, w.Hop, feed)
 	})
 	failed := func(to mail.Address, why string) error {
-		return &post.Error{
+		return &httppost.Error{
 			Text: fmt.Sprintf("mail to %s was not sent: %s", to, strings.TrimSuffix(line(why, 300), ".")),
 			Cure: fmt.Sprintf("run `postroadctl probe smtp %s --sender %s`, which shows the dialogue", to, e.From),
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/postroad/postroad/node/post"
+	"github.com/postroad/postroad/node/httppost"
 	channelv1 "github.com/postroad/postroad/proto/postroad/channel/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -53,7 +53,7 @@ func (s *Sender) result(ch directory.Channel) *channelv1.ChannelResult {
 		r.AttemptedUnixMs = last.time.UnixMilli()
 		err = last.err
 	}
-	if e, ok := errors.AsType[*post.Error](err); ok {
+	if e, ok := errors.AsType[*httppost.Error](err); ok {
 		r.Outcome = channelv1.Outcome_OUTCOME_FAILED
 		r.Reason = e.Text
 		r.Cure = e.Cure

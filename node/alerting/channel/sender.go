@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/postroad/postroad/node/post"
+	"github.com/postroad/postroad/node/httppost"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -35,7 +35,7 @@ type Config struct {
 // Sender sends to the channels from one node. It is safe for concurrent use, and does nothing by itself.
 type Sender struct {
 	cfg    Config
-	client *post.Client
+	client *httppost.Client
 
 	mu   sync.Mutex
 	last map[directory.GUID]attempt
@@ -51,12 +51,12 @@ type attempt struct {
 
 // NewSender makes a Sender.
 func NewSender(cfg Config) *Sender {
-	return &Sender{cfg: cfg, client: post.NewClient(), last: map[directory.GUID]attempt{}}
+	return &Sender{cfg: cfg, client: httppost.NewClient(), last: map[directory.GUID]attempt{}}
 }
 
 // Send tells a channel of the notices in one message. Notices that exceed the service's size limit are
 // only counted. Mail counts as sent if it has reached one recipient, so that a wrong address does not make
-// the caller repeat it to the others. The error is or wraps a [*post.Error].
+// the caller repeat it to the others. The error is or wraps a [*httppost.Error].
 func (s *Sender) Send(ctx context.Context, ch directory.Channel, notices []Notice) error {
 	if err := s.Check(ch); err != nil || len(notices) == 0 {
 		return err
@@ -73,7 +73,7 @@ func (s *Sender) Send(ctx context.Context, ch directory.Channel, notices []Notic
 	return nil
 }
 
-// Beat calls the URL of a heartbeat channel. The error is a [*post.Error].
+// Beat calls the URL of a heartbeat channel. The error is a [*httppost.Error].
 func (s *Sender) Beat(ctx context.Context, ch directory.Channel) error {
 	if err := s.Check(ch); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (s *Sender) beat(ctx context.Context, ch directory.Channel) error {
 		return err
 	}
 	err = s.client.Post(ctx, to, http.Header{"Content-Type": {"text/plain"}}, []byte(s.cfg.Server+"\n"))
-	if e, ok := errors.AsType[*post.Error](err); ok && mayWantGet(e.Status) {
+	if e, ok := errors.AsType[*httppost.Error](err); ok && mayWantGet(e.Status) {
 		return s.client.Get(ctx, to)
 	}
 	return err
@@ -145,7 +145,7 @@ func (s *Sender) send(ctx context.Context, ch directory.Channel, m message) erro
 	case directoryv1.ChannelType_CHANNEL_TYPE_NTFY:
 		return s.post(ctx, ch, ntfyHeader(m), ntfy(m))
 	}
-	return &post.Error{Text: "this node cannot send alerts to a channel of the type " + directory.ChannelTypeName(ch.Spec), Cure: "upgrade the node"}
+	return &httppost.Error{Text: "this node cannot send alerts to a channel of the type " + directory.ChannelTypeName(ch.Spec), Cure: "upgrade the node"}
 }
 
 // ntfyHeader lets only a failure ring through. ntfy decodes a title as RFC 2047 says.
@@ -176,16 +176,16 @@ func (s *Sender) post(ctx context.Context, ch directory.Channel, header http.Hea
 // url reads the file anew for each call, so that a new URL needs no restart.
 func (s *Sender) url(ch directory.Channel) (*url.URL, error) {
 	file := ch.Spec.GetUrlFile()
-	text, err := post.ReadSecret(file)
+	text, err := httppost.ReadSecret(file)
 	if err != nil {
 		return nil, err
 	}
-	to, ok := post.ParseURL(strings.ReplaceAll(text, placeholder, s.cfg.Server))
+	to, ok := httppost.ParseURL(strings.ReplaceAll(text, placeholder, s.cfg.Server))
 	if !ok {
-		return nil, &post.Error{Text: file + " holds no URL that begins with https:// or http://", Cure: "write the whole URL into the file, without quotes"}
+		return nil, &httppost.Error{Text: file + " holds no URL that begins with https:// or http://", Cure: "write the whole URL into the file, without quotes"}
 	}
 	if directory.IsHeartbeat(ch) && len(s.cfg.Directory().ChannelServers(ch)) > 1 && !strings.Contains(text, placeholder) {
-		return nil, &post.Error{
+		return nil, &httppost.Error{
 			Text: "the URL in " + file + " is not called, because several servers share it and a live one would hide a dead one",
 			Cure: "put " + placeholder + " into the URL, or make one Channel for each server and name that server in its field servers",
 		}

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/postroad/postroad/node/httppost"
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/post"
 	channelv1 "github.com/postroad/postroad/proto/postroad/channel/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"
@@ -71,7 +71,7 @@ func TestTheLastResultIsRemembered(t *testing.T) {
 				t.Fatal(err)
 			}
 			is(channelv1.Outcome_OUTCOME_UNSPECIFIED)
-			if e, ok := errors.AsType[*post.Error](s.Send(t.Context(), ch, trouble)); !ok || e.RetryAfter != 7*time.Second {
+			if e, ok := errors.AsType[*httppost.Error](s.Send(t.Context(), ch, trouble)); !ok || e.RetryAfter != 7*time.Second {
 				t.Errorf("got %#v", e)
 			}
 			is(channelv1.Outcome_OUTCOME_FAILED)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/postroad/postroad/node/post"
+	"github.com/postroad/postroad/node/httppost"
 )
 
 const (
@@ -62,7 +62,7 @@ type backlog struct {
 	pausedUntil time.Time
 	// failingSince is zero while the receiver works. It stays zero if the receiver only refuses again what it has refused before.
 	failingSince time.Time
-	lastFailure  *post.Error
+	lastFailure  *httppost.Error
 
 	absence time.Duration // how long the receiver has been away in all
 	awayAt  time.Time     // of the last answer, if that said that the receiver is away
@@ -113,7 +113,7 @@ func (b *backlog) worked() {
 }
 
 // presence takes note of a failure, and returns the seconds of a clock that stands still while the receiver is away.
-func (b *backlog) presence(why *post.Error, now time.Time) uint32 {
+func (b *backlog) presence(why *httppost.Error, now time.Time) uint32 {
 	if !b.awayAt.IsZero() {
 		b.absence += now.Sub(b.awayAt)
 	}
@@ -125,7 +125,7 @@ func (b *backlog) presence(why *post.Error, now time.Time) uint32 {
 }
 
 // failed puts an entry back, and reports whether it is given up instead.
-func (b *backlog) failed(e entry, why *post.Error, now time.Time) (givenUp bool) {
+func (b *backlog) failed(e entry, why *httppost.Error, now time.Time) (givenUp bool) {
 	b.failures = b.failures + 1
 	b.lastFailure = why
 	if b.failingSince.IsZero() && (away(why) || e.tries == 0) {
@@ -147,7 +147,7 @@ func (b *backlog) failed(e entry, why *post.Error, now time.Time) (givenUp bool)
 	return givenUp
 }
 
-func (b *backlog) pauseAfter(why *post.Error) time.Duration {
+func (b *backlog) pauseAfter(why *httppost.Error) time.Duration {
 	switch {
 	case away(why):
 		b.pause = min(max(2*b.pause, firstPause), lastPause)
@@ -159,7 +159,7 @@ func (b *backlog) pauseAfter(why *post.Error) time.Duration {
 }
 
 // away reports whether a failure is about the receiver as a whole, and not about one event.
-func away(e *post.Error) bool {
+func away(e *httppost.Error) bool {
 	return slices.Contains([]int{0, http.StatusGone, http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable,
 		http.StatusGatewayTimeout}, e.Status)
 }

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/postroad/postroad/node/post"
+	"github.com/postroad/postroad/node/httppost"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -23,33 +23,33 @@ const minSecret = 24
 // readKeys returns the keys that can be read, and an error for the others. During a rotation, one missing file must not stop the events.
 func readKeys(files []string) (keys [][]byte, err error) {
 	for _, file := range files {
-		text, failed := post.ReadSecret(file)
+		text, failed := httppost.ReadSecret(file)
 		encoded, marked := strings.CutPrefix(text, "whsec_")
 		key, invalid := base64.StdEncoding.DecodeString(encoded)
 		switch {
 		case failed != nil:
 			err = failed
 		case !marked || invalid != nil || len(key) < minSecret:
-			err = &post.Error{Text: fmt.Sprintf("%s does not hold whsec_ and at least %d bytes in base64", file, minSecret),
+			err = &httppost.Error{Text: fmt.Sprintf("%s does not hold whsec_ and at least %d bytes in base64", file, minSecret),
 				Cure: `make a secret on any computer with echo "whsec_$(openssl rand -base64 32)", write it into the file, and give it to the receiver too`}
 		default:
 			keys = append(keys, key)
 		}
 	}
 	if len(files) == 0 {
-		err = &post.Error{Text: "the webhook has no secret", Cure: "name a file in secretFiles"}
+		err = &httppost.Error{Text: "the webhook has no secret", Cure: "name a file in secretFiles"}
 	}
 	return keys, err
 }
 
 func readURL(spec *directoryv1.Webhook) (*url.URL, error) {
 	if spec.GetUrlFile() != "" {
-		return post.ReadURL(spec.GetUrlFile())
+		return httppost.ReadURL(spec.GetUrlFile())
 	}
-	if u, ok := post.ParseURL(spec.GetUrl()); ok {
+	if u, ok := httppost.ParseURL(spec.GetUrl()); ok {
 		return u, nil
 	}
-	return nil, &post.Error{Text: "the URL is not valid", Cure: "correct the field url"}
+	return nil, &httppost.Error{Text: "the URL is not valid", Cure: "correct the field url"}
 }
 
 // signed returns the header of one attempt.
@@ -105,9 +105,9 @@ func (c *Config) request(ctx context.Context, w *settings, id string, body []byt
 }
 
 // failureOf returns an error in the form that has a cure, or nil.
-func failureOf(err error) *post.Error {
-	if e, ok := errors.AsType[*post.Error](err); ok || err == nil {
+func failureOf(err error) *httppost.Error {
+	if e, ok := errors.AsType[*httppost.Error](err); ok || err == nil {
 		return e
 	}
-	return &post.Error{Text: err.Error(), Cure: "correct that; no restart is needed"}
+	return &httppost.Error{Text: err.Error(), Cure: "correct that; no restart is needed"}
 }

@@ -12,8 +12,8 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/node/httppost"
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/post"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -160,9 +160,9 @@ func (s *sender) work(ctx context.Context, e entry) {
 
 func (s *sender) attempt(ctx context.Context, e entry) {
 	body, err := s.c.Spool.Note(s.prefix + string(e.key[:]))
-	var why *post.Error
+	var why *httppost.Error
 	if err != nil { // the status makes it a fault of this event, so the others go on
-		why = &post.Error{Status: -1, Text: "an event cannot be read: " + err.Error(), Cure: "restart the node, which repairs its spool"}
+		why = &httppost.Error{Status: -1, Text: "an event cannot be read: " + err.Error(), Cure: "restart the node, which repairs its spool"}
 	} else if body != nil { // the spool skips the notes of an outcome whose message has left meanwhile
 		why = failureOf(s.c.request(ctx, s.settings.Load(), e.key.id(), body))
 	}
@@ -190,7 +190,7 @@ func (s *sender) succeeded(e entry) {
 	}
 }
 
-func (s *sender) retry(e entry, why *post.Error) {
+func (s *sender) retry(e entry, why *httppost.Error) {
 	s.failed++
 	now := time.Now()
 	if s.backlog.failed(e, why, now) {

@@ -41,7 +41,7 @@ func parseKey(key string) (prefix string, k eventKey, isEvent bool) {
 type Config struct {
 	Server string // the name of this node
 	Spool  *spool.Spool
-	// Post is [post.Client.Post].
+	// Post is [httppost.Client.Post].
 	Post func(context.Context, *url.URL, http.Header, []byte) error
 	// Waiting writes the events of mail that waits without an attempt. It is called regularly while there is a webhook.
 	Waiting func(context.Context) error

@@ -20,8 +20,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/node/httppost"
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/post"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -118,7 +118,9 @@ func (g *rig) answers(f func(ctx context.Context, host, body string) error) {
 }
 
 func status(code int) func(context.Context, string, string) error {
-	return func(context.Context, string, string) error { return &post.Error{Text: fmt.Sprint(code), Status: code} }
+	return func(context.Context, string, string) error {
+		return &httppost.Error{Text: fmt.Sprint(code), Status: code}
+	}
 }
 
 func (g *rig) emit(local string, n int) {
@@ -174,7 +176,7 @@ func TestRefusedEventsBlockNoOthersAndEnd(t *testing.T) {
 		g := newRig(t)
 		g.answers(func(_ context.Context, _, body string) error {
 			if strings.Contains(body, "bad") {
-				return &post.Error{Status: http.StatusBadRequest}
+				return &httppost.Error{Status: http.StatusBadRequest}
 			}
 			return nil
 		})
@@ -230,7 +232,7 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t)
 		g.answers(func(context.Context, string, string) error {
-			return &post.Error{Status: http.StatusTooManyRequests, RetryAfter: 5 * time.Minute}
+			return &httppost.Error{Status: http.StatusTooManyRequests, RetryAfter: 5 * time.Minute}
 		})
 		g.start(0, "a")
 		g.emit("r", 1)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/postroad/postroad/node/post"
+	"github.com/postroad/postroad/node/httppost"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 )
 
@@ -36,17 +36,17 @@ func unixMs(t time.Time) int64 {
 }
 
 // Faults says, by the names of webhooks, what is wrong with them on this node. It reads their files, and sends nothing.
-func (s *Set) Faults() map[string]*post.Error {
-	faults := map[string]*post.Error{}
+func (s *Set) Faults() map[string]*httppost.Error {
+	faults := map[string]*httppost.Error{}
 	for _, h := range s.all() {
 		w := h.settings.Load()
 		_, badURL := readURL(w.Spec)
 		_, badKey := readKeys(w.Spec.GetSecretFiles())
 		switch {
 		case w.invalid != nil:
-			faults[w.Name] = &post.Error{Text: "its filter cannot be read, so no mail is selected: " + w.invalid.Error(), Cure: "upgrade the node"}
+			faults[w.Name] = &httppost.Error{Text: "its filter cannot be read, so no mail is selected: " + w.invalid.Error(), Cure: "upgrade the node"}
 		case h.unreadable != nil:
-			faults[w.Name] = &post.Error{Text: "its backlog cannot be read: " + h.unreadable.Error(), Cure: "restart the node, which repairs its spool"}
+			faults[w.Name] = &httppost.Error{Text: "its backlog cannot be read: " + h.unreadable.Error(), Cure: "restart the node, which repairs its spool"}
 		case badURL != nil || badKey != nil:
 			faults[w.Name] = failureOf(cmp.Or(badURL, badKey))
 		}

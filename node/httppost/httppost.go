@@ -1,8 +1,8 @@
-// Package post sends HTTP requests to URLs that are secrets, such as those of Slack and of webhooks.
+// Package httppost sends HTTP requests to URLs that are secrets, such as those of Slack and of webhooks.
 //
 // No error repeats a URL's path, query or password. Redirects are not followed, answers are bounded,
 // and the proxy of the environment and the CAs of the system are used.
-package post
+package httppost
 
 import (
 	"bytes"
