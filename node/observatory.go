@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"go.uber.org/zap"
 
-	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/internal/requestlimit"
 	"github.com/postroad/postroad/node/admin/operator"
 	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/observe/pressure"
@@ -56,11 +56,11 @@ func newObservatory(n *Node, p *parts) (*observatory, error) {
 	p.port(func() { _ = l.Close() })
 	s := &http.Server{Handler: o.handler(), ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10,
 		WriteTimeout: time.Minute, ErrorLog: zap.NewStdLog(n.log.Named("metrics"))}
-	intake.Guard(s)
+	requestlimit.Guard(s)
 	p.run("metrics", func(ctx context.Context) error {
 		stop := context.AfterFunc(ctx, func() { _ = s.Close() })
 		defer stop()
-		if err := s.Serve(new(intake.Lobby).Listener(l)); !errors.Is(err, http.ErrServerClosed) {
+		if err := s.Serve(new(requestlimit.Lobby).Listener(l)); !errors.Is(err, http.ErrServerClosed) {
 			return err
 		}
 		return nil

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/postroad/postroad/internal/budget"
-	"github.com/postroad/postroad/internal/intake/intaketest"
+	"github.com/postroad/postroad/internal/requestlimit/limittest"
 	"github.com/postroad/postroad/node/authority/trust"
 )
 
@@ -23,8 +23,8 @@ func TestNoRouteOfTheMetricsPortReadsALargeBody(t *testing.T) {
 	o := &observatory{node: &Node{cfg: Config{Pprof: true}}, registry: prometheus.NewRegistry()}
 	ended, end := context.WithCancel(t.Context()) // a profile would take its time
 	end()
-	for _, route := range intaketest.Routes(t, o.routes()) {
-		for _, body := range intaketest.Bodies(40 << 20) {
+	for _, route := range limittest.Routes(t, o.routes()) {
+		for _, body := range limittest.Bodies(40 << 20) {
 			req := httptest.NewRequestWithContext(ended, route.Method, route.Path, body)
 			req.Header.Set("Content-Type", body.Type)
 			o.handler().ServeHTTP(httptest.NewRecorder(), req)
@@ -69,12 +69,12 @@ func TestEveryMethodClaimsItsMemory(t *testing.T) {
 		defer conn.Close()
 		served := 0
 		for _, method := range knownMethods() {
-			if status.Code(intaketest.Call(t.Context(), conn, method, []byte{0xff})) == codes.Unimplemented {
+			if status.Code(limittest.Call(t.Context(), conn, method, []byte{0xff})) == codes.Unimplemented {
 				continue
 			}
 			served++
 			call := func() error {
-				return intaketest.Call(t.Context(), conn, method, intaketest.Heavy(t, method, port.size), grpc.UseCompressor("gzip"))
+				return limittest.Call(t.Context(), conn, method, limittest.Heavy(t, method, port.size), grpc.UseCompressor("gzip"))
 			}
 			err := call()
 			// The test borrows the certificate of a running node, whose own stream of second copies may replace this one.

@@ -47,7 +47,7 @@ var layers = [][]string{
 	{"store/"},
 	{"node/mail/"},
 	{"linkstate/", "routing", "filter"},
-	{"internal/clientauth", "internal/intake/", "internal/secret"},
+	{"internal/clientauth", "internal/requestlimit/", "internal/secret"},
 	{"internal/syntax", "internal/budget", "internal/container", "internal/dialfault", "internal/envproxy", "internal/journald", "internal/lazyregexp", "internal/nameless", "internal/pace", "internal/phrase", "internal/recent", "internal/tcpline", "internal/testport", "internal/testsize", "proto/", "deploy/scenarios"},
 }
 
@@ -56,7 +56,7 @@ var rules = []rule{
 	// The stages, in the order in which a message meets them. smtpd and vserver are one stage:
 	// the protocol, and the rules for it.
 	{pkg: "node/inbound/smtpd", imports: []string{"node/mail", "node/mail/dialog", "node/mail/lineend"}},
-	{pkg: "node/inbound/httpd", imports: []string{"internal/intake", "node/inbound/smtpd", "node/mail", "node/mail/journey", "node/mail/draft", "node/mail/header", "node/mail/lineend", "proto/"}},
+	{pkg: "node/inbound/httpd", imports: []string{"internal/requestlimit", "node/inbound/smtpd", "node/mail", "node/mail/journey", "node/mail/draft", "node/mail/header", "node/mail/lineend", "proto/"}},
 	{pkg: "node/inbound/vserver", imports: []string{"node/inbound/checkpoint", "node/border/scanticket", "filter", "node/inbound/httpd", "node/border/authenticate", "node/border/mailrule", "node/border/milter", "node/inbound/policy", "node/mail/access", "node/inbound/winauth", "node/cluster/cutoff", "node/inbound/ratelimit", "node/inbound/smtpd", "node/inbound/w3clog", "node/mail", "node/mail/codec", "node/mail/dialog", "node/mail/draft", "node/mail/header", "node/mail/recode", "node/mail/rewrite", "proto/", "store/directory", "store/ldap", "internal/syntax", "store/safefile", "store/secretfile"}},
 	{pkg: "node/inbound/submit", imports: []string{"node/border/dkim", "node/mail", "node/mail/codec", "node/mail/header", "store/spool"}},
 	{pkg: "node/inbound/dequeue", imports: []string{"node/mail"}},
@@ -80,7 +80,7 @@ var rules = []rule{
 	{pkg: "node/queue/ondisk", imports: []string{"node/mail"}, not: impure},
 	{pkg: "node/queue/quota", imports: []string{"node/mail"}, not: impure},
 	{pkg: "node/queue/health", imports: []string{"node/mail"}, not: impure},
-	{pkg: "node/secondcopy", imports: []string{"internal/intake", "internal/tcpline", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/codec", "node/secondcopy/custody", "proto/", "store/directory", "store/spool"}},
+	{pkg: "node/secondcopy", imports: []string{"internal/requestlimit", "internal/tcpline", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/codec", "node/secondcopy/custody", "proto/", "store/directory", "store/spool"}},
 	{pkg: "node/secondcopy/custody", imports: []string{"node/mail"}, not: impure},
 
 	{pkg: "node/outbound/resolve", imports: []string{"internal/dialfault", "node/border/dane", "node/mail", "store/directory"}},
@@ -133,7 +133,7 @@ var rules = []rule{
 	{pkg: "node/cluster/cutoff"},
 	{pkg: "node/cluster/dirsync", imports: []string{"proto/", "store/directory", "store/ldap"}},
 	{pkg: "node/cluster/forward", imports: []string{"internal/tcpline", "linkstate", "node/cluster/cutoff", "node/cluster/topo", "node/cluster/transport", "node/mail", "proto/", "store/directory"}},
-	{pkg: "node/cluster/gossip", imports: []string{"internal/intake", "linkstate", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "proto/", "store/safefile"}},
+	{pkg: "node/cluster/gossip", imports: []string{"internal/requestlimit", "linkstate", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "proto/", "store/safefile"}},
 	{pkg: "node/cluster/history", imports: []string{"proto/"}},
 	{pkg: "node/cluster/rollback", imports: []string{"proto/", "store/spool"}},
 	{pkg: "node/cluster/load", imports: []string{"proto/"}, not: impure},
@@ -145,12 +145,12 @@ var rules = []rule{
 	{pkg: "node/cluster/transport", imports: []string{"internal/tcpline"}},
 
 	// authority decides who is who, and who may change what.
-	{pkg: "node/authority/changes", imports: []string{"internal/intake", "node/authority/judge", "node/authority/trust", "node/authority/trustsync", "proto/", "store/directory", "store/directory/vocabulary", "store/etcd/"}},
+	{pkg: "node/authority/changes", imports: []string{"internal/requestlimit", "node/authority/judge", "node/authority/trust", "node/authority/trustsync", "proto/", "store/directory", "store/directory/vocabulary", "store/etcd/"}},
 	{pkg: "node/authority/consoleusers", imports: []string{"internal/envproxy", "internal/clientauth", "proto/", "store/directory", "store/ldap", "store/secretfile"}},
 	{pkg: "node/authority/grants", imports: []string{"node/authority/consoleusers", "node/authority/judge", "node/authority/trust", "proto/", "store/directory", "store/etcd", "store/safefile"}},
 	{pkg: "node/authority/issuer", imports: []string{"node/authority/trust", "proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/authority/judge", imports: []string{"filter", "node/mail", "node/authority/trust", "proto/", "store/directory"}, not: impure},
-	{pkg: "node/authority/member", imports: []string{"internal/intake", "node/authority/judge", "node/authority/recovery", "node/authority/trust", "proto/", "store/directory", "store/directory/vocabulary", "store/etcd/protocol", "store/safefile"}},
+	{pkg: "node/authority/member", imports: []string{"internal/requestlimit", "node/authority/judge", "node/authority/recovery", "node/authority/trust", "proto/", "store/directory", "store/directory/vocabulary", "store/etcd/protocol", "store/safefile"}},
 	{pkg: "node/authority/recovery", imports: []string{"internal/container", "node/authority/trust", "node/authority/trustsync", "proto/", "store/directory", "store/directory/vocabulary", "store/directory/document", "store/safefile", "store/textfile"}},
 	{pkg: "node/authority/trust", imports: []string{"proto/", "store/safefile", "store/secretfile"}},
 	{pkg: "node/authority/trust/trusttest", imports: []string{"node/authority/trust"}},
@@ -177,9 +177,9 @@ var rules = []rule{
 	{pkg: "node/mail/srs", imports: []string{"node/mail"}, not: impure},
 
 	// admin serves the API. client, view, draw and verify are for every front end.
-	{pkg: "node/admin", imports: []string{"node/observe/audit", "store/daily", "node/admin/connector", "linkstate", "node/cluster/paths", "node/review", "internal/container", "internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/authority/grants", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/observe/livelog", "node/mail", "node/mail/journey", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/handover", "node/observe/track", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "store/directory/essential", "store/directory/vocabulary", "store/etcd/protocol", "internal/syntax"}},
+	{pkg: "node/admin", imports: []string{"node/observe/audit", "store/daily", "node/admin/connector", "linkstate", "node/cluster/paths", "node/review", "internal/container", "internal/requestlimit", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/authority/grants", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/observe/livelog", "node/mail", "node/mail/journey", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/handover", "node/observe/track", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "store/directory/essential", "store/directory/vocabulary", "store/etcd/protocol", "internal/syntax"}},
 	{pkg: "node/admin/client", imports: []string{"node/authority/trust", "node/admin/verify", "proto/", "store/directory", "store/directory/vocabulary", "store/directory/document", "store/directory/layout", "internal/syntax"}},
-	{pkg: "node/admin/console", imports: []string{"node/admin/connector", "node/admin/manual", "node/mail/rewrite", "internal/container", "internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/authority/grants", "node/authority/judge", "node/authority/trust", "node/mail", "node/mail/journey", "node/mail/codes", "node/observe/top", "node/observe/track", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
+	{pkg: "node/admin/console", imports: []string{"node/admin/connector", "node/admin/manual", "node/mail/rewrite", "internal/container", "internal/requestlimit", "filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/authority/grants", "node/authority/judge", "node/authority/trust", "node/mail", "node/mail/journey", "node/mail/codes", "node/observe/top", "node/observe/track", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
 	{pkg: "node/admin/connector", imports: []string{"node/admin/doctor", "node/admin/verify", "proto/"}, not: impure},
 	{pkg: "node/admin/doctor", imports: []string{"internal/container", "linkstate", "node/mail/codes", "node/mail/cure", "node/admin/verify", "node/mail", "proto/", "store/directory", "store/directory/vocabulary", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/examine", imports: []string{"internal/container", "filter", "node/", "proto/", "routing", "store/", "internal/syntax"}},
@@ -196,7 +196,7 @@ var rules = []rule{
 	{pkg: "node/simulate", imports: []string{"linkstate", "node/inbound/smtpd", "filter", "node/border/mailrule", "node/border/scanticket", "node/categorize", "node/cluster/topo", "node/inbound/vserver", "node/mail/", "node/outbound/local", "node/outbound/resolve", "node/pipeline/precheck", "node/route", "proto/", "store/directory"}},
 	{pkg: "node/pipeline/precheck", imports: []string{"filter", "node/categorize", "node/mail", "node/outbound/local", "node/route", "proto/", "routing", "store/directory", "internal/syntax"}},
 	{pkg: "internal/testnode", imports: []string{"deploy/scenarios", "node/", "proto/", "store/"}},
-	{pkg: "node", imports: []string{"internal/envproxy", "internal/container", "internal/intake", "internal/journald", "linkstate", "node/", "proto/", "routing", "store/", "internal/syntax"}},
+	{pkg: "node", imports: []string{"internal/envproxy", "internal/container", "internal/requestlimit", "internal/journald", "linkstate", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 
 	// store keeps mail and the configuration.
 	{pkg: "store/catalog", imports: []string{"proto/", "store/directory", "store/safefile"}},
@@ -239,8 +239,8 @@ var rules = []rule{
 	{pkg: "internal/tcpline"},
 	{pkg: "internal/nameless"},
 	{pkg: "internal/budget"},
-	{pkg: "internal/intake"},
-	{pkg: "internal/intake/intaketest"},
+	{pkg: "internal/requestlimit"},
+	{pkg: "internal/requestlimit/limittest"},
 	{pkg: "internal/container"},
 	{pkg: "internal/journald"},
 	{pkg: "internal/testport"},
@@ -276,7 +276,7 @@ var rules = []rule{
 // owners are the only packages that may use gRPC, etcd and Pebble. The etcd client's
 // errors are gRPC's, and so are its redial settings.
 var owners = map[string][]string{
-	"google.golang.org/grpc": {"store/etcd/", "node/authority/changes", "node/cluster/cutoff", "node/cluster/gossip", "node/authority/grants", "internal/intake/", "node/authority/member", "node/authority/trust/trusttest", "node/secondcopy", "node/inbound/httpd", "node/admin", "node/admin/client", "node/admin/console", "node/admin/overview", "cmd/postroadctl/", "cmd/postroad/", "proto/", "test/e2e/harness"},
+	"google.golang.org/grpc": {"store/etcd/", "node/authority/changes", "node/cluster/cutoff", "node/cluster/gossip", "node/authority/grants", "internal/requestlimit/", "node/authority/member", "node/authority/trust/trusttest", "node/secondcopy", "node/inbound/httpd", "node/admin", "node/admin/client", "node/admin/console", "node/admin/overview", "cmd/postroadctl/", "cmd/postroad/", "proto/", "test/e2e/harness"},
 	"go.etcd.io/etcd":        {"store/etcd/", "node/authority/member"},
 	"go.etcd.io/etcd/server": {"node/authority/member"},
 	"github.com/cockroachdb": {"store/spool/", "store/catalog", "test/bench"},

@@ -10,21 +10,21 @@ import (
 
 // bounded names the files that make an HTTP or gRPC server, each with the test that walks its routes or methods.
 var bounded = map[string]string{
-	"node/admin/console/server.go":   "TestEveryRouteBoundsItsBody",
-	"node/admin/server.go":           "TestEveryMethodClaimsItsMemory",
-	"node/admin/withdrawn.go":        "TestNoMethodOfAWithdrawnNodeTakesALargeRequest",
-	"node/border/acme/http01.go":     "TestTheChallengePortReadsNoBody",
-	"node/cluster/gossip/server.go":  "TestEveryMethodClaimsItsMemory",
-	"internal/intake/server.go":      "TestRequestsAreBoundedByWhatTheyBecome",
-	"node/authority/member/ports.go": "TestNoMethodExpandsTheRequestOfARefusedClient",
-	"node/inbound/httpd/grpc.go":     "TestNoRouteOrMethodTakesMemoryWithoutAClaim",
-	"node/inbound/httpd/server.go":   "TestNoRouteReadsTheBodyOfAStranger",
-	"node/observatory.go":            "TestNoRouteOfTheMetricsPortReadsALargeBody",
+	"node/admin/console/server.go":    "TestEveryRouteBoundsItsBody",
+	"node/admin/server.go":            "TestEveryMethodClaimsItsMemory",
+	"node/admin/withdrawn.go":         "TestNoMethodOfAWithdrawnNodeTakesALargeRequest",
+	"node/border/acme/http01.go":      "TestTheChallengePortReadsNoBody",
+	"node/cluster/gossip/server.go":   "TestEveryMethodClaimsItsMemory",
+	"internal/requestlimit/server.go": "TestRequestsAreBoundedByWhatTheyBecome",
+	"node/authority/member/ports.go":  "TestNoMethodExpandsTheRequestOfARefusedClient",
+	"node/inbound/httpd/grpc.go":      "TestNoRouteOrMethodTakesMemoryWithoutAClaim",
+	"node/inbound/httpd/server.go":    "TestNoRouteReadsTheBodyOfAStranger",
+	"node/observatory.go":             "TestNoRouteOfTheMetricsPortReadsALargeBody",
 }
 
 func TestEveryServerHasATestOfItsBounds(t *testing.T) {
 	atTop(t)
-	makesServer := regexp.MustCompile(`\b(grpc|intake)\.NewServer\(|\bhttp\.(Server\{|Server\n|Serve\(|ServeTLS\(|ListenAndServe)|new\(http\.Server\)`)
+	makesServer := regexp.MustCompile(`\b(grpc|requestlimit)\.NewServer\(|\bhttp\.(Server\{|Server\n|Serve\(|ServeTLS\(|ListenAndServe)|new\(http\.Server\)`)
 	var tests strings.Builder
 	servers := map[string]bool{}
 	for _, p := range packages(t) {
@@ -44,7 +44,7 @@ func TestEveryServerHasATestOfItsBounds(t *testing.T) {
 	}
 	for file := range servers {
 		if bounded[file] == "" {
-			t.Errorf("%s makes a server: bound it with internal/intake, write a test that walks its routes or methods, and name both in servers_test.go", file)
+			t.Errorf("%s makes a server: bound it with internal/requestlimit, write a test that walks its routes or methods, and name both in servers_test.go", file)
 		}
 	}
 	for file, test := range bounded {

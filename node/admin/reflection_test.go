@@ -7,13 +7,13 @@ import (
 	"google.golang.org/grpc/health"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/internal/requestlimit"
 )
 
 // Users read the comments with `grpcurl describe`, so each call, and all that it takes or returns,
 // needs a sentence.
 func TestReflectionExplainsEverything(t *testing.T) {
-	g := intake.NewServer(intake.Config{MaxMessage: maxRequest, Window: requestWindow, MaxCalls: maxCalls})
+	g := requestlimit.NewServer(requestlimit.Config{MaxMessage: maxRequest, Window: requestWindow, MaxCalls: maxCalls})
 	resolver := &commented{}
 	(&Server{health: health.NewServer()}).add(nil, g)
 	seen := map[protoreflect.FullName]bool{}

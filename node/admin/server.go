@@ -23,7 +23,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/budget"
-	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/internal/requestlimit"
 	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/cluster/cutoff"
 	"github.com/postroad/postroad/node/cluster/transport"
@@ -146,7 +146,7 @@ type Server struct {
 	peers   *peers
 	acting  *peers          // the same, with the patience for what takes its time
 	inside  *insideListener // for the console; nil if that is off
-	servers []*intake.Server
+	servers []*requestlimit.Server
 	serve   []func() error
 	reasons reasonFetches
 	// lastChange is the revision of the last change that was made through this node.
@@ -196,13 +196,13 @@ func New(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-func (s *Server) newServer(creds credentials.TransportCredentials, options ...grpc.ServerOption) *intake.Server {
-	return intake.NewServer(intake.Config{
+func (s *Server) newServer(creds credentials.TransportCredentials, options ...grpc.ServerOption) *requestlimit.Server {
+	return requestlimit.NewServer(requestlimit.Config{
 		Memory: s.cfg.Memory, Credentials: creds, MaxMessage: maxRequest, Window: requestWindow, MaxCalls: maxCalls, Collects: true,
 	}, options...)
 }
 
-func (s *Server) add(l net.Listener, g *intake.Server) {
+func (s *Server) add(l net.Listener, g *requestlimit.Server) {
 	acmev1.RegisterACMEServiceServer(g, &acmeService{s: s})
 	auditv1.RegisterAuditServiceServer(g, &auditService{s: s})
 	channelv1.RegisterChannelServiceServer(g, &channelService{s: s})

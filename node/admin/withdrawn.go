@@ -10,7 +10,7 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
-	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/internal/requestlimit"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 )
 
@@ -32,10 +32,10 @@ func ServeWithdrawn(ctx context.Context, socket, notice string, examine func(con
 	return nil
 }
 
-func withdrawnServer(notice string, examine func(context.Context, []string) *doctorv1.ExamineResponse) *intake.Server {
+func withdrawnServer(notice string, examine func(context.Context, []string) *doctorv1.ExamineResponse) *requestlimit.Server {
 	refusal := status.Error(codes.FailedPrecondition, notice)
-	bounds := intake.Config{Credentials: socketCredentials{}, MaxMessage: maxQuestion, Window: requestWindow, MaxCalls: maxCalls}
-	g := intake.NewServer(bounds, grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { return refusal }))
+	bounds := requestlimit.Config{Credentials: socketCredentials{}, MaxMessage: maxQuestion, Window: requestWindow, MaxCalls: maxCalls}
+	g := requestlimit.NewServer(bounds, grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { return refusal }))
 	doctorv1.RegisterDoctorServiceServer(g, withdrawnDoctor{examine: examine, refusal: refusal})
 	notServing := health.NewServer()
 	notServing.Shutdown()

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/encoding/gzip"
 	"google.golang.org/grpc/status"
 
-	"github.com/postroad/postroad/internal/intake/intaketest"
+	"github.com/postroad/postroad/internal/requestlimit/limittest"
 )
 
 // Bound on the socket of a withdrawn node: 64 KiB for a request. Beyond the bound, the call fails.
@@ -25,13 +25,13 @@ func TestNoMethodOfAWithdrawnNodeTakesALargeRequest(t *testing.T) {
 	go g.Serve(l)
 	defer g.Stop()
 	conn := w.dial("unix:"+socket, insecure.NewCredentials())
-	for _, method := range intaketest.Methods(g.GetServiceInfo()) {
-		err := intaketest.Call(t.Context(), conn, method, intaketest.Heavy(t, method, 2*maxQuestion), grpc.UseCompressor(gzip.Name))
+	for _, method := range limittest.Methods(g.GetServiceInfo()) {
+		err := limittest.Call(t.Context(), conn, method, limittest.Heavy(t, method, 2*maxQuestion), grpc.UseCompressor(gzip.Name))
 		if status.Code(err) != codes.ResourceExhausted {
 			t.Errorf("%s ended with %v", method, err)
 		}
 	}
-	if err := intaketest.Call(t.Context(), conn, "/another.Service/Method", make([]byte, 1<<20)); status.Code(err) == codes.OK {
+	if err := limittest.Call(t.Context(), conn, "/another.Service/Method", make([]byte, 1<<20)); status.Code(err) == codes.OK {
 		t.Error("another method was served")
 	}
 }

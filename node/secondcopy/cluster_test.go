@@ -31,8 +31,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/postroad/postroad/internal/budget"
-	"github.com/postroad/postroad/internal/intake"
 	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/internal/requestlimit"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -291,7 +291,7 @@ func (h *host) start() {
 	h.spool, err = spool.Open(h.dir, spool.Options{FS: h.fs, MemTable: 2 << 20, Faults: h.faults, Free: h.free, Logger: c.log.Named(h.name)})
 	c.must(err)
 	h.Runner = Open(h.config())
-	server := intake.NewServer(intake.Config{Memory: budget.New(0), Credentials: credentials.NewTLS(h.tls("")), MaxMessage: MaxRequest, Window: inFlight, MaxCalls: 16},
+	server := requestlimit.NewServer(requestlimit.Config{Memory: budget.New(0), Credentials: credentials.NewTLS(h.tls("")), MaxMessage: MaxRequest, Window: inFlight, MaxCalls: 16},
 		grpc.WaitForHandlers(true))
 	if h.service != nil {
 		secondcopyv1.RegisterSecondCopyServiceServer(server, h.service)

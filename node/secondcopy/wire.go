@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/status"
 
-	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/internal/requestlimit"
 	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/secondcopy/custody"
@@ -51,7 +51,7 @@ func (c *Config) dial(server mail.GUID, connect transport.DialFunc) (*grpc.Clien
 		grpc.WithTransportCredentials(c.Connections.Credentials(tls)), grpc.WithContextDialer(c.Lines.Limiting(connect, dialLimit)),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: c.Lines.Longest(address, dialLimit)}),
 		grpc.WithStaticStreamWindowSize(inFlight), grpc.WithStaticConnWindowSize(inFlight),
-		intake.BoundAnswers(MaxRequest, MaxRequest))
+		requestlimit.BoundAnswers(MaxRequest, MaxRequest))
 }
 
 // inWords explains to an administrator why a stream ended.

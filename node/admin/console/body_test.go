@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/internal/budget"
-	"github.com/postroad/postroad/internal/intake/intaketest"
+	"github.com/postroad/postroad/internal/requestlimit/limittest"
 	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -35,14 +35,14 @@ func TestEveryRouteBoundsItsBody(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.console.Close)
-	routes := intaketest.Routes(t, r.console.routes())
+	routes := limittest.Routes(t, r.console.routes())
 	if len(routes) < len(sections()) {
 		t.Fatalf("only these routes were found: %v", routes)
 	}
 	for role, most := range map[trust.Role]int64{"": maxSignInForm, trust.RoleAdmin: maxForm} {
 		for _, route := range routes {
 			r.cookies[trust.RoleAdmin] = r.signIn(rigUser(trust.RoleAdmin)) // one route signs out
-			for _, body := range intaketest.Bodies(40 << 20) {
+			for _, body := range limittest.Bodies(40 << 20) {
 				req := httptest.NewRequest(route.Method, "http://localhost"+route.Path, body)
 				req.Header.Set("Content-Type", body.Type)
 				r.do(role, req)

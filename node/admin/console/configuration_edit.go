@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/internal/requestlimit"
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -126,7 +126,7 @@ func originalOf(r *request, encoded string) (*directoryv1.Object, error) {
 	damaged := status.Error(codes.InvalidArgument, "The form is damaged. Open the object again.")
 	original := &directoryv1.Object{}
 	wire, notBase64 := base64.RawURLEncoding.DecodeString(encoded)
-	weight, err := intake.Weight(original.ProtoReflect().Descriptor(), wire)
+	weight, err := requestlimit.Weight(original.ProtoReflect().Descriptor(), wire)
 	if cmp.Or(notBase64, err) != nil {
 		return nil, damaged
 	}

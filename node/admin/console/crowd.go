@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/internal/requestlimit"
 )
 
 // crowd keeps one of the console's connections free, so that a client who opens them all cannot shut
@@ -31,9 +31,9 @@ func (c *crowd) changed(conn net.Conn, state http.ConnState) {
 		}
 		held := map[netip.Prefix]int{}
 		for _, other := range c.open {
-			held[intake.ClientOf(other)]++
+			held[requestlimit.ClientOf(other)]++
 		}
-		conn = slices.MaxFunc(c.open, func(a, b net.Conn) int { return held[intake.ClientOf(a)] - held[intake.ClientOf(b)] })
+		conn = slices.MaxFunc(c.open, func(a, b net.Conn) int { return held[requestlimit.ClientOf(a)] - held[requestlimit.ClientOf(b)] })
 		_ = conn.Close()
 	} else if state != http.StateClosed {
 		return

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/net/netutil"
 
-	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/internal/requestlimit"
 )
 
 // These limits keep the console from taking the files, memory and processors that mail needs.
@@ -24,7 +24,7 @@ const (
 // Limit makes further browsers wait while the console has its most connections, and bounds the
 // memory of those that have no session.
 func Limit(l net.Listener) net.Listener {
-	return new(intake.Lobby).Listener(netutil.LimitListener(l, maxConnections))
+	return new(requestlimit.Lobby).Listener(netutil.LimitListener(l, maxConnections))
 }
 
 // Serve answers browsers until ctx ends, and then ends all sessions.
@@ -38,7 +38,7 @@ func (c *Console) Serve(ctx context.Context, l net.Listener) error {
 		Handler: c, ErrorLog: errorLog, BaseContext: func(net.Listener) context.Context { return ctx }, MaxHeaderBytes: 64 << 10,
 		ConnState: new(crowd).changed, ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, WriteTimeout: 15 * time.Minute, IdleTimeout: 30 * time.Second,
 	}
-	intake.Guard(s)
+	requestlimit.Guard(s)
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 	err = s.Serve(l)
 	if ctx.Err() == nil {

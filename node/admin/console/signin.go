@@ -10,7 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/internal/requestlimit"
 	"github.com/postroad/postroad/node/authority/grants"
 	"github.com/postroad/postroad/node/authority/trust"
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
@@ -242,7 +242,7 @@ func (c *Console) signedIn(next func(http.ResponseWriter, *request)) http.Handle
 		if s == nil {
 			return
 		}
-		intake.Admit(r)
+		requestlimit.Admit(r)
 		claim, err := c.admitForm(w, r, s.who.Name)
 		if err != nil {
 			http.Error(w, "The node has no memory to spare for this form now. Try again in a minute.", http.StatusServiceUnavailable)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/postroad/postroad/internal/intake/intaketest"
+	"github.com/postroad/postroad/internal/requestlimit/limittest"
 	"github.com/postroad/postroad/store/directory/document"
 )
 
@@ -18,7 +18,7 @@ func TestYAMLWeighsNoMoreThanItsEstimate(t *testing.T) {
 		"\n" + strings.Repeat("  -\n", n), strings.Repeat("a", 20*n),
 	} {
 		text := "kind: Recipient\nname: ann\nspec:\n  addresses: " + value
-		taken := intaketest.Allocated(func() { _, _ = document.DecodeYAML(strings.NewReader(text), "YAML") })
+		taken := limittest.Allocated(func() { _, _ = document.DecodeYAML(strings.NewReader(text), "YAML") })
 		// What is allocated includes garbage, which is more than half.
 		if estimate := yamlWeight(text); taken > 2*estimate {
 			t.Errorf("%.20q allocates %d octets, and the estimate is %d", value, taken, estimate)

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/internal/budget"
-	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/internal/requestlimit"
 	"github.com/postroad/postroad/node/authority/judge"
 	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -62,7 +62,7 @@ func receiveChunks(m proto.Message, memory *budget.Budget, claim *budget.Claim, 
 	for len(encoded) <= maxMessage {
 		chunk, err := receive()
 		if errors.Is(err, io.EOF) {
-			weight, err := intake.Weight(m.ProtoReflect().Descriptor(), encoded)
+			weight, err := requestlimit.Weight(m.ProtoReflect().Descriptor(), encoded)
 			if err := cmp.Or(err, hold(weight)); err != nil {
 				return err
 			}

@@ -29,7 +29,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 
-	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/internal/requestlimit"
 	"github.com/postroad/postroad/node/authority/trust"
 	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -185,11 +185,11 @@ func (p *port) serve(a *admission, protocols []string, greet func(*tls.ClientHel
 	p.server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		shown, refusal := p.judge(r)
 		if refusal == nil {
-			intake.Admit(r)
+			requestlimit.Admit(r)
 		}
 		answer(w, r.WithContext(context.WithValue(r.Context(), presentedKey{}, shown)), refusal)
 	})
-	intake.Guard(&p.server)
+	requestlimit.Guard(&p.server)
 	config := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		return &tls.Config{
 			MinVersion: tls.VersionTLS12, NextProtos: protocols, SessionTicketsDisabled: true,
@@ -201,7 +201,7 @@ func (p *port) serve(a *admission, protocols []string, greet func(*tls.ClientHel
 		}, nil
 	}}
 	// Serve returns when the listener is closed, and waits out every other error of Accept.
-	p.served.Go(func() { _ = p.server.Serve(tls.NewListener(new(intake.Lobby).Listener(p.listener), config)) })
+	p.served.Go(func() { _ = p.server.Serve(tls.NewListener(new(requestlimit.Lobby).Listener(p.listener), config)) })
 }
 
 func (p *port) opened(ctx context.Context, conn net.Conn) context.Context {

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
-	"github.com/postroad/postroad/internal/intake/intaketest"
+	"github.com/postroad/postroad/internal/requestlimit/limittest"
 	"github.com/postroad/postroad/node/authority/trust"
 )
 
@@ -22,10 +22,10 @@ func TestNoMethodExpandsTheRequestOfARefusedClient(t *testing.T) {
 	conn, err := grpc.NewClient(strings.TrimPrefix(o.Endpoints()[0], "https://"), grpc.WithTransportCredentials(viewer))
 	succeeds(t, err)
 	defer conn.Close()
-	for _, method := range intaketest.Methods(o.ports.grpc.GetServiceInfo()) {
-		wire := intaketest.Heavy(t, method, size)
+	for _, method := range limittest.Methods(o.ports.grpc.GetServiceInfo()) {
+		wire := limittest.Heavy(t, method, size)
 		for _, compression := range []string{"identity", "gzip"} {
-			taken := intaketest.Allocated(func() { err = intaketest.Call(t.Context(), conn, method, wire, grpc.UseCompressor(compression)) })
+			taken := limittest.Allocated(func() { err = limittest.Call(t.Context(), conn, method, wire, grpc.UseCompressor(compression)) })
 			if err == nil || taken > 2*size {
 				t.Errorf("%s with %s took %d MiB, and ended with %v", method, compression, taken>>20, err)
 			}

@@ -15,7 +15,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/internal/requestlimit"
 	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/mail"
@@ -187,7 +187,7 @@ func (r *Runner) connect(n *neighbour, reached *atomic.Bool) (*grpc.ClientConn, 
 	}
 	return grpc.NewClient("passthrough:///"+address,
 		grpc.WithTransportCredentials(creds), grpc.WithContextDialer(dial), grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
-		intake.BoundAnswers(maxFrame, maxFrameWeight),
+		requestlimit.BoundAnswers(maxFrame, maxFrameWeight),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: 2*busyTimeout + transport.LongestExtension}))
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/internal/requestlimit"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 )
 
@@ -74,7 +74,7 @@ func (p *pipe) Recv() (*linkstatev1.Frame, error) {
 		return nil, fmt.Errorf("in the middle of a frame: %w", err)
 	}
 	f := new(linkstatev1.Frame)
-	weight, err := intake.Weight(f.ProtoReflect().Descriptor(), body.Bytes())
+	weight, err := requestlimit.Weight(f.ProtoReflect().Descriptor(), body.Bytes())
 	if err != nil {
 		return nil, fmt.Errorf("not a frame: %w", err)
 	}

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/postroad/postroad/internal/intake/intaketest"
+	"github.com/postroad/postroad/internal/requestlimit/limittest"
 	"github.com/postroad/postroad/linkstate"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 )
@@ -173,7 +173,7 @@ func FuzzPipe(f *testing.F) {
 // Bound on a frame of link state that comes by SMTP: 4 MiB, and 64 MiB when it is decoded. Beyond the bound, the connection
 // ends.
 func TestAFrameIsBoundedByWhatItBecomes(t *testing.T) {
-	request := intaketest.Heavy(t, linkstatev1.GossipService_Exchange_FullMethodName, maxFrame-100)
+	request := limittest.Heavy(t, linkstatev1.GossipService_Exchange_FullMethodName, maxFrame-100)
 	_, _, tag := protowire.ConsumeTag(request)
 	frame, _ := protowire.ConsumeBytes(request[tag:])
 	near, far := net.Pipe()

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/internal/requestlimit"
 	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/node/mail"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
@@ -44,12 +44,12 @@ func (r *Runner) serve() func() error {
 	}
 }
 
-func (r *Runner) newServer() *intake.Server {
-	bounds := intake.Config{Memory: r.conf.Memory, MaxMessage: max(r.conf.MaxMessage, maxFrame), Window: window, MaxCalls: maxCalls}
+func (r *Runner) newServer() *requestlimit.Server {
+	bounds := requestlimit.Config{Memory: r.conf.Memory, MaxMessage: max(r.conf.MaxMessage, maxFrame), Window: window, MaxCalls: maxCalls}
 	if r.conf.ServerTLS != nil {
 		bounds.Credentials = r.conf.portCredentials()
 	}
-	s := intake.NewServer(bounds, grpc.ConnectionTimeout(busyTimeout), grpc.WaitForHandlers(true))
+	s := requestlimit.NewServer(bounds, grpc.ConnectionTimeout(busyTimeout), grpc.WaitForHandlers(true))
 	if r.conf.Services != nil {
 		r.conf.Services(s)
 	}

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/budget"
-	"github.com/postroad/postroad/internal/intake/intaketest"
+	"github.com/postroad/postroad/internal/requestlimit/limittest"
 	"github.com/postroad/postroad/node/mail/draft"
 	submissionv1 "github.com/postroad/postroad/proto/postroad/submission/v1"
 )
@@ -48,8 +48,8 @@ func (r *rig) useUpMemory() (release func()) {
 // decompression, which is also the sum for an account. Beyond the bound, the answer is 413 or 503.
 func TestNoRouteReadsTheBodyOfAStranger(t *testing.T) {
 	routes := New(nil, nil, nil, nil, nil, "").routes(Binding{})
-	for _, route := range intaketest.Routes(t, routes) {
-		for _, body := range intaketest.Bodies(31 << 20) {
+	for _, route := range limittest.Routes(t, routes) {
+		for _, body := range limittest.Bodies(31 << 20) {
 			req := httptest.NewRequest(route.Method, route.Path, body)
 			req.Header.Set("Content-Type", body.Type)
 			routes.ServeHTTP(httptest.NewRecorder(), req)
@@ -72,12 +72,12 @@ func TestNoRouteOrMethodTakesMemoryWithoutAClaim(t *testing.T) {
 		little, _ := r.memory.Take(t.Context(), budget.SignedIn, "", 1<<20)
 		defer r.useUpMemory()()
 		little.Release()
-		for _, route := range intaketest.Routes(t, r.routes(Binding{})) {
-			for _, body := range intaketest.Bodies(size) {
+		for _, route := range limittest.Routes(t, r.routes(Binding{})) {
+			for _, body := range limittest.Bodies(size) {
 				req, _ := http.NewRequest(route.Method, "https://x.test"+route.Path, body)
 				req.SetBasicAuth("ada", "secret")
 				req.Header.Set("Content-Type", body.Type)
-				taken := intaketest.Allocated(func() {
+				taken := limittest.Allocated(func() {
 					resp, err := r.client.Do(req)
 					if err != nil {
 						t.Fatal(err)
@@ -91,10 +91,10 @@ func TestNoRouteOrMethodTakesMemoryWithoutAClaim(t *testing.T) {
 		}
 		conn := r.dialGRPC()
 		defer conn.Close()
-		for _, method := range intaketest.Methods(newGRPCServer(0).GetServiceInfo()) {
+		for _, method := range limittest.Methods(newGRPCServer(0).GetServiceInfo()) {
 			var err error
-			wire := intaketest.Heavy(t, method, size)
-			taken := intaketest.Allocated(func() { err = intaketest.Call(as(t.Context(), "ada"), conn, method, wire, grpc.UseCompressor("gzip")) })
+			wire := limittest.Heavy(t, method, size)
+			taken := limittest.Allocated(func() { err = limittest.Call(as(t.Context(), "ada"), conn, method, wire, grpc.UseCompressor("gzip")) })
 			if code := status.Code(err); taken > most || code != codes.Unavailable && code != codes.ResourceExhausted {
 				t.Errorf("%s took %d MiB, and ended with %v", method, taken>>20, err)
 			}
@@ -160,7 +160,7 @@ func TestEncodingTakesNoMemory(t *testing.T) {
 		{Content: make([]byte, size)}, {ContentType: "message/rfc822", Content: bytes.Repeat([]byte("\n"), size)},
 	}}
 	var written int64
-	taken := intaketest.Allocated(func() {
+	taken := limittest.Allocated(func() {
 		m, err := compose(req, time.Time{})
 		if err == nil {
 			written, err = m.writeTo(io.Discard)

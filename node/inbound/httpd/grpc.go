@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/internal/requestlimit"
 	submissionv1 "github.com/postroad/postroad/proto/postroad/submission/v1"
 )
 
@@ -84,7 +84,7 @@ func (c *call) collectMessage(r *http.Request) *failure {
 		return invalid(errors.New("the call must carry exactly one message"))
 	}
 	if compressed := prefix[0] != 0; compressed {
-		size, err := intake.InflatedSize(content, maxBody)
+		size, err := requestlimit.InflatedSize(content, maxBody)
 		if err != nil {
 			return invalid(fmt.Errorf("the message is compressed, and must be gzip: %w", err))
 		}

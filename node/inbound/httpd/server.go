@@ -10,7 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/internal/requestlimit"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 )
 
@@ -39,7 +39,7 @@ type Server struct {
 	http  *http.Server
 	tls   *tls.Config
 	feed  *feed
-	lobby *intake.Lobby
+	lobby *requestlimit.Lobby
 	done  chan struct{}
 
 	handshakes *handshakes
@@ -68,7 +68,7 @@ func (s *Service) Serve(b Binding) *Server {
 			ErrorLog:       errorLog,
 		},
 	}
-	intake.Guard(v.http)
+	requestlimit.Guard(v.http)
 	go func() {
 		defer close(v.done)
 		v.http.Serve(v.feed) // It ends only by Shutdown.

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/internal/budget"
-	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/internal/requestlimit"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/draft"
@@ -44,7 +44,7 @@ type Service struct {
 	bodies       underWay
 	memory       *budget.Budget
 	folder       string
-	lobby        intake.Lobby
+	lobby        requestlimit.Lobby
 }
 
 // New makes the service. It starts nothing. Large requests lie in folder while they are under way, in files without a name.
@@ -83,7 +83,7 @@ func (s *Service) signIn(b Binding, r *http.Request, protocol string) (*call, *f
 		dialogue.End()
 		return nil, refused(refusal)
 	}
-	intake.Admit(r)
+	requestlimit.Admit(r)
 	account := b.Account(dialogue.Conn())
 	return &call{
 		Service: s, dialogue: dialogue, account: account, key: r.Header.Values("Idempotency-Key"),

@@ -29,7 +29,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/postroad/postroad/internal/intake/intaketest"
+	"github.com/postroad/postroad/internal/requestlimit/limittest"
 	"github.com/postroad/postroad/node/mail/tnef/tneftest"
 	submissionv1 "github.com/postroad/postroad/proto/postroad/submission/v1"
 	"github.com/postroad/postroad/test/e2e/harness"
@@ -105,7 +105,7 @@ func TestANodeWithOneGigabyteSurvives(t *testing.T) {
 	for range 16 {
 		load.Go(func() {
 			ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte("shop:"+password)))
-			err := intaketest.Call(ctx, conn, submissionv1.SubmissionService_Send_FullMethodName, largest, grpc.UseCompressor(gzip.Name))
+			err := limittest.Call(ctx, conn, submissionv1.SubmissionService_Send_FullMethodName, largest, grpc.UseCompressor(gzip.Name))
 			if err == nil {
 				submitted.Add(1)
 			} else if status.Code(err) != codes.Unavailable {
@@ -153,7 +153,7 @@ func TestANodeWithOneGigabyteSurvives(t *testing.T) {
 
 // sendMultipart is a stranger who sends 31 MiB to a page that needs no session.
 func sendMultipart(t *testing.T, console string) {
-	body := intaketest.Bodies(31 << 20)[0]
+	body := limittest.Bodies(31 << 20)[0]
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+console+"/oidc/start", io.MultiReader(body, strings.NewReader("\r\n--b--\r\n")))
 	if err != nil {
 		t.Error(err)

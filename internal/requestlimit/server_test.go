@@ -1,4 +1,4 @@
-package intake
+package requestlimit
 
 import (
 	"context"
@@ -23,7 +23,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/postroad/postroad/internal/budget"
-	"github.com/postroad/postroad/internal/intake/intaketest"
+	"github.com/postroad/postroad/internal/requestlimit/limittest"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -137,11 +137,11 @@ func TestRequestsAreBoundedByWhatTheyBecome(t *testing.T) {
 		r.want("the same, compressed", r.apply(conn, 8*mib-8, compressed), codes.OK)
 		r.want("a larger one, compressed", r.apply(conn, 8*mib, compressed), codes.ResourceExhausted)
 		for _, method := range []string{unary, streaming} {
-			r.want("empty objects", intaketest.Call(t.Context(), conn, method, intaketest.Heavy(t, method, mib), compressed), codes.ResourceExhausted)
-			r.want("no protocol buffer", intaketest.Call(t.Context(), conn, method, []byte{0x0a, 0x7f}), codes.Internal)
+			r.want("empty objects", limittest.Call(t.Context(), conn, method, limittest.Heavy(t, method, mib), compressed), codes.ResourceExhausted)
+			r.want("no protocol buffer", limittest.Call(t.Context(), conn, method, []byte{0x0a, 0x7f}), codes.Internal)
 		}
 		withMetadata := metadata.AppendToOutgoingContext(t.Context(), "a", strings.Repeat("a", maxMetadata))
-		r.want("long metadata", intaketest.Call(withMetadata, conn, unary, nil), codes.Internal)
+		r.want("long metadata", limittest.Call(withMetadata, conn, unary, nil), codes.Internal)
 	})
 }
 

@@ -1,5 +1,5 @@
-// Package intaketest has what the tests share that walk all routes and methods of a server.
-package intaketest
+// Package limittest has what the tests share that walk all routes and methods of a server.
+package limittest
 
 import (
 	"bytes"
