@@ -89,9 +89,9 @@ even if the node restarts. Deliveries that are in progress finish.
 
 QUEUE is the ID of a whole queue, from 'queue list'. For a single message, use 'message freeze'.
 
-Mail in a frozen queue keeps ageing: senders get delay notices, and expired mail bounces with the
-status 4.3.2. The exception is mail that has not been routed yet. It waits in the queues with the
-IDs pre-submission, reports, directory and routing, which you can freeze too.
+Mail in a frozen queue does not expire, but its senders get delay notices. Mail that has not been
+routed yet waits in the queues with the IDs pre-submission, reports, directory and routing, which
+you can freeze too.
 
 QUEUE and --filter select only queues that exist now. To freeze future queues as well, use
 --destination, --next-hop or --connector, which take patterns with * and ?, or give local or

@@ -19,8 +19,8 @@ func nodeOutbound(c *cli) *cobra.Command {
 			Long: `Hold all outbound mail of a node, including mail for other nodes, until you run
 'node outbound enable'. The hold lasts even if the node restarts.
 
-The node still accepts mail and delivers to its own mailboxes. The held mail keeps ageing: senders
-get delay notices, and the mail can expire.`,
+The node still accepts mail and delivers to its own mailboxes. The held mail does not expire, but
+its senders get delay notices.`,
 		}),
 		outboundCommand(c, false, &cobra.Command{Use: "enable [NODE]", Short: "Resume the outbound mail of a node"}))
 }

@@ -51,7 +51,7 @@ func TestStandingFreeze(t *testing.T) {
 				}
 				id, _ := g2.idOf(t, "a.shop.example")
 				q := g2.byID(t, id)
-				want := "`queue thaw " + like.Flags() + "`: frozen by ada: ill; messages still expire"
+				want := "`queue thaw " + like.Flags() + "`: frozen by ada: ill; messages do not expire meanwhile"
 				if q.State != schedule.Frozen || q.Whole || q.Pattern != like.String() || q.WaitingFor != want || g2.Retry([]string{id}, false).Links != 0 {
 					t.Errorf("%+v, want %q", q, want)
 				}

@@ -91,7 +91,7 @@ func TestFrozenQueue(t *testing.T) {
 		pass(30 * time.Minute)
 		equal(t, "delivered", g.agent.got(), []string{"y d@y"})
 		q := g.queue(t, schedule.KindRemote)
-		want := "`queue thaw`: frozen by ada: their host is ill; messages still expire"
+		want := "`queue thaw`: frozen by ada: their host is ill; messages do not expire meanwhile"
 		if q.State != schedule.Frozen || q.WaitingFor != want || q.Messages != 2 || q.NextHop != "x" || q.Frozen.By != "ada" {
 			t.Errorf("%+v, want %q", q, want)
 		}
@@ -162,8 +162,7 @@ func TestFreezeOnFullDisk(t *testing.T) {
 	})
 }
 
-// What waits in a frozen queue expires as ever, with the code of the original; the
-// time of a message that is frozen by itself stands still.
+// Mail in a frozen queue gets its delay notice and stays. The time of a message that is frozen by itself stands still.
 func TestTimeOfTheFrozen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig()
@@ -191,9 +190,10 @@ func TestTimeOfTheFrozen(t *testing.T) {
 			t.Errorf("%+v", got)
 		}
 		pass(100 * time.Hour)
-		equal(t, "reports", slices.Sorted(slices.Values(g.reporter.got())), []string{"delay to a@here: b@x 4.3.2", "delay to a@here: c@y 4.4.1", "failure to a@here: b@x 4.3.2"})
+		equal(t, "reports", slices.Sorted(slices.Values(g.reporter.got())), []string{"delay to a@here: b@x 4.3.2", "delay to a@here: c@y 4.4.1"})
 		list, err := g.Messages("", 0)
-		if err != nil || len(list) == 0 || list[0].Hold != ondisk.HoldByHand || list[0].Frozen.Reason != "look at it" {
+		frozen := slices.IndexFunc(list, func(m Message) bool { return m.Hold == ondisk.HoldByHand })
+		if err != nil || len(list) != 2 || frozen < 0 || list[frozen].Frozen.Reason != "look at it" {
 			t.Errorf("%+v, %v", list, err)
 		}
 		g.agent.mu.Lock()
@@ -207,11 +207,11 @@ func TestTimeOfTheFrozen(t *testing.T) {
 		}
 		g.agent.mu.Unlock()
 		pass(58 * time.Minute)
-		if n := len(g.reporter.got()); n != 3 {
+		if n := len(g.reporter.got()); n != 2 {
 			t.Errorf("expired early: %q", g.reporter.got())
 		}
 		pass(20 * time.Minute)
-		if got := g.reporter.got(); len(got) < 4 || !strings.HasPrefix(got[3], "failure to a@here: c@y") {
+		if got := g.reporter.got(); len(got) < 3 || !strings.HasPrefix(got[2], "failure to a@here: c@y") {
 			t.Errorf("reports %q", got)
 		}
 		g.stop()
@@ -398,7 +398,7 @@ func TestOutboundDisabled(t *testing.T) {
 		g2.send(2, "d@y", "e@here")
 		pass(time.Minute)
 		equal(t, "delivered", append(g.agent.got(), g2.agent.got()...), []string{"local delivery c@here", "local delivery e@here"})
-		want := "`node outbound enable`: frozen by ada: the line is billed by the octet; messages still expire"
+		want := "`node outbound enable`: frozen by ada: the line is billed by the octet; messages do not expire meanwhile"
 		if q := g2.queue(t, schedule.KindRemote); q.State != schedule.Frozen || !q.WaitsFor(schedule.WaitOutbound) || q.WaitingFor != want {
 			t.Errorf("%+v, want %q", q, want)
 		}

@@ -18,7 +18,7 @@ func TestReportsOfTheUntried(t *testing.T) {
 	for name, c := range map[string]struct {
 		hop           mail.Hop
 		busy, frozen  bool
-		delay, failed string // statuses
+		delay, failed string // statuses; "" means no report
 		words, lacks  string
 	}{
 		"a shut schedule": {
@@ -31,7 +31,7 @@ func TestReportsOfTheUntried(t *testing.T) {
 		},
 		"a frozen queue": {
 			hop: over(mail.HopOptions{Remote: true}), frozen: true,
-			delay: "4.3.2", failed: "4.3.2", words: "stopped by an administrator", lacks: "4711",
+			delay: "4.3.2", words: "stopped by an administrator", lacks: "4711",
 		},
 		"no path": {
 			hop:   mail.Hop{Kind: mail.HopUnreachable, Status: mail.Status{Class: 4, Subject: 4, Detail: 4}, Reason: "connector out is down"},
@@ -78,6 +78,9 @@ func TestReportsOfTheUntried(t *testing.T) {
 				synctest.Wait()
 				for report, status := range map[string]string{"delay b@x": c.delay, "failure b@x": c.failed} {
 					o, ok := g.reporter.outcome(report)
+					if !ok && status == "" {
+						continue
+					}
 					if !ok || o.Status.String() != status || !strings.Contains(o.Text, c.words) || !o.At.IsZero() {
 						t.Errorf("%s: %v, %s %q at %v, want %s %q at no time", report, ok, o.Status, o.Text, o.At, status, c.words)
 					}

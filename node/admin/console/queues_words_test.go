@@ -37,15 +37,15 @@ func TestReasonsToWaitNeedNoShell(t *testing.T) {
 		"message": {to: "bob@shut.test", after: freezeMessage, queue: "the mail is frozen; messages do not expire meanwhile",
 			story: frozen + "; it does not expire meanwhile", finding: "the mail is frozen; messages do not expire meanwhile."},
 		"queue": {to: "bob@shut.test", after: func(n realNode, m *queuev1.Message) { n.freeze(&queuev1.ActRequest{Queues: []string{m.GetQueue()}}) },
-			queue: "the queue is " + frozen + "; messages still expire", story: frozen + byPage, finding: "the queue is " + frozen},
+			queue: "the queue is " + frozen + "; messages do not expire meanwhile", story: frozen + byPage, finding: "the queue is " + frozen},
 		"pattern": {to: "bob@shut.test", before: func(n realNode) { n.freeze(&queuev1.ActRequest{Like: &queuev1.Likeness{Connector: "shut"}}) },
-			queue: "all such queues are " + frozen + "; messages still expire", story: frozen + byShell, finding: "all such queues are " + frozen},
+			queue: "all such queues are " + frozen + "; messages do not expire meanwhile", story: frozen + byShell, finding: "all such queues are " + frozen},
 		"outbound": {to: "bob@shut.test",
 			before: func(n realNode) {
 				_, err := n.Outbound(&queuev1.OutboundRequest{Disable: true, Reason: "a doubt"}, "ada")
 				n.must(err)
 			},
-			queue: "outbound mail of the server is " + frozen + "; messages still expire", story: "outbound mail of the server is " + frozen + byShell,
+			queue: "outbound mail of the server is " + frozen + "; messages do not expire meanwhile", story: "outbound mail of the server is " + frozen + byShell,
 			note: "paris-1: outbound mail is disabled until somebody enables it on the command line (1 queue, 1 message now), by ada: a doubt"},
 		"stage": {to: "bob@shut.test", before: freezeIntake, queue: "the queue is " + frozen + "; messages do not expire meanwhile",
 			story: frozen + byPage, finding: "the queue is " + frozen},

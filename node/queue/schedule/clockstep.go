@@ -133,6 +133,7 @@ func shiftTimes(by int64, times ...*int64) {
 func (s *Scheduler) stepQueue(q *queue, by, now int64) {
 	q.addedAt += by
 	shiftTimes(by, &q.fillSince, &q.blockedAt, &q.retriedAt, &q.forcedAt, &q.recheckAt)
+	shiftTimes(by, &q.reprieve.frozenAt, &q.reprieve.thawedTo, &q.sweep.due)
 	for _, e := range q.refs {
 		shiftTimes(by, &e.orphanedSince, &e.quietUntil, &e.sparedUntil, &e.agesFrom)
 		if e.Failed != 0 && by < 0 {

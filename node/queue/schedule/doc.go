@@ -55,9 +55,8 @@
 // each message would cost six round trips and an authentication, which providers count. A message behind a slow reply
 // is not sent again, because the host may have it already (RFC 1047).
 //
-// Mail in a frozen queue expires, so that a forgotten freeze is reported to the senders. A frozen message does not,
-// because somebody wants to decide about it. The client is not stored with an entry, so turns also apply to mail that
-// was queued before a limit was set.
+// Frozen mail does not expire, because somebody wants to decide about it. The client is not stored with an entry, so turns
+// also apply to mail that was queued before a limit was set.
 //
 // # Packages
 //
@@ -81,7 +80,7 @@
 //     bandwidth.go.
 //   - ages corrects ages for clock steps (clockstep.go). The part deadlines embeds ages and policies, and computes when an
 //     entry causes a delay notice or expires (late.go).
-//   - freezes has the freezes (freeze.go), and effects has the output and the timers (effect.go, timers.go).
+//   - freezes has the freezes (freeze.go, freeze_expiry.go), and effects has the output and the timers (effect.go, timers.go).
 //
 // [Scheduler.Finished] takes the result of every transaction (attempt.go), and fault.go has the table of who is to blame.
 // hosts.go chooses addresses, and backup.go chooses connectors. read_mail.go keeps the mail that a gateway has read away from them.

@@ -131,7 +131,7 @@ func (d *deadlines) forecastEnd(q *queue, ref Ref, note *ondisk.Note, now int64,
 		e.agesFrom, e.sparedUntil = known.agesFrom, known.sparedUntil
 	}
 	e.begin(now)
-	p.End = d.end(&e)
+	p.End = d.statedEnd(&e)
 	if !e.surplus() {
 		p.Notice = d.notice(&e)
 	}

@@ -86,8 +86,21 @@ func remote(h mail.Hop) bool {
 
 // stoppedWhole reports whether the queue itself is stopped, rather than each message in it.
 func (f *freezes) stoppedWhole(q *queue) bool {
-	_, frozen := f.frozenQueues[q.name]
-	return frozen || q.pattern != nil || f.outbound != nil && remote(q.hop)
+	_, stopped := f.stopOf(q)
+	return stopped
+}
+
+// stopOf returns the note of a freeze that stops the queue itself.
+func (f *freezes) stopOf(q *queue) (ondisk.Note, bool) {
+	switch note, frozen := f.frozenQueues[q.name]; {
+	case frozen:
+		return note, true
+	case q.pattern != nil:
+		return q.pattern.Note, true
+	case f.outbound != nil && remote(q.hop):
+		return *f.outbound, true
+	}
+	return ondisk.Note{}, false
 }
 
 // frozen reports whether a queue or its messages are stopped.

@@ -29,12 +29,16 @@ func (d *deadlines) spareLate(e *entry, now int64) {
 	if !d.late(e, now) {
 		return
 	}
-	from, ok := e.queue.link.opening(now).Chance(now)
-	if !ok {
-		from = now
-	}
-	e.sparedUntil = max(e.sparedUntil, from+d.policyOf(e.queue).Grace())
+	e.sparedUntil = max(e.sparedUntil, e.queue.nextChance(now)+d.policyOf(e.queue).Grace())
 	e.lastTurn = false
+}
+
+// nextChance returns when the queue's link next opens, or now if it is open or never opens.
+func (q *queue) nextChance(now int64) int64 {
+	if from, ok := q.link.opening(now).Chance(now); ok {
+		return from
+	}
+	return now
 }
 
 // spareRerouted retries the late entries of a queue that has just moved to another link. shorter means that the lifetime is
@@ -54,7 +58,7 @@ func (d *deadlines) spareRerouted(q *queue, shorter bool, now int64) {
 
 // mayWait reports whether an entry is within longestWait.
 func (d *deadlines) mayWait(e *entry, now int64) bool {
-	return now < max(d.ends(d.created(e), d.policyOf(e.queue)), e.Due)+longestWait
+	return now < max(d.lifetimeEnd(e), e.Due)+longestWait
 }
 
 // working reports whether the route of a queue is up. A link in its glitch retries still counts as up.
@@ -90,8 +94,12 @@ func (d *deadlines) spareDue(e *entry, now int64) bool {
 
 // SparedUntil returns the time before which a failed attempt does not bounce an entry (Unix ms).
 func (m *entries) SparedUntil(queue string, ref Ref) int64 {
-	if e := m.queues.inFlight(queue, ref.ID); e != nil && !e.lastTurn {
-		return e.sparedUntil
+	switch e := m.queues.inFlight(queue, ref.ID); {
+	case e == nil:
+		return 0
+	case e.lastTurn:
+		return e.queue.reprieve.until()
+	default:
+		return max(e.sparedUntil, e.queue.reprieve.until())
 	}
-	return 0
 }

@@ -30,10 +30,29 @@ func TestExpiryOfUntriedMail(t *testing.T) {
 			o.readExpired(o.deferred())
 			o.wantEffects(EffectExpire, 1)
 		},
-		"mail in a frozen queue expires": func(o *outbox) {
+		"mail in a frozen queue does not expire": func(o *outbox) {
 			o.freeze()
-			o.readExpired(Ref{})
+			r := o.readExpired(Ref{})
+			o.pass(30 * day)
+			o.wantEffects(EffectExpire, 0)
+			o.want(o.forecast(r).End, 0)
+		},
+		"a deliver-by time passes in a frozen queue too": func(o *outbox) {
+			o.freeze()
+			o.readExpired(Ref{By: o.now, Return: true})
 			o.wantEffects(EffectExpire, 1)
+		},
+		"a delay notice from a frozen queue names no end": func(o *outbox) {
+			o.freeze()
+			o.add(Ref{})
+			o.pass(4 * sixtyMinutes)
+			o.want(o.last(EffectDelay).End, 0)
+		},
+		"an attempt that fails after the freeze bounces nothing": func(o *outbox) {
+			r := o.readExpired(Ref{Attempts: 1, Failed: o.now - minute, Due: o.now - 2*sixtyMinutes})
+			o.want(len(o.take()), 1)
+			o.freeze()
+			o.want(o.SparedUntil(o.name(), r) > o.now+day, true)
 		},
 		"mail for a host that is down expires": func(o *outbox) {
 			o.hop.Options.Glitch = -1
@@ -99,9 +118,8 @@ func TestExpiryOfUntriedMail(t *testing.T) {
 			o.want(o.forecast(o.add(Ref{Created: o.now - day})).End < o.now, true)
 		},
 		"a release from quarantine does not spare newer mail": func(o *outbox) {
-			o.freeze()
 			o.Resume(o.now-day, o.now)
-			o.readExpired(Ref{})
+			o.readExpired(o.deferred())
 			o.wantEffects(EffectExpire, 1)
 		},
 		"deferred delivery gets no grace yet": func(o *outbox) {

@@ -187,16 +187,6 @@ func (c RetryPolicy) linkWait(hop mail.HopOptions, n int) (wait time.Duration, g
 	return c.Interval(n - glitches), glitches
 }
 
-// deadline is when a message created at that time is due for its delay notice or for
-// expiration, whichever comes first (Unix ms).
-func (c RetryPolicy) deadline(created int64, notified bool) int64 {
-	expire := created + c.Expiration.Milliseconds()
-	if notified || c.DelayNotice <= 0 {
-		return expire
-	}
-	return min(expire, created+c.DelayNotice.Milliseconds())
-}
-
 // NoticeDue reports whether a message is old enough for the delay notice.
 func (c RetryPolicy) NoticeDue(created, now int64) bool {
 	return c.DelayNotice > 0 && now >= created+c.DelayNotice.Milliseconds()

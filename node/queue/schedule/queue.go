@@ -67,6 +67,9 @@ type queue struct {
 	blockedAt int64
 	// missed has the connectors that had a suspended address when its mail was deferred.
 	missed []mail.GUID
+
+	reprieve reprieve
+	sweep    sweep
 }
 
 // queues holds all queues by name.
@@ -90,6 +93,7 @@ func (s *Scheduler) AddQueue(key ondisk.Key, hop mail.Hop, onDisk bool, now int6
 	s.matchPattern(q)
 	q.link = s.link(q)
 	q.link.queues[q] = struct{}{}
+	s.followFreeze(q, now)
 	s.arrange(q)
 	if onDisk {
 		s.refresh(q, now)
@@ -121,8 +125,11 @@ type deadlines struct {
 
 // overdue returns when an entry is next due for a delay notice or a bounce.
 func (d *deadlines) overdue(e *entry) int64 {
-	created := d.created(e)
-	at := d.policyOf(e.queue).deadline(created, e.Notified)
+	created, c := d.created(e), d.policyOf(e.queue)
+	at := max(created+c.Expiration.Milliseconds(), e.queue.reprieve.until())
+	if !e.Notified && c.DelayNotice > 0 {
+		at = min(at, created+c.DelayNotice.Milliseconds())
+	}
 	at = max(at, d.spared(created), e.sparedUntil)
 	if e.By != 0 {
 		at = min(at, d.deliverBy(e))
@@ -133,13 +140,26 @@ func (d *deadlines) overdue(e *entry) int64 {
 // deliverBy returns the deliver-by time of an entry, corrected for clock steps.
 func (a *ages) deliverBy(e *entry) int64 { return e.By + a.steps.since(e.Created) }
 
-// end is when an entry expires.
+// end is when an entry expires. It may be never.
 func (d *deadlines) end(e *entry) int64 {
-	end := max(d.ends(d.created(e), d.policyOf(e.queue)), e.sparedUntil)
+	end := max(d.lifetimeEnd(e), e.sparedUntil)
 	if e.Return && e.By != 0 {
 		end = min(end, d.deliverBy(e))
 	}
 	return end
+}
+
+// lifetimeEnd is when an entry expires by age, unless it is late.
+func (d *deadlines) lifetimeEnd(e *entry) int64 {
+	return max(d.ends(d.created(e), d.policyOf(e.queue)), e.queue.reprieve.until())
+}
+
+// statedEnd is like end, but returns 0 for never.
+func (d *deadlines) statedEnd(e *entry) int64 {
+	if end := d.end(e); end != never {
+		return end
+	}
+	return 0
 }
 
 // notice returns when the sender of an entry gets a delay notice, or 0 for never.
@@ -182,7 +202,7 @@ func (dl *deadlines) watch(e *entry) {
 		return // frozen mail does not age, and the lifetime of a notice is that on its route
 	}
 	d := dl.overdue(e)
-	if e.queue.deadline == 0 || d < e.queue.deadline {
+	if d != never && (e.queue.deadline == 0 || d < e.queue.deadline) {
 		e.queue.deadline = d
 	}
 }
@@ -204,14 +224,18 @@ func (s *Scheduler) reportOverdue(q *queue, now int64) {
 	}
 	for _, e := range due {
 		s.withdraw(e)
-		kind := EffectDelay
-		end := s.end(e)
-		if now >= end {
-			kind = EffectExpire
-		}
-		why := s.delayReason(e, working, now)
-		s.effect(Effect{Kind: kind, Queue: q.name, Ref: e.Ref, Hop: q.hop, Delay: why, Begun: s.created(e), End: end})
+		s.reportEntry(e, working, now)
 	}
+}
+
+// reportEntry emits EffectDelay or EffectExpire for an overdue entry that is in flight.
+func (s *Scheduler) reportEntry(e *entry, working bool, now int64) {
+	kind := EffectDelay
+	if now >= s.end(e) {
+		kind = EffectExpire
+	}
+	why := s.delayReason(e, working, now)
+	s.effect(Effect{Kind: kind, Queue: e.queue.name, Ref: e.Ref, Hop: e.queue.hop, Delay: why, Begun: s.created(e), End: s.statedEnd(e)})
 }
 
 // refresh must follow every change of a queue. It removes an empty queue, starts a fill, releases held entries, updates the
@@ -231,30 +255,31 @@ func (s *Scheduler) refresh(q *queue, now int64) {
 	}
 	for q.window.len() > 0 && q.window.front().at <= now && s.withhold(q.window.front(), now) {
 	}
-	ends := s.release(q, now)
-	alarm := q.deadline
-	if ends != 0 && (alarm == 0 || ends < alarm) {
-		alarm = ends
-	}
+	alarm := sooner(s.release(q, now), s.sweepFrozen(q, now))
+	alarm = sooner(alarm, q.deadline)
 	if at := s.began + startGrace; at > now && s.hidesNotices(q, now) {
-		if alarm == 0 || at < alarm {
-			alarm = at
-		}
+		alarm = sooner(alarm, at)
 	}
 	if q.window.len() > 0 {
 		if head := q.window.front(); head.at <= now {
 			q.enterRing()
 		} else {
 			s.leaveRing(q)
-			if alarm == 0 || head.at < alarm {
-				alarm = head.at
-			}
+			alarm = sooner(alarm, head.at)
 		}
 	} else {
 		s.leaveRing(q)
 	}
 	s.timers.set(&q.timer, alarm)
 	s.connect(q.link, now)
+}
+
+// sooner returns the earlier of two times, where 0 means none.
+func sooner(a, b int64) int64 {
+	if a == 0 || b == 0 {
+		return a + b
+	}
+	return min(a, b)
 }
 
 // firstClients is how many entries of a domain's queue get their client and size from disk, so that clients take turns after a
@@ -341,6 +366,11 @@ func (s *Scheduler) Filled(name string, refs []Ref, end bool, now int64) {
 	q.filling = false
 	q.addedBehind = nil
 	q.goneBehind = nil
+	if q.sweep.fillNo == q.fillNo {
+		s.swept(q, refs, end, late, left, now)
+		s.refresh(q, now)
+		return
+	}
 	for i := range refs {
 		refs[i].Troubled = q.troubledOnDisk(refs[i])
 	}

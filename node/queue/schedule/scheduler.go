@@ -136,6 +136,7 @@ func (s *Scheduler) route(q *queue, hop mail.Hop, now int64) bool {
 	s.endBackoff(q.link)
 	q.releaseWithheld()
 	s.carryEarlyRetries(q, old, now)
+	s.followFreeze(q, now)
 	s.spareRerouted(q, shorter, now)
 	s.refresh(q, now)
 	s.forget(old, now)

@@ -170,9 +170,9 @@ func (i *Info) explainFrozen(q *queue, o obstacle) {
 		i.Pattern = q.pattern.Pattern.String()
 	}
 	const clocksStand = "; messages do not expire meanwhile"
-	goesOn := "; messages still expire"
+	expiry := clocksStand
 	if q.key.Hold != "" {
-		goesOn = "; messages are also frozen one by one, and do not expire meanwhile"
+		expiry = "; messages are also frozen one by one, and do not expire meanwhile"
 	}
 	switch o.reason {
 	case byRule:
@@ -185,11 +185,11 @@ func (i *Info) explainFrozen(q *queue, o obstacle) {
 	case byFrozenMessage:
 		i.WaitFor(Cause{Wait: WaitMessage, Text: "`message thaw`"}, clocksStand)
 	case byFrozenQueue:
-		i.WaitFor(CauseOf(o.note, WaitQueue, "`queue thaw`: "+o.note.Text()), goesOn)
+		i.WaitFor(CauseOf(o.note, WaitQueue, "`queue thaw`: "+o.note.Text()), expiry)
 	case byFreezePattern:
-		i.WaitFor(freezeOf(q.pattern.Pattern.wait(), o.note, q.pattern.Pattern.Flags()), goesOn)
+		i.WaitFor(freezeOf(q.pattern.Pattern.wait(), o.note, q.pattern.Pattern.Flags()), expiry)
 	case byOutboundStop:
-		i.WaitFor(CauseOf(o.note, WaitOutbound, "`node outbound enable`: "+o.note.Text()), goesOn)
+		i.WaitFor(CauseOf(o.note, WaitOutbound, "`node outbound enable`: "+o.note.Text()), expiry)
 	}
 }
 
