@@ -195,7 +195,8 @@ var clusterChecks = []Check{
 		Explanation: "A node runs, but other nodes have failed to hand it mail for half a minute."},
 	{Code: OutboundDisabled, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "Outbound mail is enabled.",
 		Impact: Hurts, Title: "outbound mail is disabled",
-		Explanation: "An administrator has stopped the outbound mail of a node with `postroadctl node outbound disable`."},
+		Explanation: "An administrator has stopped the outbound mail of a node with `postroadctl node outbound disable`. " +
+			"The check fails when that has kept a message for a day."},
 	{Code: Drained, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "No node or connector is drained.",
 		Impact: Endangers, Title: "a drain keeps new mail away",
 		Explanation: "A node or connector is drained, so new mail is routed away from it. The warning reminds you to end the drain."},
@@ -249,8 +250,8 @@ var clusterChecks = []Check{
 		Explanation: "Messages cannot be read or have caused a crash. They stay on the node until an administrator releases or deletes them."},
 	{Code: MailFrozen, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "No queue with mail is frozen.",
 		Impact: Hurts, Title: "mail is frozen",
-		Explanation: "An administrator or a mail rule has frozen mail. Mail in a queue that is frozen as a whole keeps ageing, and bounces " +
-			"when it expires. A message that is frozen individually or held by a rule does not expire. The finding says which case applies."},
+		Explanation: "An administrator or a mail rule has frozen mail. Frozen mail does not expire, so the check fails " +
+			"when the freeze of a whole queue has kept a message for a day."},
 	{Code: ProviderHold, Area: Cluster, Limit: localLimit, Cheap: true,
 		Causes: []string{SmartHostRecovered, PasswordFile, SecretExpired, SmartHostName, SmartHost, SmartHostLogin},
 		Passed: "No mail is deferred for an account at a provider.",

@@ -47,6 +47,8 @@ type Queue struct {
 	DrainedFor time.Duration
 	// OutboundDisabled says that the queue is frozen only by `node outbound disable`.
 	OutboundDisabled bool
+	// FrozenFor is how long a freeze of the whole queue has kept its oldest message.
+	FrozenFor time.Duration
 	// HeldUp is how long mail that is due has waited without a failure and without a limit that explains it. HeldUpBy says for what.
 	HeldUp   time.Duration
 	HeldUpBy string
@@ -59,9 +61,7 @@ func Queues(node string, queues []Queue, freezes []*queuev1.StandingFreeze, m *t
 	var off, aside, frozen, stalled []Finding
 	for _, f := range freezes {
 		if f.GetLike().GetKind() == "outbound" {
-			off = append(off, Finding{Code: OutboundDisabled, Result: Warn, Object: server(node),
-				Text: fmt.Sprintf("Outbound mail was disabled by %s on %s: %s", f.GetBy(), date(time.UnixMilli(f.GetSinceUnixMs())), sentence(f.GetReason())),
-				Cure: "Enable it when that reason is gone.", Paste: "postroadctl node outbound enable " + shellWord(node)})
+			off = append(off, outboundDisabled(node, f, queues))
 		}
 	}
 	slices.SortStableFunc(queues, func(a, b Queue) int { return cmp.Compare(b.GetMessages(), a.GetMessages()) })
@@ -91,9 +91,7 @@ func Queues(node string, queues []Queue, freezes []*queuev1.StandingFreeze, m *t
 				stalled = append(stalled, found)
 			}
 		case !q.OutboundDisabled:
-			f.Code = MailFrozen
-			f.Cure = "Look at the messages, then thaw or delete them."
-			frozen = append(frozen, f)
+			frozen = append(frozen, frozenMail(q, f))
 		}
 	}
 	for _, c := range m.GetConnectors() {

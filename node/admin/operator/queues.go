@@ -40,13 +40,21 @@ func (qs *mailQueues) WaitingQueues() (all []doctor.Queue) {
 			Unrouted: q.WaitsFor(schedule.WaitRoute), OutboundDisabled: q.WaitsFor(schedule.WaitOutbound),
 			Quarantine: q.Kind == schedule.KindQuarantine || q.Kind == schedule.KindPoison && q.State == schedule.Frozen,
 			HeldUp:     q.HeldUp.For, HeldUpBy: q.HeldUp.By, Restrained: q.Restrained, Exit: qs.orders.OwnConnector(q),
-			VirtualServer: q.VirtualServer,
+			VirtualServer: q.VirtualServer, FrozenFor: frozenFor(q, time.Now()),
 		})
 	}
 	for _, q := range qs.folderQueues(time.Now()) {
 		all = append(all, doctor.Queue{Queue: q})
 	}
 	return slices.DeleteFunc(all, func(q doctor.Queue) bool { return q.GetMessages() == 0 })
+}
+
+// frozenFor returns how long a freeze of the whole queue has kept its oldest message.
+func frozenFor(q schedule.Info, now time.Time) time.Duration {
+	if q.Frozen.At == 0 {
+		return 0
+	}
+	return min(now.Sub(time.UnixMilli(q.Frozen.At)), q.OldestAge)
 }
 
 // withoutSpam leaves out the suspected spam of a queue, because that mail has not stalled.
