@@ -171,7 +171,7 @@ var table = [fieldCount]spec{
 	Source:      {name: "source", recipients: true},
 	DN:          {name: "dn", recipients: true},
 
-	Hold:           {name: "hold", form: formWord, messages: true, words: []string{"none", "hand", "rule", "quarantine", "limit"}},
+	Hold:           {name: "hold", form: formWord, messages: true, words: []string{"none", "hand", "rule", "quarantine", "limit", "block"}},
 	Header:         {name: "header", messages: true},
 	VirtualServer:  {name: "virtualserver", messages: true},
 	Client:         {name: "client", form: formNetwork, messages: true, sessions: true},

@@ -123,6 +123,8 @@ const (
 	CauseKind_CAUSE_KIND_CLIENT_SHARE CauseKind = 11
 	// The provider has asked for a pause with Retry-After.
 	CauseKind_CAUSE_KIND_PROVIDER_PAUSE CauseKind = 12
+	// The client that sent the mail is blocked.
+	CauseKind_CAUSE_KIND_BLOCKED_CLIENT CauseKind = 80
 )
 
 // Enum value maps for CauseKind.
@@ -141,6 +143,7 @@ var (
 		10: "CAUSE_KIND_NEVER_OPEN",
 		11: "CAUSE_KIND_CLIENT_SHARE",
 		12: "CAUSE_KIND_PROVIDER_PAUSE",
+		80: "CAUSE_KIND_BLOCKED_CLIENT",
 	}
 	CauseKind_value = map[string]int32{
 		"CAUSE_KIND_UNSPECIFIED":       0,
@@ -156,6 +159,7 @@ var (
 		"CAUSE_KIND_NEVER_OPEN":        10,
 		"CAUSE_KIND_CLIENT_SHARE":      11,
 		"CAUSE_KIND_PROVIDER_PAUSE":    12,
+		"CAUSE_KIND_BLOCKED_CLIENT":    80,
 	}
 )
 
@@ -904,6 +908,133 @@ func (x *StandingFreeze) GetMessages() int64 {
 	return 0
 }
 
+// ClientBlock holds all mail of a device, a network or an account on one node.
+type ClientBlock struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node that has the block.
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// The name by which the client was blocked, and by which it is unblocked.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The networks whose mail is held, such as "10.1.0.40/32".
+	Networks []string `protobuf:"bytes,3,rep,name=networks,proto3" json:"networks,omitempty"`
+	// The account whose mail is held, if any.
+	Account string `protobuf:"bytes,4,opt,name=account,proto3" json:"account,omitempty"`
+	// Who blocked the client.
+	By string `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`
+	// The reason that was given.
+	Reason string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The time when the client was blocked, in milliseconds since 1970.
+	SinceUnixMs int64 `protobuf:"varint,7,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`
+	// The number of messages that the block holds. A message counts once for each of its queues.
+	Messages int64 `protobuf:"varint,8,opt,name=messages,proto3" json:"messages,omitempty"`
+	// True if the block holds only mail that the node has taken over from a node with that block.
+	Inherited bool `protobuf:"varint,9,opt,name=inherited,proto3" json:"inherited,omitempty"`
+	// True if the Device of that name now has addresses that the block lacks.
+	Outdated      bool `protobuf:"varint,10,opt,name=outdated,proto3" json:"outdated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientBlock) Reset() {
+	*x = ClientBlock{}
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientBlock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientBlock) ProtoMessage() {}
+
+func (x *ClientBlock) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientBlock.ProtoReflect.Descriptor instead.
+func (*ClientBlock) Descriptor() ([]byte, []int) {
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ClientBlock) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ClientBlock) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ClientBlock) GetNetworks() []string {
+	if x != nil {
+		return x.Networks
+	}
+	return nil
+}
+
+func (x *ClientBlock) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *ClientBlock) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *ClientBlock) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *ClientBlock) GetSinceUnixMs() int64 {
+	if x != nil {
+		return x.SinceUnixMs
+	}
+	return 0
+}
+
+func (x *ClientBlock) GetMessages() int64 {
+	if x != nil {
+		return x.Messages
+	}
+	return 0
+}
+
+func (x *ClientBlock) GetInherited() bool {
+	if x != nil {
+		return x.Inherited
+	}
+	return false
+}
+
+func (x *ClientBlock) GetOutdated() bool {
+	if x != nil {
+		return x.Outdated
+	}
+	return false
+}
+
 // Message is a waiting message in one queue. A message for several destinations is in several
 // queues.
 type Message struct {
@@ -951,7 +1082,7 @@ type Message struct {
 	// The results of SPF, DKIM and DMARC where the message entered the organisation. It is empty if
 	// they were not checked.
 	Authentication string `protobuf:"bytes,75,opt,name=authentication,proto3" json:"authentication,omitempty"`
-	// What holds the message back: "hand" or "rule/NAME". It is empty if the message is not frozen.
+	// What holds the message back: "hand", "rule/NAME" or "block/NAME". It is empty if the message is not frozen.
 	Hold string `protobuf:"bytes,20,opt,name=hold,proto3" json:"hold,omitempty"`
 	// Who froze the message.
 	FrozenBy string `protobuf:"bytes,21,opt,name=frozen_by,json=frozenBy,proto3" json:"frozen_by,omitempty"`
@@ -971,7 +1102,7 @@ type Message struct {
 
 func (x *Message) Reset() {
 	*x = Message{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[5]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -983,7 +1114,7 @@ func (x *Message) String() string {
 func (*Message) ProtoMessage() {}
 
 func (x *Message) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[5]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -996,7 +1127,7 @@ func (x *Message) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Message.ProtoReflect.Descriptor instead.
 func (*Message) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{5}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Message) GetNode() string {
@@ -1201,7 +1332,7 @@ type DequeueRequest struct {
 
 func (x *DequeueRequest) Reset() {
 	*x = DequeueRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[6]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1213,7 +1344,7 @@ func (x *DequeueRequest) String() string {
 func (*DequeueRequest) ProtoMessage() {}
 
 func (x *DequeueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[6]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1226,7 +1357,7 @@ func (x *DequeueRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DequeueRequest.ProtoReflect.Descriptor instead.
 func (*DequeueRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{6}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DequeueRequest) GetConnector() string {
@@ -1266,7 +1397,7 @@ type DequeueResponse struct {
 
 func (x *DequeueResponse) Reset() {
 	*x = DequeueResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[7]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1278,7 +1409,7 @@ func (x *DequeueResponse) String() string {
 func (*DequeueResponse) ProtoMessage() {}
 
 func (x *DequeueResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[7]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1291,7 +1422,7 @@ func (x *DequeueResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DequeueResponse.ProtoReflect.Descriptor instead.
 func (*DequeueResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{7}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DequeueResponse) GetConnector() string {
@@ -1359,7 +1490,7 @@ type DequeueAnswer struct {
 
 func (x *DequeueAnswer) Reset() {
 	*x = DequeueAnswer{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[8]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1371,7 +1502,7 @@ func (x *DequeueAnswer) String() string {
 func (*DequeueAnswer) ProtoMessage() {}
 
 func (x *DequeueAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[8]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1384,7 +1515,7 @@ func (x *DequeueAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DequeueAnswer.ProtoReflect.Descriptor instead.
 func (*DequeueAnswer) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{8}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DequeueAnswer) GetWhat() string {
@@ -1424,7 +1555,7 @@ type QuarantineRequest struct {
 
 func (x *QuarantineRequest) Reset() {
 	*x = QuarantineRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[9]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1567,7 @@ func (x *QuarantineRequest) String() string {
 func (*QuarantineRequest) ProtoMessage() {}
 
 func (x *QuarantineRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[9]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1580,7 @@ func (x *QuarantineRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantineRequest.ProtoReflect.Descriptor instead.
 func (*QuarantineRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{9}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *QuarantineRequest) GetMessages() []string {
@@ -1486,7 +1617,7 @@ type QuarantineResponse struct {
 
 func (x *QuarantineResponse) Reset() {
 	*x = QuarantineResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[10]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1498,7 +1629,7 @@ func (x *QuarantineResponse) String() string {
 func (*QuarantineResponse) ProtoMessage() {}
 
 func (x *QuarantineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[10]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1511,7 +1642,7 @@ func (x *QuarantineResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantineResponse.ProtoReflect.Descriptor instead.
 func (*QuarantineResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{10}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *QuarantineResponse) GetMessages() []string {
@@ -1548,7 +1679,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[11]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1560,7 +1691,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[11]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1573,7 +1704,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{11}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListRequest) GetAllNodes() bool {
@@ -1635,14 +1766,16 @@ type ListResponse struct {
 	Accounts []*ProviderAccount `protobuf:"bytes,311,rep,name=accounts,proto3" json:"accounts,omitempty"`
 	// The sum of the messages in all queues of each node, whatever the filter and without the files
 	// in folders. It exceeds stored if messages have several destinations. Only the first page has it.
-	Entries       map[string]int64 `protobuf:"bytes,312,rep,name=entries,proto3" json:"entries,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Entries map[string]int64 `protobuf:"bytes,312,rep,name=entries,proto3" json:"entries,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The blocks of the nodes that answered, whatever the filter. Only the first page has them.
+	Blocks        []*ClientBlock `protobuf:"bytes,80,rep,name=blocks,proto3" json:"blocks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[12]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1654,7 +1787,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[12]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1667,7 +1800,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{12}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListResponse) GetQueues() []*Queue {
@@ -1733,6 +1866,13 @@ func (x *ListResponse) GetEntries() map[string]int64 {
 	return nil
 }
 
+func (x *ListResponse) GetBlocks() []*ClientBlock {
+	if x != nil {
+		return x.Blocks
+	}
+	return nil
+}
+
 // ProviderAccount has the limits of an account at a provider and their use, as one node knows them.
 type ProviderAccount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1767,7 +1907,7 @@ type ProviderAccount struct {
 
 func (x *ProviderAccount) Reset() {
 	*x = ProviderAccount{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[13]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1779,7 +1919,7 @@ func (x *ProviderAccount) String() string {
 func (*ProviderAccount) ProtoMessage() {}
 
 func (x *ProviderAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[13]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1792,7 +1932,7 @@ func (x *ProviderAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProviderAccount.ProtoReflect.Descriptor instead.
 func (*ProviderAccount) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{13}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ProviderAccount) GetNode() string {
@@ -1893,7 +2033,7 @@ type MailboxUse struct {
 
 func (x *MailboxUse) Reset() {
 	*x = MailboxUse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[14]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1905,7 +2045,7 @@ func (x *MailboxUse) String() string {
 func (*MailboxUse) ProtoMessage() {}
 
 func (x *MailboxUse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[14]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1918,7 +2058,7 @@ func (x *MailboxUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MailboxUse.ProtoReflect.Descriptor instead.
 func (*MailboxUse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{14}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MailboxUse) GetName() string {
@@ -1986,7 +2126,7 @@ type ClientUse struct {
 
 func (x *ClientUse) Reset() {
 	*x = ClientUse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[15]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1998,7 +2138,7 @@ func (x *ClientUse) String() string {
 func (*ClientUse) ProtoMessage() {}
 
 func (x *ClientUse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[15]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2011,7 +2151,7 @@ func (x *ClientUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientUse.ProtoReflect.Descriptor instead.
 func (*ClientUse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{15}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ClientUse) GetName() string {
@@ -2076,7 +2216,7 @@ type Allowance struct {
 
 func (x *Allowance) Reset() {
 	*x = Allowance{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[16]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2088,7 +2228,7 @@ func (x *Allowance) String() string {
 func (*Allowance) ProtoMessage() {}
 
 func (x *Allowance) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[16]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2101,7 +2241,7 @@ func (x *Allowance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Allowance.ProtoReflect.Descriptor instead.
 func (*Allowance) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{16}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Allowance) GetLimit() int64 {
@@ -2141,7 +2281,7 @@ type MessagesRequest struct {
 
 func (x *MessagesRequest) Reset() {
 	*x = MessagesRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[17]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2153,7 +2293,7 @@ func (x *MessagesRequest) String() string {
 func (*MessagesRequest) ProtoMessage() {}
 
 func (x *MessagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[17]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2166,7 +2306,7 @@ func (x *MessagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessagesRequest.ProtoReflect.Descriptor instead.
 func (*MessagesRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{17}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MessagesRequest) GetQueue() string {
@@ -2232,7 +2372,7 @@ type MessagesResponse struct {
 
 func (x *MessagesResponse) Reset() {
 	*x = MessagesResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[18]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2244,7 +2384,7 @@ func (x *MessagesResponse) String() string {
 func (*MessagesResponse) ProtoMessage() {}
 
 func (x *MessagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[18]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2257,7 +2397,7 @@ func (x *MessagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessagesResponse.ProtoReflect.Descriptor instead.
 func (*MessagesResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{18}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *MessagesResponse) GetMessages() []*Message {
@@ -2310,7 +2450,7 @@ type ShapeRequest struct {
 
 func (x *ShapeRequest) Reset() {
 	*x = ShapeRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[19]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2322,7 +2462,7 @@ func (x *ShapeRequest) String() string {
 func (*ShapeRequest) ProtoMessage() {}
 
 func (x *ShapeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[19]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2335,7 +2475,7 @@ func (x *ShapeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShapeRequest.ProtoReflect.Descriptor instead.
 func (*ShapeRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{19}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ShapeRequest) GetAllNodes() bool {
@@ -2376,7 +2516,7 @@ type ShapeResponse struct {
 
 func (x *ShapeResponse) Reset() {
 	*x = ShapeResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[20]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2388,7 +2528,7 @@ func (x *ShapeResponse) String() string {
 func (*ShapeResponse) ProtoMessage() {}
 
 func (x *ShapeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[20]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2401,7 +2541,7 @@ func (x *ShapeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShapeResponse.ProtoReflect.Descriptor instead.
 func (*ShapeResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{20}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ShapeResponse) GetMinutes() []int32 {
@@ -2448,7 +2588,7 @@ type ShapeRow struct {
 
 func (x *ShapeRow) Reset() {
 	*x = ShapeRow{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[21]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2460,7 +2600,7 @@ func (x *ShapeRow) String() string {
 func (*ShapeRow) ProtoMessage() {}
 
 func (x *ShapeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[21]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2473,7 +2613,7 @@ func (x *ShapeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShapeRow.ProtoReflect.Descriptor instead.
 func (*ShapeRow) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{21}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ShapeRow) GetName() string {
@@ -2512,7 +2652,7 @@ type RetryRequest struct {
 
 func (x *RetryRequest) Reset() {
 	*x = RetryRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[22]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2524,7 +2664,7 @@ func (x *RetryRequest) String() string {
 func (*RetryRequest) ProtoMessage() {}
 
 func (x *RetryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[22]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2537,7 +2677,7 @@ func (x *RetryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRequest.ProtoReflect.Descriptor instead.
 func (*RetryRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{22}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RetryRequest) GetQueue() string {
@@ -2576,7 +2716,7 @@ type RetryResponse struct {
 
 func (x *RetryResponse) Reset() {
 	*x = RetryResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[23]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2588,7 +2728,7 @@ func (x *RetryResponse) String() string {
 func (*RetryResponse) ProtoMessage() {}
 
 func (x *RetryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[23]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2601,7 +2741,7 @@ func (x *RetryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryResponse.ProtoReflect.Descriptor instead.
 func (*RetryResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{23}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RetryResponse) GetLinks() int32 {
@@ -2642,7 +2782,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[24]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2654,7 +2794,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[24]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2667,7 +2807,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{24}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ShowRequest) GetMessage() string {
@@ -2715,7 +2855,7 @@ type ShowResponse struct {
 
 func (x *ShowResponse) Reset() {
 	*x = ShowResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[25]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2727,7 +2867,7 @@ func (x *ShowResponse) String() string {
 func (*ShowResponse) ProtoMessage() {}
 
 func (x *ShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[25]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2740,7 +2880,7 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
 func (*ShowResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{25}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ShowResponse) GetOutlooks() []*Outlook {
@@ -2799,7 +2939,7 @@ type KeptCopy struct {
 
 func (x *KeptCopy) Reset() {
 	*x = KeptCopy{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[26]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2811,7 +2951,7 @@ func (x *KeptCopy) String() string {
 func (*KeptCopy) ProtoMessage() {}
 
 func (x *KeptCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[26]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2824,7 +2964,7 @@ func (x *KeptCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptCopy.ProtoReflect.Descriptor instead.
 func (*KeptCopy) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{26}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *KeptCopy) GetQueueId() string {
@@ -2905,7 +3045,7 @@ type HeaderRequest struct {
 
 func (x *HeaderRequest) Reset() {
 	*x = HeaderRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[27]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2917,7 +3057,7 @@ func (x *HeaderRequest) String() string {
 func (*HeaderRequest) ProtoMessage() {}
 
 func (x *HeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[27]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2930,7 +3070,7 @@ func (x *HeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderRequest.ProtoReflect.Descriptor instead.
 func (*HeaderRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{27}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *HeaderRequest) GetQueueId() string {
@@ -2970,7 +3110,7 @@ type HeaderResponse struct {
 
 func (x *HeaderResponse) Reset() {
 	*x = HeaderResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[28]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2982,7 +3122,7 @@ func (x *HeaderResponse) String() string {
 func (*HeaderResponse) ProtoMessage() {}
 
 func (x *HeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[28]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2995,7 +3135,7 @@ func (x *HeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderResponse.ProtoReflect.Descriptor instead.
 func (*HeaderResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{28}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *HeaderResponse) GetQueueId() string {
@@ -3034,7 +3174,7 @@ type ExportRequest struct {
 
 func (x *ExportRequest) Reset() {
 	*x = ExportRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[29]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3046,7 +3186,7 @@ func (x *ExportRequest) String() string {
 func (*ExportRequest) ProtoMessage() {}
 
 func (x *ExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[29]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3059,7 +3199,7 @@ func (x *ExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRequest.ProtoReflect.Descriptor instead.
 func (*ExportRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{29}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ExportRequest) GetQueueId() string {
@@ -3094,7 +3234,7 @@ type ExportResponse struct {
 
 func (x *ExportResponse) Reset() {
 	*x = ExportResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[30]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3106,7 +3246,7 @@ func (x *ExportResponse) String() string {
 func (*ExportResponse) ProtoMessage() {}
 
 func (x *ExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[30]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3119,7 +3259,7 @@ func (x *ExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportResponse.ProtoReflect.Descriptor instead.
 func (*ExportResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{30}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ExportResponse) GetData() []byte {
@@ -3144,7 +3284,7 @@ type PreviewRequest struct {
 
 func (x *PreviewRequest) Reset() {
 	*x = PreviewRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[31]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3156,7 +3296,7 @@ func (x *PreviewRequest) String() string {
 func (*PreviewRequest) ProtoMessage() {}
 
 func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[31]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3169,7 +3309,7 @@ func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{31}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *PreviewRequest) GetQueueId() string {
@@ -3213,7 +3353,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[32]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3225,7 +3365,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[32]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3238,7 +3378,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{32}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PreviewResponse) GetFields() []*PreviewField {
@@ -3289,7 +3429,7 @@ type PreviewField struct {
 
 func (x *PreviewField) Reset() {
 	*x = PreviewField{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[33]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3301,7 +3441,7 @@ func (x *PreviewField) String() string {
 func (*PreviewField) ProtoMessage() {}
 
 func (x *PreviewField) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[33]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3314,7 +3454,7 @@ func (x *PreviewField) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewField.ProtoReflect.Descriptor instead.
 func (*PreviewField) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{33}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *PreviewField) GetName() string {
@@ -3346,7 +3486,7 @@ type Attachment struct {
 
 func (x *Attachment) Reset() {
 	*x = Attachment{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[34]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3358,7 +3498,7 @@ func (x *Attachment) String() string {
 func (*Attachment) ProtoMessage() {}
 
 func (x *Attachment) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[34]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3371,7 +3511,7 @@ func (x *Attachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attachment.ProtoReflect.Descriptor instead.
 func (*Attachment) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{34}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Attachment) GetName() string {
@@ -3447,7 +3587,7 @@ type Outlook struct {
 
 func (x *Outlook) Reset() {
 	*x = Outlook{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[35]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3459,7 +3599,7 @@ func (x *Outlook) String() string {
 func (*Outlook) ProtoMessage() {}
 
 func (x *Outlook) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[35]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3472,7 +3612,7 @@ func (x *Outlook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outlook.ProtoReflect.Descriptor instead.
 func (*Outlook) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{35}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Outlook) GetMessage() *Message {
@@ -3611,7 +3751,7 @@ func (x *Outlook) GetSecondCopyOn() string {
 // Block is one obstacle that keeps a message from leaving.
 type Block struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The kind of obstacle: "frozen message", "rule", "frozen queue", "outbound", "set aside",
+	// The kind of obstacle: "frozen message", "rule", "block", "frozen queue", "outbound", "set aside",
 	// "directory", "deferred", "unreachable", "schedule", "remote", "link", "retry", "expiration",
 	// "connection" or "site".
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -3627,7 +3767,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[36]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3639,7 +3779,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[36]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3652,7 +3792,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{36}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Block) GetKind() string {
@@ -3704,7 +3844,7 @@ type LastAttempt struct {
 
 func (x *LastAttempt) Reset() {
 	*x = LastAttempt{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[37]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3716,7 +3856,7 @@ func (x *LastAttempt) String() string {
 func (*LastAttempt) ProtoMessage() {}
 
 func (x *LastAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[37]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3729,7 +3869,7 @@ func (x *LastAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastAttempt.ProtoReflect.Descriptor instead.
 func (*LastAttempt) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{37}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *LastAttempt) GetRecipient() string {
@@ -3813,7 +3953,7 @@ type ActRequest struct {
 
 func (x *ActRequest) Reset() {
 	*x = ActRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[38]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3825,7 +3965,7 @@ func (x *ActRequest) String() string {
 func (*ActRequest) ProtoMessage() {}
 
 func (x *ActRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[38]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3838,7 +3978,7 @@ func (x *ActRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActRequest.ProtoReflect.Descriptor instead.
 func (*ActRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{38}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ActRequest) GetAction() Action {
@@ -3945,7 +4085,7 @@ type ActResponse struct {
 
 func (x *ActResponse) Reset() {
 	*x = ActResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[39]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3957,7 +4097,7 @@ func (x *ActResponse) String() string {
 func (*ActResponse) ProtoMessage() {}
 
 func (x *ActResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[39]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3970,7 +4110,7 @@ func (x *ActResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActResponse.ProtoReflect.Descriptor instead.
 func (*ActResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{39}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ActResponse) GetResults() []*ActResult {
@@ -4028,7 +4168,7 @@ type ActResult struct {
 
 func (x *ActResult) Reset() {
 	*x = ActResult{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[40]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4040,7 +4180,7 @@ func (x *ActResult) String() string {
 func (*ActResult) ProtoMessage() {}
 
 func (x *ActResult) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[40]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4053,7 +4193,7 @@ func (x *ActResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActResult.ProtoReflect.Descriptor instead.
 func (*ActResult) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{40}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ActResult) GetNode() string {
@@ -4176,7 +4316,7 @@ type OutboundRequest struct {
 
 func (x *OutboundRequest) Reset() {
 	*x = OutboundRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[41]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4188,7 +4328,7 @@ func (x *OutboundRequest) String() string {
 func (*OutboundRequest) ProtoMessage() {}
 
 func (x *OutboundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[41]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4201,7 +4341,7 @@ func (x *OutboundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundRequest.ProtoReflect.Descriptor instead.
 func (*OutboundRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{41}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *OutboundRequest) GetDisable() bool {
@@ -4259,7 +4399,7 @@ type OutboundResponse struct {
 
 func (x *OutboundResponse) Reset() {
 	*x = OutboundResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[42]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4271,7 +4411,7 @@ func (x *OutboundResponse) String() string {
 func (*OutboundResponse) ProtoMessage() {}
 
 func (x *OutboundResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[42]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4284,7 +4424,7 @@ func (x *OutboundResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundResponse.ProtoReflect.Descriptor instead.
 func (*OutboundResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{42}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *OutboundResponse) GetResults() []*OutboundResult {
@@ -4320,7 +4460,7 @@ type OutboundResult struct {
 
 func (x *OutboundResult) Reset() {
 	*x = OutboundResult{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[43]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4332,7 +4472,7 @@ func (x *OutboundResult) String() string {
 func (*OutboundResult) ProtoMessage() {}
 
 func (x *OutboundResult) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[43]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4345,7 +4485,7 @@ func (x *OutboundResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundResult.ProtoReflect.Descriptor instead.
 func (*OutboundResult) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{43}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *OutboundResult) GetNode() string {
@@ -4383,6 +4523,281 @@ func (x *OutboundResult) GetMessages() int64 {
 	return 0
 }
 
+// BlockClientRequest is the request of the call BlockClient.
+type BlockClientRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of a Device or an Account, an IP address, a network or a range.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// True to end the block of that name.
+	Unblock bool `protobuf:"varint,2,opt,name=unblock,proto3" json:"unblock,omitempty"`
+	// The reason, in at most 200 bytes. A block needs one.
+	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The name of the person who asks, for the log. The name in the caller's certificate takes
+	// precedence.
+	By string `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
+	// True to report what would happen, without changing anything.
+	DryRun bool `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// True to act on all nodes, and not only on the node that gets the call.
+	AllNodes bool `protobuf:"varint,6,opt,name=all_nodes,json=allNodes,proto3" json:"all_nodes,omitempty"`
+	// True if name is an account that has no Account object, because LDAP or Dovecot keeps it.
+	ExternalAccount bool `protobuf:"varint,7,opt,name=external_account,json=externalAccount,proto3" json:"external_account,omitempty"`
+	// The name, networks and account for which name stands. A node sets this when it forwards the
+	// call, so that all nodes block the same clients.
+	Resolved      *ClientBlock `protobuf:"bytes,8,opt,name=resolved,proto3" json:"resolved,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BlockClientRequest) Reset() {
+	*x = BlockClientRequest{}
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BlockClientRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BlockClientRequest) ProtoMessage() {}
+
+func (x *BlockClientRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BlockClientRequest.ProtoReflect.Descriptor instead.
+func (*BlockClientRequest) Descriptor() ([]byte, []int) {
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *BlockClientRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BlockClientRequest) GetUnblock() bool {
+	if x != nil {
+		return x.Unblock
+	}
+	return false
+}
+
+func (x *BlockClientRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *BlockClientRequest) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *BlockClientRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *BlockClientRequest) GetAllNodes() bool {
+	if x != nil {
+		return x.AllNodes
+	}
+	return false
+}
+
+func (x *BlockClientRequest) GetExternalAccount() bool {
+	if x != nil {
+		return x.ExternalAccount
+	}
+	return false
+}
+
+func (x *BlockClientRequest) GetResolved() *ClientBlock {
+	if x != nil {
+		return x.Resolved
+	}
+	return nil
+}
+
+// BlockClientResponse is the answer of the call BlockClient.
+type BlockClientResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The result of each node that answered.
+	Results []*BlockClientResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	// The nodes that did not answer or are too old, each with the reason.
+	Missing map[string]string `protobuf:"bytes,2,rep,name=missing,proto3" json:"missing,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The name, networks and account that were blocked. After an unblock, it has only the name.
+	Client        *ClientBlock `protobuf:"bytes,3,opt,name=client,proto3" json:"client,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BlockClientResponse) Reset() {
+	*x = BlockClientResponse{}
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BlockClientResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BlockClientResponse) ProtoMessage() {}
+
+func (x *BlockClientResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BlockClientResponse.ProtoReflect.Descriptor instead.
+func (*BlockClientResponse) Descriptor() ([]byte, []int) {
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *BlockClientResponse) GetResults() []*BlockClientResult {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+func (x *BlockClientResponse) GetMissing() map[string]string {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
+func (x *BlockClientResponse) GetClient() *ClientBlock {
+	if x != nil {
+		return x.Client
+	}
+	return nil
+}
+
+// BlockClientResult says what was done on one node, or would be in a dry run.
+type BlockClientResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the node.
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// True if the node had a block of that name before the call.
+	WasBlocked bool `protobuf:"varint,2,opt,name=was_blocked,json=wasBlocked,proto3" json:"was_blocked,omitempty"`
+	// The number of messages that the block holds, or that the unblock releases.
+	Messages int64 `protobuf:"varint,3,opt,name=messages,proto3" json:"messages,omitempty"`
+	// The number of messages that are being sent. The block holds them if that attempt is deferred.
+	InFlight int64 `protobuf:"varint,4,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
+	// After an unblock, the number of messages that another block goes on holding.
+	StillBlocked int64 `protobuf:"varint,5,opt,name=still_blocked,json=stillBlocked,proto3" json:"still_blocked,omitempty"`
+	// After an unblock, the names of the node's other blocks.
+	OtherBlocks []string `protobuf:"bytes,6,rep,name=other_blocks,json=otherBlocks,proto3" json:"other_blocks,omitempty"`
+	// Why the call was not completed.
+	Error         string `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BlockClientResult) Reset() {
+	*x = BlockClientResult{}
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BlockClientResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BlockClientResult) ProtoMessage() {}
+
+func (x *BlockClientResult) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BlockClientResult.ProtoReflect.Descriptor instead.
+func (*BlockClientResult) Descriptor() ([]byte, []int) {
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *BlockClientResult) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *BlockClientResult) GetWasBlocked() bool {
+	if x != nil {
+		return x.WasBlocked
+	}
+	return false
+}
+
+func (x *BlockClientResult) GetMessages() int64 {
+	if x != nil {
+		return x.Messages
+	}
+	return 0
+}
+
+func (x *BlockClientResult) GetInFlight() int64 {
+	if x != nil {
+		return x.InFlight
+	}
+	return 0
+}
+
+func (x *BlockClientResult) GetStillBlocked() int64 {
+	if x != nil {
+		return x.StillBlocked
+	}
+	return 0
+}
+
+func (x *BlockClientResult) GetOtherBlocks() []string {
+	if x != nil {
+		return x.OtherBlocks
+	}
+	return nil
+}
+
+func (x *BlockClientResult) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 // SampleRequest is the request of the call Sample.
 type SampleRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4395,7 +4810,7 @@ type SampleRequest struct {
 
 func (x *SampleRequest) Reset() {
 	*x = SampleRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[44]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4407,7 +4822,7 @@ func (x *SampleRequest) String() string {
 func (*SampleRequest) ProtoMessage() {}
 
 func (x *SampleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[44]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4420,7 +4835,7 @@ func (x *SampleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleRequest.ProtoReflect.Descriptor instead.
 func (*SampleRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{44}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SampleRequest) GetLimit() int32 {
@@ -4447,7 +4862,7 @@ type SampleResponse struct {
 
 func (x *SampleResponse) Reset() {
 	*x = SampleResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[45]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4459,7 +4874,7 @@ func (x *SampleResponse) String() string {
 func (*SampleResponse) ProtoMessage() {}
 
 func (x *SampleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[45]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4472,7 +4887,7 @@ func (x *SampleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleResponse.ProtoReflect.Descriptor instead.
 func (*SampleResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{45}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SampleResponse) GetQueues() []*SampledQueue {
@@ -4541,7 +4956,7 @@ type SampledQueue struct {
 
 func (x *SampledQueue) Reset() {
 	*x = SampledQueue{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[46]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4553,7 +4968,7 @@ func (x *SampledQueue) String() string {
 func (*SampledQueue) ProtoMessage() {}
 
 func (x *SampledQueue) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[46]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4566,7 +4981,7 @@ func (x *SampledQueue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampledQueue.ProtoReflect.Descriptor instead.
 func (*SampledQueue) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{46}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SampledQueue) GetId() string {
@@ -4682,7 +5097,7 @@ type SampledMessage struct {
 
 func (x *SampledMessage) Reset() {
 	*x = SampledMessage{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[47]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4694,7 +5109,7 @@ func (x *SampledMessage) String() string {
 func (*SampledMessage) ProtoMessage() {}
 
 func (x *SampledMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[47]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4707,7 +5122,7 @@ func (x *SampledMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampledMessage.ProtoReflect.Descriptor instead.
 func (*SampledMessage) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{47}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SampledMessage) GetWeight() float64 {
@@ -4754,7 +5169,7 @@ type SampledEntry struct {
 
 func (x *SampledEntry) Reset() {
 	*x = SampledEntry{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[48]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4766,7 +5181,7 @@ func (x *SampledEntry) String() string {
 func (*SampledEntry) ProtoMessage() {}
 
 func (x *SampledEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[48]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4779,7 +5194,7 @@ func (x *SampledEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampledEntry.ProtoReflect.Descriptor instead.
 func (*SampledEntry) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{48}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SampledEntry) GetQueue() int32 {
@@ -4893,7 +5308,19 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\"\n" +
 	"\rsince_unix_ms\x18\x05 \x01(\x03R\vsinceUnixMs\x12\x16\n" +
 	"\x06queues\x18\x06 \x01(\x03R\x06queues\x12\x1a\n" +
-	"\bmessages\x18\a \x01(\x03R\bmessages\"\xd5\x06\n" +
+	"\bmessages\x18\a \x01(\x03R\bmessages\"\x8d\x02\n" +
+	"\vClientBlock\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
+	"\bnetworks\x18\x03 \x03(\tR\bnetworks\x12\x18\n" +
+	"\aaccount\x18\x04 \x01(\tR\aaccount\x12\x0e\n" +
+	"\x02by\x18\x05 \x01(\tR\x02by\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\"\n" +
+	"\rsince_unix_ms\x18\a \x01(\x03R\vsinceUnixMs\x12\x1a\n" +
+	"\bmessages\x18\b \x01(\x03R\bmessages\x12\x1c\n" +
+	"\tinherited\x18\t \x01(\bR\tinherited\x12\x1a\n" +
+	"\boutdated\x18\n" +
+	" \x01(\bR\boutdated\"\xd5\x06\n" +
 	"\aMessage\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x19\n" +
 	"\bqueue_id\x18\x02 \x01(\tR\aqueueId\x12\x1b\n" +
@@ -4958,7 +5385,7 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\n" +
 	"page_token\x18\x03 \x01(\tR\tpageToken\x12\x1b\n" +
 	"\tpage_size\x18\x04 \x01(\x05R\bpageSize\x12\x12\n" +
-	"\x04node\x18\x05 \x01(\tR\x04node\"\xcb\a\n" +
+	"\x04node\x18\x05 \x01(\tR\x04node\"\x83\b\n" +
 	"\fListResponse\x120\n" +
 	"\x06queues\x18\x01 \x03(\v2\x18.postroad.queue.v1.QueueR\x06queues\x12F\n" +
 	"\amissing\x18\x02 \x03(\v2,.postroad.queue.v1.ListResponse.MissingEntryR\amissing\x12&\n" +
@@ -4968,7 +5395,8 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\x0ewebhook_events\x18\xbe\x01 \x03(\v22.postroad.queue.v1.ListResponse.WebhookEventsEntryR\rwebhookEvents\x12D\n" +
 	"\x06stored\x18\xb6\x02 \x03(\v2+.postroad.queue.v1.ListResponse.StoredEntryR\x06stored\x12?\n" +
 	"\baccounts\x18\xb7\x02 \x03(\v2\".postroad.queue.v1.ProviderAccountR\baccounts\x12G\n" +
-	"\aentries\x18\xb8\x02 \x03(\v2,.postroad.queue.v1.ListResponse.EntriesEntryR\aentries\x1a:\n" +
+	"\aentries\x18\xb8\x02 \x03(\v2,.postroad.queue.v1.ListResponse.EntriesEntryR\aentries\x126\n" +
+	"\x06blocks\x18P \x03(\v2\x1e.postroad.queue.v1.ClientBlockR\x06blocks\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ac\n" +
@@ -5223,7 +5651,32 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\bdisabled\x18\x02 \x01(\bR\bdisabled\x12!\n" +
 	"\fwas_disabled\x18\x03 \x01(\bR\vwasDisabled\x12\x16\n" +
 	"\x06queues\x18\x04 \x01(\x03R\x06queues\x12\x1a\n" +
-	"\bmessages\x18\x05 \x01(\x03R\bmessages\"%\n" +
+	"\bmessages\x18\x05 \x01(\x03R\bmessages\"\x87\x02\n" +
+	"\x12BlockClientRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aunblock\x18\x02 \x01(\bR\aunblock\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x0e\n" +
+	"\x02by\x18\x04 \x01(\tR\x02by\x12\x17\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x1b\n" +
+	"\tall_nodes\x18\x06 \x01(\bR\ballNodes\x12)\n" +
+	"\x10external_account\x18\a \x01(\bR\x0fexternalAccount\x12:\n" +
+	"\bresolved\x18\b \x01(\v2\x1e.postroad.queue.v1.ClientBlockR\bresolved\"\x98\x02\n" +
+	"\x13BlockClientResponse\x12>\n" +
+	"\aresults\x18\x01 \x03(\v2$.postroad.queue.v1.BlockClientResultR\aresults\x12M\n" +
+	"\amissing\x18\x02 \x03(\v23.postroad.queue.v1.BlockClientResponse.MissingEntryR\amissing\x126\n" +
+	"\x06client\x18\x03 \x01(\v2\x1e.postroad.queue.v1.ClientBlockR\x06client\x1a:\n" +
+	"\fMissingEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xdf\x01\n" +
+	"\x11BlockClientResult\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1f\n" +
+	"\vwas_blocked\x18\x02 \x01(\bR\n" +
+	"wasBlocked\x12\x1a\n" +
+	"\bmessages\x18\x03 \x01(\x03R\bmessages\x12\x1b\n" +
+	"\tin_flight\x18\x04 \x01(\x03R\binFlight\x12#\n" +
+	"\rstill_blocked\x18\x05 \x01(\x03R\fstillBlocked\x12!\n" +
+	"\fother_blocks\x18\x06 \x03(\tR\votherBlocks\x12\x14\n" +
+	"\x05error\x18\a \x01(\tR\x05error\"%\n" +
 	"\rSampleRequest\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\x05R\x05limit\"\xb6\x01\n" +
 	"\x0eSampleResponse\x127\n" +
@@ -5267,7 +5720,7 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\vSTATE_RETRY\x10\x03\x12\x13\n" +
 	"\x0fSTATE_SCHEDULED\x10\x04\x12\x10\n" +
 	"\fSTATE_REMOTE\x10\x05\x12\x10\n" +
-	"\fSTATE_FROZEN\x10\x06*\xf7\x02\n" +
+	"\fSTATE_FROZEN\x10\x06*\x96\x03\n" +
 	"\tCauseKind\x12\x1a\n" +
 	"\x16CAUSE_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13CAUSE_KIND_NO_ROUTE\x10\x01\x12 \n" +
@@ -5282,7 +5735,8 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\x15CAUSE_KIND_NEVER_OPEN\x10\n" +
 	"\x12\x1b\n" +
 	"\x17CAUSE_KIND_CLIENT_SHARE\x10\v\x12\x1d\n" +
-	"\x19CAUSE_KIND_PROVIDER_PAUSE\x10\f*\x91\x01\n" +
+	"\x19CAUSE_KIND_PROVIDER_PAUSE\x10\f\x12\x1d\n" +
+	"\x19CAUSE_KIND_BLOCKED_CLIENT\x10P*\x91\x01\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rACTION_FREEZE\x10\x01\x12\x0f\n" +
@@ -5290,7 +5744,7 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\rACTION_DELETE\x10\x03\x12\x13\n" +
 	"\x0fACTION_REDIRECT\x10\x04\x12\x10\n" +
 	"\fACTION_RETRY\x10\x05\x12\x11\n" +
-	"\rACTION_RESEND\x10\x062\x96\b\n" +
+	"\rACTION_RESEND\x10\x062\xf4\b\n" +
 	"\fQueueService\x12G\n" +
 	"\x04List\x12\x1e.postroad.queue.v1.ListRequest\x1a\x1f.postroad.queue.v1.ListResponse\x12S\n" +
 	"\bMessages\x12\".postroad.queue.v1.MessagesRequest\x1a#.postroad.queue.v1.MessagesResponse\x12J\n" +
@@ -5304,7 +5758,8 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"Quarantine\x12$.postroad.queue.v1.QuarantineRequest\x1a%.postroad.queue.v1.QuarantineResponse\x12P\n" +
 	"\aDequeue\x12!.postroad.queue.v1.DequeueRequest\x1a\".postroad.queue.v1.DequeueResponse\x12D\n" +
 	"\x03Act\x12\x1d.postroad.queue.v1.ActRequest\x1a\x1e.postroad.queue.v1.ActResponse\x12S\n" +
-	"\bOutbound\x12\".postroad.queue.v1.OutboundRequest\x1a#.postroad.queue.v1.OutboundResponse\x12M\n" +
+	"\bOutbound\x12\".postroad.queue.v1.OutboundRequest\x1a#.postroad.queue.v1.OutboundResponse\x12\\\n" +
+	"\vBlockClient\x12%.postroad.queue.v1.BlockClientRequest\x1a&.postroad.queue.v1.BlockClientResponse\x12M\n" +
 	"\x06Sample\x12 .postroad.queue.v1.SampleRequest\x1a!.postroad.queue.v1.SampleResponseB>Z<github.com/postroad/postroad/proto/postroad/queue/v1;queuev1b\x06proto3"
 
 var (
@@ -5320,7 +5775,7 @@ func file_postroad_queue_v1_queue_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_queue_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_postroad_queue_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
+var file_postroad_queue_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
 var file_postroad_queue_v1_queue_proto_goTypes = []any{
 	(State)(0),                  // 0: postroad.queue.v1.State
 	(CauseKind)(0),              // 1: postroad.queue.v1.CauseKind
@@ -5330,66 +5785,71 @@ var file_postroad_queue_v1_queue_proto_goTypes = []any{
 	(*Site)(nil),                // 5: postroad.queue.v1.Site
 	(*Likeness)(nil),            // 6: postroad.queue.v1.Likeness
 	(*StandingFreeze)(nil),      // 7: postroad.queue.v1.StandingFreeze
-	(*Message)(nil),             // 8: postroad.queue.v1.Message
-	(*DequeueRequest)(nil),      // 9: postroad.queue.v1.DequeueRequest
-	(*DequeueResponse)(nil),     // 10: postroad.queue.v1.DequeueResponse
-	(*DequeueAnswer)(nil),       // 11: postroad.queue.v1.DequeueAnswer
-	(*QuarantineRequest)(nil),   // 12: postroad.queue.v1.QuarantineRequest
-	(*QuarantineResponse)(nil),  // 13: postroad.queue.v1.QuarantineResponse
-	(*ListRequest)(nil),         // 14: postroad.queue.v1.ListRequest
-	(*ListResponse)(nil),        // 15: postroad.queue.v1.ListResponse
-	(*ProviderAccount)(nil),     // 16: postroad.queue.v1.ProviderAccount
-	(*MailboxUse)(nil),          // 17: postroad.queue.v1.MailboxUse
-	(*ClientUse)(nil),           // 18: postroad.queue.v1.ClientUse
-	(*Allowance)(nil),           // 19: postroad.queue.v1.Allowance
-	(*MessagesRequest)(nil),     // 20: postroad.queue.v1.MessagesRequest
-	(*MessagesResponse)(nil),    // 21: postroad.queue.v1.MessagesResponse
-	(*ShapeRequest)(nil),        // 22: postroad.queue.v1.ShapeRequest
-	(*ShapeResponse)(nil),       // 23: postroad.queue.v1.ShapeResponse
-	(*ShapeRow)(nil),            // 24: postroad.queue.v1.ShapeRow
-	(*RetryRequest)(nil),        // 25: postroad.queue.v1.RetryRequest
-	(*RetryResponse)(nil),       // 26: postroad.queue.v1.RetryResponse
-	(*ShowRequest)(nil),         // 27: postroad.queue.v1.ShowRequest
-	(*ShowResponse)(nil),        // 28: postroad.queue.v1.ShowResponse
-	(*KeptCopy)(nil),            // 29: postroad.queue.v1.KeptCopy
-	(*HeaderRequest)(nil),       // 30: postroad.queue.v1.HeaderRequest
-	(*HeaderResponse)(nil),      // 31: postroad.queue.v1.HeaderResponse
-	(*ExportRequest)(nil),       // 32: postroad.queue.v1.ExportRequest
-	(*ExportResponse)(nil),      // 33: postroad.queue.v1.ExportResponse
-	(*PreviewRequest)(nil),      // 34: postroad.queue.v1.PreviewRequest
-	(*PreviewResponse)(nil),     // 35: postroad.queue.v1.PreviewResponse
-	(*PreviewField)(nil),        // 36: postroad.queue.v1.PreviewField
-	(*Attachment)(nil),          // 37: postroad.queue.v1.Attachment
-	(*Outlook)(nil),             // 38: postroad.queue.v1.Outlook
-	(*Block)(nil),               // 39: postroad.queue.v1.Block
-	(*LastAttempt)(nil),         // 40: postroad.queue.v1.LastAttempt
-	(*ActRequest)(nil),          // 41: postroad.queue.v1.ActRequest
-	(*ActResponse)(nil),         // 42: postroad.queue.v1.ActResponse
-	(*ActResult)(nil),           // 43: postroad.queue.v1.ActResult
-	(*OutboundRequest)(nil),     // 44: postroad.queue.v1.OutboundRequest
-	(*OutboundResponse)(nil),    // 45: postroad.queue.v1.OutboundResponse
-	(*OutboundResult)(nil),      // 46: postroad.queue.v1.OutboundResult
-	(*SampleRequest)(nil),       // 47: postroad.queue.v1.SampleRequest
-	(*SampleResponse)(nil),      // 48: postroad.queue.v1.SampleResponse
-	(*SampledQueue)(nil),        // 49: postroad.queue.v1.SampledQueue
-	(*SampledMessage)(nil),      // 50: postroad.queue.v1.SampledMessage
-	(*SampledEntry)(nil),        // 51: postroad.queue.v1.SampledEntry
-	nil,                         // 52: postroad.queue.v1.QuarantineResponse.FailedEntry
-	nil,                         // 53: postroad.queue.v1.ListResponse.MissingEntry
-	nil,                         // 54: postroad.queue.v1.ListResponse.SecondCopiesEntry
-	nil,                         // 55: postroad.queue.v1.ListResponse.WebhookEventsEntry
-	nil,                         // 56: postroad.queue.v1.ListResponse.StoredEntry
-	nil,                         // 57: postroad.queue.v1.ListResponse.EntriesEntry
-	nil,                         // 58: postroad.queue.v1.MessagesResponse.MissingEntry
-	nil,                         // 59: postroad.queue.v1.ShapeResponse.MissingEntry
-	nil,                         // 60: postroad.queue.v1.RetryResponse.MissingEntry
-	nil,                         // 61: postroad.queue.v1.RetryResponse.LinksOfEntry
-	nil,                         // 62: postroad.queue.v1.ShowResponse.MissingEntry
-	nil,                         // 63: postroad.queue.v1.ActResponse.MissingEntry
-	nil,                         // 64: postroad.queue.v1.ActResult.RefusedEntry
-	nil,                         // 65: postroad.queue.v1.ActResult.StaysEntry
-	nil,                         // 66: postroad.queue.v1.OutboundResponse.MissingEntry
-	(*v1.SecondCopyStatus)(nil), // 67: postroad.node.v1.SecondCopyStatus
+	(*ClientBlock)(nil),         // 8: postroad.queue.v1.ClientBlock
+	(*Message)(nil),             // 9: postroad.queue.v1.Message
+	(*DequeueRequest)(nil),      // 10: postroad.queue.v1.DequeueRequest
+	(*DequeueResponse)(nil),     // 11: postroad.queue.v1.DequeueResponse
+	(*DequeueAnswer)(nil),       // 12: postroad.queue.v1.DequeueAnswer
+	(*QuarantineRequest)(nil),   // 13: postroad.queue.v1.QuarantineRequest
+	(*QuarantineResponse)(nil),  // 14: postroad.queue.v1.QuarantineResponse
+	(*ListRequest)(nil),         // 15: postroad.queue.v1.ListRequest
+	(*ListResponse)(nil),        // 16: postroad.queue.v1.ListResponse
+	(*ProviderAccount)(nil),     // 17: postroad.queue.v1.ProviderAccount
+	(*MailboxUse)(nil),          // 18: postroad.queue.v1.MailboxUse
+	(*ClientUse)(nil),           // 19: postroad.queue.v1.ClientUse
+	(*Allowance)(nil),           // 20: postroad.queue.v1.Allowance
+	(*MessagesRequest)(nil),     // 21: postroad.queue.v1.MessagesRequest
+	(*MessagesResponse)(nil),    // 22: postroad.queue.v1.MessagesResponse
+	(*ShapeRequest)(nil),        // 23: postroad.queue.v1.ShapeRequest
+	(*ShapeResponse)(nil),       // 24: postroad.queue.v1.ShapeResponse
+	(*ShapeRow)(nil),            // 25: postroad.queue.v1.ShapeRow
+	(*RetryRequest)(nil),        // 26: postroad.queue.v1.RetryRequest
+	(*RetryResponse)(nil),       // 27: postroad.queue.v1.RetryResponse
+	(*ShowRequest)(nil),         // 28: postroad.queue.v1.ShowRequest
+	(*ShowResponse)(nil),        // 29: postroad.queue.v1.ShowResponse
+	(*KeptCopy)(nil),            // 30: postroad.queue.v1.KeptCopy
+	(*HeaderRequest)(nil),       // 31: postroad.queue.v1.HeaderRequest
+	(*HeaderResponse)(nil),      // 32: postroad.queue.v1.HeaderResponse
+	(*ExportRequest)(nil),       // 33: postroad.queue.v1.ExportRequest
+	(*ExportResponse)(nil),      // 34: postroad.queue.v1.ExportResponse
+	(*PreviewRequest)(nil),      // 35: postroad.queue.v1.PreviewRequest
+	(*PreviewResponse)(nil),     // 36: postroad.queue.v1.PreviewResponse
+	(*PreviewField)(nil),        // 37: postroad.queue.v1.PreviewField
+	(*Attachment)(nil),          // 38: postroad.queue.v1.Attachment
+	(*Outlook)(nil),             // 39: postroad.queue.v1.Outlook
+	(*Block)(nil),               // 40: postroad.queue.v1.Block
+	(*LastAttempt)(nil),         // 41: postroad.queue.v1.LastAttempt
+	(*ActRequest)(nil),          // 42: postroad.queue.v1.ActRequest
+	(*ActResponse)(nil),         // 43: postroad.queue.v1.ActResponse
+	(*ActResult)(nil),           // 44: postroad.queue.v1.ActResult
+	(*OutboundRequest)(nil),     // 45: postroad.queue.v1.OutboundRequest
+	(*OutboundResponse)(nil),    // 46: postroad.queue.v1.OutboundResponse
+	(*OutboundResult)(nil),      // 47: postroad.queue.v1.OutboundResult
+	(*BlockClientRequest)(nil),  // 48: postroad.queue.v1.BlockClientRequest
+	(*BlockClientResponse)(nil), // 49: postroad.queue.v1.BlockClientResponse
+	(*BlockClientResult)(nil),   // 50: postroad.queue.v1.BlockClientResult
+	(*SampleRequest)(nil),       // 51: postroad.queue.v1.SampleRequest
+	(*SampleResponse)(nil),      // 52: postroad.queue.v1.SampleResponse
+	(*SampledQueue)(nil),        // 53: postroad.queue.v1.SampledQueue
+	(*SampledMessage)(nil),      // 54: postroad.queue.v1.SampledMessage
+	(*SampledEntry)(nil),        // 55: postroad.queue.v1.SampledEntry
+	nil,                         // 56: postroad.queue.v1.QuarantineResponse.FailedEntry
+	nil,                         // 57: postroad.queue.v1.ListResponse.MissingEntry
+	nil,                         // 58: postroad.queue.v1.ListResponse.SecondCopiesEntry
+	nil,                         // 59: postroad.queue.v1.ListResponse.WebhookEventsEntry
+	nil,                         // 60: postroad.queue.v1.ListResponse.StoredEntry
+	nil,                         // 61: postroad.queue.v1.ListResponse.EntriesEntry
+	nil,                         // 62: postroad.queue.v1.MessagesResponse.MissingEntry
+	nil,                         // 63: postroad.queue.v1.ShapeResponse.MissingEntry
+	nil,                         // 64: postroad.queue.v1.RetryResponse.MissingEntry
+	nil,                         // 65: postroad.queue.v1.RetryResponse.LinksOfEntry
+	nil,                         // 66: postroad.queue.v1.ShowResponse.MissingEntry
+	nil,                         // 67: postroad.queue.v1.ActResponse.MissingEntry
+	nil,                         // 68: postroad.queue.v1.ActResult.RefusedEntry
+	nil,                         // 69: postroad.queue.v1.ActResult.StaysEntry
+	nil,                         // 70: postroad.queue.v1.OutboundResponse.MissingEntry
+	nil,                         // 71: postroad.queue.v1.BlockClientResponse.MissingEntry
+	(*v1.SecondCopyStatus)(nil), // 72: postroad.node.v1.SecondCopyStatus
 }
 var file_postroad_queue_v1_queue_proto_depIdxs = []int32{
 	0,  // 0: postroad.queue.v1.Queue.state:type_name -> postroad.queue.v1.State
@@ -5397,87 +5857,94 @@ var file_postroad_queue_v1_queue_proto_depIdxs = []int32{
 	4,  // 2: postroad.queue.v1.Queue.causes:type_name -> postroad.queue.v1.Cause
 	1,  // 3: postroad.queue.v1.Cause.kind:type_name -> postroad.queue.v1.CauseKind
 	6,  // 4: postroad.queue.v1.StandingFreeze.like:type_name -> postroad.queue.v1.Likeness
-	11, // 5: postroad.queue.v1.DequeueResponse.answers:type_name -> postroad.queue.v1.DequeueAnswer
-	52, // 6: postroad.queue.v1.QuarantineResponse.failed:type_name -> postroad.queue.v1.QuarantineResponse.FailedEntry
+	12, // 5: postroad.queue.v1.DequeueResponse.answers:type_name -> postroad.queue.v1.DequeueAnswer
+	56, // 6: postroad.queue.v1.QuarantineResponse.failed:type_name -> postroad.queue.v1.QuarantineResponse.FailedEntry
 	3,  // 7: postroad.queue.v1.ListResponse.queues:type_name -> postroad.queue.v1.Queue
-	53, // 8: postroad.queue.v1.ListResponse.missing:type_name -> postroad.queue.v1.ListResponse.MissingEntry
+	57, // 8: postroad.queue.v1.ListResponse.missing:type_name -> postroad.queue.v1.ListResponse.MissingEntry
 	7,  // 9: postroad.queue.v1.ListResponse.freezes:type_name -> postroad.queue.v1.StandingFreeze
-	54, // 10: postroad.queue.v1.ListResponse.second_copies:type_name -> postroad.queue.v1.ListResponse.SecondCopiesEntry
-	55, // 11: postroad.queue.v1.ListResponse.webhook_events:type_name -> postroad.queue.v1.ListResponse.WebhookEventsEntry
-	56, // 12: postroad.queue.v1.ListResponse.stored:type_name -> postroad.queue.v1.ListResponse.StoredEntry
-	16, // 13: postroad.queue.v1.ListResponse.accounts:type_name -> postroad.queue.v1.ProviderAccount
-	57, // 14: postroad.queue.v1.ListResponse.entries:type_name -> postroad.queue.v1.ListResponse.EntriesEntry
-	19, // 15: postroad.queue.v1.ProviderAccount.connections:type_name -> postroad.queue.v1.Allowance
-	19, // 16: postroad.queue.v1.ProviderAccount.messages_per_minute:type_name -> postroad.queue.v1.Allowance
-	19, // 17: postroad.queue.v1.ProviderAccount.messages_per_day:type_name -> postroad.queue.v1.Allowance
-	19, // 18: postroad.queue.v1.ProviderAccount.recipients_per_day:type_name -> postroad.queue.v1.Allowance
-	18, // 19: postroad.queue.v1.ProviderAccount.clients:type_name -> postroad.queue.v1.ClientUse
-	17, // 20: postroad.queue.v1.ProviderAccount.mailboxes:type_name -> postroad.queue.v1.MailboxUse
-	19, // 21: postroad.queue.v1.MailboxUse.connections:type_name -> postroad.queue.v1.Allowance
-	19, // 22: postroad.queue.v1.MailboxUse.messages_per_minute:type_name -> postroad.queue.v1.Allowance
-	19, // 23: postroad.queue.v1.MailboxUse.messages_per_day:type_name -> postroad.queue.v1.Allowance
-	19, // 24: postroad.queue.v1.MailboxUse.recipients_per_day:type_name -> postroad.queue.v1.Allowance
-	18, // 25: postroad.queue.v1.MailboxUse.clients:type_name -> postroad.queue.v1.ClientUse
-	8,  // 26: postroad.queue.v1.MessagesResponse.messages:type_name -> postroad.queue.v1.Message
-	58, // 27: postroad.queue.v1.MessagesResponse.missing:type_name -> postroad.queue.v1.MessagesResponse.MissingEntry
-	24, // 28: postroad.queue.v1.ShapeResponse.rows:type_name -> postroad.queue.v1.ShapeRow
-	24, // 29: postroad.queue.v1.ShapeResponse.total:type_name -> postroad.queue.v1.ShapeRow
-	59, // 30: postroad.queue.v1.ShapeResponse.missing:type_name -> postroad.queue.v1.ShapeResponse.MissingEntry
-	60, // 31: postroad.queue.v1.RetryResponse.missing:type_name -> postroad.queue.v1.RetryResponse.MissingEntry
-	61, // 32: postroad.queue.v1.RetryResponse.links_of:type_name -> postroad.queue.v1.RetryResponse.LinksOfEntry
-	38, // 33: postroad.queue.v1.ShowResponse.outlooks:type_name -> postroad.queue.v1.Outlook
-	62, // 34: postroad.queue.v1.ShowResponse.missing:type_name -> postroad.queue.v1.ShowResponse.MissingEntry
-	29, // 35: postroad.queue.v1.ShowResponse.copies:type_name -> postroad.queue.v1.KeptCopy
-	8,  // 36: postroad.queue.v1.ShowResponse.failed:type_name -> postroad.queue.v1.Message
-	36, // 37: postroad.queue.v1.PreviewResponse.fields:type_name -> postroad.queue.v1.PreviewField
-	37, // 38: postroad.queue.v1.PreviewResponse.attachments:type_name -> postroad.queue.v1.Attachment
-	8,  // 39: postroad.queue.v1.Outlook.message:type_name -> postroad.queue.v1.Message
-	39, // 40: postroad.queue.v1.Outlook.blocks:type_name -> postroad.queue.v1.Block
-	40, // 41: postroad.queue.v1.Outlook.attempts:type_name -> postroad.queue.v1.LastAttempt
-	4,  // 42: postroad.queue.v1.Block.cause:type_name -> postroad.queue.v1.Cause
-	2,  // 43: postroad.queue.v1.ActRequest.action:type_name -> postroad.queue.v1.Action
-	6,  // 44: postroad.queue.v1.ActRequest.like:type_name -> postroad.queue.v1.Likeness
-	43, // 45: postroad.queue.v1.ActResponse.results:type_name -> postroad.queue.v1.ActResult
-	63, // 46: postroad.queue.v1.ActResponse.missing:type_name -> postroad.queue.v1.ActResponse.MissingEntry
-	64, // 47: postroad.queue.v1.ActResult.refused:type_name -> postroad.queue.v1.ActResult.RefusedEntry
-	65, // 48: postroad.queue.v1.ActResult.stays:type_name -> postroad.queue.v1.ActResult.StaysEntry
-	46, // 49: postroad.queue.v1.OutboundResponse.results:type_name -> postroad.queue.v1.OutboundResult
-	66, // 50: postroad.queue.v1.OutboundResponse.missing:type_name -> postroad.queue.v1.OutboundResponse.MissingEntry
-	49, // 51: postroad.queue.v1.SampleResponse.queues:type_name -> postroad.queue.v1.SampledQueue
-	50, // 52: postroad.queue.v1.SampleResponse.messages:type_name -> postroad.queue.v1.SampledMessage
-	51, // 53: postroad.queue.v1.SampledMessage.entries:type_name -> postroad.queue.v1.SampledEntry
-	67, // 54: postroad.queue.v1.ListResponse.SecondCopiesEntry.value:type_name -> postroad.node.v1.SecondCopyStatus
-	14, // 55: postroad.queue.v1.QueueService.List:input_type -> postroad.queue.v1.ListRequest
-	20, // 56: postroad.queue.v1.QueueService.Messages:input_type -> postroad.queue.v1.MessagesRequest
-	22, // 57: postroad.queue.v1.QueueService.Shape:input_type -> postroad.queue.v1.ShapeRequest
-	25, // 58: postroad.queue.v1.QueueService.Retry:input_type -> postroad.queue.v1.RetryRequest
-	27, // 59: postroad.queue.v1.QueueService.Show:input_type -> postroad.queue.v1.ShowRequest
-	30, // 60: postroad.queue.v1.QueueService.Header:input_type -> postroad.queue.v1.HeaderRequest
-	32, // 61: postroad.queue.v1.QueueService.Export:input_type -> postroad.queue.v1.ExportRequest
-	34, // 62: postroad.queue.v1.QueueService.Preview:input_type -> postroad.queue.v1.PreviewRequest
-	12, // 63: postroad.queue.v1.QueueService.Quarantine:input_type -> postroad.queue.v1.QuarantineRequest
-	9,  // 64: postroad.queue.v1.QueueService.Dequeue:input_type -> postroad.queue.v1.DequeueRequest
-	41, // 65: postroad.queue.v1.QueueService.Act:input_type -> postroad.queue.v1.ActRequest
-	44, // 66: postroad.queue.v1.QueueService.Outbound:input_type -> postroad.queue.v1.OutboundRequest
-	47, // 67: postroad.queue.v1.QueueService.Sample:input_type -> postroad.queue.v1.SampleRequest
-	15, // 68: postroad.queue.v1.QueueService.List:output_type -> postroad.queue.v1.ListResponse
-	21, // 69: postroad.queue.v1.QueueService.Messages:output_type -> postroad.queue.v1.MessagesResponse
-	23, // 70: postroad.queue.v1.QueueService.Shape:output_type -> postroad.queue.v1.ShapeResponse
-	26, // 71: postroad.queue.v1.QueueService.Retry:output_type -> postroad.queue.v1.RetryResponse
-	28, // 72: postroad.queue.v1.QueueService.Show:output_type -> postroad.queue.v1.ShowResponse
-	31, // 73: postroad.queue.v1.QueueService.Header:output_type -> postroad.queue.v1.HeaderResponse
-	33, // 74: postroad.queue.v1.QueueService.Export:output_type -> postroad.queue.v1.ExportResponse
-	35, // 75: postroad.queue.v1.QueueService.Preview:output_type -> postroad.queue.v1.PreviewResponse
-	13, // 76: postroad.queue.v1.QueueService.Quarantine:output_type -> postroad.queue.v1.QuarantineResponse
-	10, // 77: postroad.queue.v1.QueueService.Dequeue:output_type -> postroad.queue.v1.DequeueResponse
-	42, // 78: postroad.queue.v1.QueueService.Act:output_type -> postroad.queue.v1.ActResponse
-	45, // 79: postroad.queue.v1.QueueService.Outbound:output_type -> postroad.queue.v1.OutboundResponse
-	48, // 80: postroad.queue.v1.QueueService.Sample:output_type -> postroad.queue.v1.SampleResponse
-	68, // [68:81] is the sub-list for method output_type
-	55, // [55:68] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	58, // 10: postroad.queue.v1.ListResponse.second_copies:type_name -> postroad.queue.v1.ListResponse.SecondCopiesEntry
+	59, // 11: postroad.queue.v1.ListResponse.webhook_events:type_name -> postroad.queue.v1.ListResponse.WebhookEventsEntry
+	60, // 12: postroad.queue.v1.ListResponse.stored:type_name -> postroad.queue.v1.ListResponse.StoredEntry
+	17, // 13: postroad.queue.v1.ListResponse.accounts:type_name -> postroad.queue.v1.ProviderAccount
+	61, // 14: postroad.queue.v1.ListResponse.entries:type_name -> postroad.queue.v1.ListResponse.EntriesEntry
+	8,  // 15: postroad.queue.v1.ListResponse.blocks:type_name -> postroad.queue.v1.ClientBlock
+	20, // 16: postroad.queue.v1.ProviderAccount.connections:type_name -> postroad.queue.v1.Allowance
+	20, // 17: postroad.queue.v1.ProviderAccount.messages_per_minute:type_name -> postroad.queue.v1.Allowance
+	20, // 18: postroad.queue.v1.ProviderAccount.messages_per_day:type_name -> postroad.queue.v1.Allowance
+	20, // 19: postroad.queue.v1.ProviderAccount.recipients_per_day:type_name -> postroad.queue.v1.Allowance
+	19, // 20: postroad.queue.v1.ProviderAccount.clients:type_name -> postroad.queue.v1.ClientUse
+	18, // 21: postroad.queue.v1.ProviderAccount.mailboxes:type_name -> postroad.queue.v1.MailboxUse
+	20, // 22: postroad.queue.v1.MailboxUse.connections:type_name -> postroad.queue.v1.Allowance
+	20, // 23: postroad.queue.v1.MailboxUse.messages_per_minute:type_name -> postroad.queue.v1.Allowance
+	20, // 24: postroad.queue.v1.MailboxUse.messages_per_day:type_name -> postroad.queue.v1.Allowance
+	20, // 25: postroad.queue.v1.MailboxUse.recipients_per_day:type_name -> postroad.queue.v1.Allowance
+	19, // 26: postroad.queue.v1.MailboxUse.clients:type_name -> postroad.queue.v1.ClientUse
+	9,  // 27: postroad.queue.v1.MessagesResponse.messages:type_name -> postroad.queue.v1.Message
+	62, // 28: postroad.queue.v1.MessagesResponse.missing:type_name -> postroad.queue.v1.MessagesResponse.MissingEntry
+	25, // 29: postroad.queue.v1.ShapeResponse.rows:type_name -> postroad.queue.v1.ShapeRow
+	25, // 30: postroad.queue.v1.ShapeResponse.total:type_name -> postroad.queue.v1.ShapeRow
+	63, // 31: postroad.queue.v1.ShapeResponse.missing:type_name -> postroad.queue.v1.ShapeResponse.MissingEntry
+	64, // 32: postroad.queue.v1.RetryResponse.missing:type_name -> postroad.queue.v1.RetryResponse.MissingEntry
+	65, // 33: postroad.queue.v1.RetryResponse.links_of:type_name -> postroad.queue.v1.RetryResponse.LinksOfEntry
+	39, // 34: postroad.queue.v1.ShowResponse.outlooks:type_name -> postroad.queue.v1.Outlook
+	66, // 35: postroad.queue.v1.ShowResponse.missing:type_name -> postroad.queue.v1.ShowResponse.MissingEntry
+	30, // 36: postroad.queue.v1.ShowResponse.copies:type_name -> postroad.queue.v1.KeptCopy
+	9,  // 37: postroad.queue.v1.ShowResponse.failed:type_name -> postroad.queue.v1.Message
+	37, // 38: postroad.queue.v1.PreviewResponse.fields:type_name -> postroad.queue.v1.PreviewField
+	38, // 39: postroad.queue.v1.PreviewResponse.attachments:type_name -> postroad.queue.v1.Attachment
+	9,  // 40: postroad.queue.v1.Outlook.message:type_name -> postroad.queue.v1.Message
+	40, // 41: postroad.queue.v1.Outlook.blocks:type_name -> postroad.queue.v1.Block
+	41, // 42: postroad.queue.v1.Outlook.attempts:type_name -> postroad.queue.v1.LastAttempt
+	4,  // 43: postroad.queue.v1.Block.cause:type_name -> postroad.queue.v1.Cause
+	2,  // 44: postroad.queue.v1.ActRequest.action:type_name -> postroad.queue.v1.Action
+	6,  // 45: postroad.queue.v1.ActRequest.like:type_name -> postroad.queue.v1.Likeness
+	44, // 46: postroad.queue.v1.ActResponse.results:type_name -> postroad.queue.v1.ActResult
+	67, // 47: postroad.queue.v1.ActResponse.missing:type_name -> postroad.queue.v1.ActResponse.MissingEntry
+	68, // 48: postroad.queue.v1.ActResult.refused:type_name -> postroad.queue.v1.ActResult.RefusedEntry
+	69, // 49: postroad.queue.v1.ActResult.stays:type_name -> postroad.queue.v1.ActResult.StaysEntry
+	47, // 50: postroad.queue.v1.OutboundResponse.results:type_name -> postroad.queue.v1.OutboundResult
+	70, // 51: postroad.queue.v1.OutboundResponse.missing:type_name -> postroad.queue.v1.OutboundResponse.MissingEntry
+	8,  // 52: postroad.queue.v1.BlockClientRequest.resolved:type_name -> postroad.queue.v1.ClientBlock
+	50, // 53: postroad.queue.v1.BlockClientResponse.results:type_name -> postroad.queue.v1.BlockClientResult
+	71, // 54: postroad.queue.v1.BlockClientResponse.missing:type_name -> postroad.queue.v1.BlockClientResponse.MissingEntry
+	8,  // 55: postroad.queue.v1.BlockClientResponse.client:type_name -> postroad.queue.v1.ClientBlock
+	53, // 56: postroad.queue.v1.SampleResponse.queues:type_name -> postroad.queue.v1.SampledQueue
+	54, // 57: postroad.queue.v1.SampleResponse.messages:type_name -> postroad.queue.v1.SampledMessage
+	55, // 58: postroad.queue.v1.SampledMessage.entries:type_name -> postroad.queue.v1.SampledEntry
+	72, // 59: postroad.queue.v1.ListResponse.SecondCopiesEntry.value:type_name -> postroad.node.v1.SecondCopyStatus
+	15, // 60: postroad.queue.v1.QueueService.List:input_type -> postroad.queue.v1.ListRequest
+	21, // 61: postroad.queue.v1.QueueService.Messages:input_type -> postroad.queue.v1.MessagesRequest
+	23, // 62: postroad.queue.v1.QueueService.Shape:input_type -> postroad.queue.v1.ShapeRequest
+	26, // 63: postroad.queue.v1.QueueService.Retry:input_type -> postroad.queue.v1.RetryRequest
+	28, // 64: postroad.queue.v1.QueueService.Show:input_type -> postroad.queue.v1.ShowRequest
+	31, // 65: postroad.queue.v1.QueueService.Header:input_type -> postroad.queue.v1.HeaderRequest
+	33, // 66: postroad.queue.v1.QueueService.Export:input_type -> postroad.queue.v1.ExportRequest
+	35, // 67: postroad.queue.v1.QueueService.Preview:input_type -> postroad.queue.v1.PreviewRequest
+	13, // 68: postroad.queue.v1.QueueService.Quarantine:input_type -> postroad.queue.v1.QuarantineRequest
+	10, // 69: postroad.queue.v1.QueueService.Dequeue:input_type -> postroad.queue.v1.DequeueRequest
+	42, // 70: postroad.queue.v1.QueueService.Act:input_type -> postroad.queue.v1.ActRequest
+	45, // 71: postroad.queue.v1.QueueService.Outbound:input_type -> postroad.queue.v1.OutboundRequest
+	48, // 72: postroad.queue.v1.QueueService.BlockClient:input_type -> postroad.queue.v1.BlockClientRequest
+	51, // 73: postroad.queue.v1.QueueService.Sample:input_type -> postroad.queue.v1.SampleRequest
+	16, // 74: postroad.queue.v1.QueueService.List:output_type -> postroad.queue.v1.ListResponse
+	22, // 75: postroad.queue.v1.QueueService.Messages:output_type -> postroad.queue.v1.MessagesResponse
+	24, // 76: postroad.queue.v1.QueueService.Shape:output_type -> postroad.queue.v1.ShapeResponse
+	27, // 77: postroad.queue.v1.QueueService.Retry:output_type -> postroad.queue.v1.RetryResponse
+	29, // 78: postroad.queue.v1.QueueService.Show:output_type -> postroad.queue.v1.ShowResponse
+	32, // 79: postroad.queue.v1.QueueService.Header:output_type -> postroad.queue.v1.HeaderResponse
+	34, // 80: postroad.queue.v1.QueueService.Export:output_type -> postroad.queue.v1.ExportResponse
+	36, // 81: postroad.queue.v1.QueueService.Preview:output_type -> postroad.queue.v1.PreviewResponse
+	14, // 82: postroad.queue.v1.QueueService.Quarantine:output_type -> postroad.queue.v1.QuarantineResponse
+	11, // 83: postroad.queue.v1.QueueService.Dequeue:output_type -> postroad.queue.v1.DequeueResponse
+	43, // 84: postroad.queue.v1.QueueService.Act:output_type -> postroad.queue.v1.ActResponse
+	46, // 85: postroad.queue.v1.QueueService.Outbound:output_type -> postroad.queue.v1.OutboundResponse
+	49, // 86: postroad.queue.v1.QueueService.BlockClient:output_type -> postroad.queue.v1.BlockClientResponse
+	52, // 87: postroad.queue.v1.QueueService.Sample:output_type -> postroad.queue.v1.SampleResponse
+	74, // [74:88] is the sub-list for method output_type
+	60, // [60:74] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_postroad_queue_v1_queue_proto_init() }
@@ -5491,7 +5958,7 @@ func file_postroad_queue_v1_queue_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_queue_v1_queue_proto_rawDesc), len(file_postroad_queue_v1_queue_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   64,
+			NumMessages:   69,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

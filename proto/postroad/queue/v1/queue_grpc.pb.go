@@ -21,19 +21,20 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	QueueService_List_FullMethodName       = "/postroad.queue.v1.QueueService/List"
-	QueueService_Messages_FullMethodName   = "/postroad.queue.v1.QueueService/Messages"
-	QueueService_Shape_FullMethodName      = "/postroad.queue.v1.QueueService/Shape"
-	QueueService_Retry_FullMethodName      = "/postroad.queue.v1.QueueService/Retry"
-	QueueService_Show_FullMethodName       = "/postroad.queue.v1.QueueService/Show"
-	QueueService_Header_FullMethodName     = "/postroad.queue.v1.QueueService/Header"
-	QueueService_Export_FullMethodName     = "/postroad.queue.v1.QueueService/Export"
-	QueueService_Preview_FullMethodName    = "/postroad.queue.v1.QueueService/Preview"
-	QueueService_Quarantine_FullMethodName = "/postroad.queue.v1.QueueService/Quarantine"
-	QueueService_Dequeue_FullMethodName    = "/postroad.queue.v1.QueueService/Dequeue"
-	QueueService_Act_FullMethodName        = "/postroad.queue.v1.QueueService/Act"
-	QueueService_Outbound_FullMethodName   = "/postroad.queue.v1.QueueService/Outbound"
-	QueueService_Sample_FullMethodName     = "/postroad.queue.v1.QueueService/Sample"
+	QueueService_List_FullMethodName        = "/postroad.queue.v1.QueueService/List"
+	QueueService_Messages_FullMethodName    = "/postroad.queue.v1.QueueService/Messages"
+	QueueService_Shape_FullMethodName       = "/postroad.queue.v1.QueueService/Shape"
+	QueueService_Retry_FullMethodName       = "/postroad.queue.v1.QueueService/Retry"
+	QueueService_Show_FullMethodName        = "/postroad.queue.v1.QueueService/Show"
+	QueueService_Header_FullMethodName      = "/postroad.queue.v1.QueueService/Header"
+	QueueService_Export_FullMethodName      = "/postroad.queue.v1.QueueService/Export"
+	QueueService_Preview_FullMethodName     = "/postroad.queue.v1.QueueService/Preview"
+	QueueService_Quarantine_FullMethodName  = "/postroad.queue.v1.QueueService/Quarantine"
+	QueueService_Dequeue_FullMethodName     = "/postroad.queue.v1.QueueService/Dequeue"
+	QueueService_Act_FullMethodName         = "/postroad.queue.v1.QueueService/Act"
+	QueueService_Outbound_FullMethodName    = "/postroad.queue.v1.QueueService/Outbound"
+	QueueService_BlockClient_FullMethodName = "/postroad.queue.v1.QueueService/BlockClient"
+	QueueService_Sample_FullMethodName      = "/postroad.queue.v1.QueueService/Sample"
 )
 
 // QueueServiceClient is the client API for QueueService service.
@@ -72,6 +73,9 @@ type QueueServiceClient interface {
 	Act(ctx context.Context, in *ActRequest, opts ...grpc.CallOption) (*ActResponse, error)
 	// Outbound stops everything that leaves a server, or lets it go again.
 	Outbound(ctx context.Context, in *OutboundRequest, opts ...grpc.CallOption) (*OutboundResponse, error)
+	// BlockClient holds all mail of a client, queued and future, or ends that block. It changes no
+	// configuration, and may be repeated.
+	BlockClient(ctx context.Context, in *BlockClientRequest, opts ...grpc.CallOption) (*BlockClientResponse, error)
 	// Sample returns the facts by which routing and mail rules treat the waiting mail of this node.
 	// Nodes call it to review a change of the configuration. It returns no content and no subjects.
 	Sample(ctx context.Context, in *SampleRequest, opts ...grpc.CallOption) (*SampleResponse, error)
@@ -214,6 +218,16 @@ func (c *queueServiceClient) Outbound(ctx context.Context, in *OutboundRequest, 
 	return out, nil
 }
 
+func (c *queueServiceClient) BlockClient(ctx context.Context, in *BlockClientRequest, opts ...grpc.CallOption) (*BlockClientResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(BlockClientResponse)
+	err := c.cc.Invoke(ctx, QueueService_BlockClient_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *queueServiceClient) Sample(ctx context.Context, in *SampleRequest, opts ...grpc.CallOption) (*SampleResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SampleResponse)
@@ -260,6 +274,9 @@ type QueueServiceServer interface {
 	Act(context.Context, *ActRequest) (*ActResponse, error)
 	// Outbound stops everything that leaves a server, or lets it go again.
 	Outbound(context.Context, *OutboundRequest) (*OutboundResponse, error)
+	// BlockClient holds all mail of a client, queued and future, or ends that block. It changes no
+	// configuration, and may be repeated.
+	BlockClient(context.Context, *BlockClientRequest) (*BlockClientResponse, error)
 	// Sample returns the facts by which routing and mail rules treat the waiting mail of this node.
 	// Nodes call it to review a change of the configuration. It returns no content and no subjects.
 	Sample(context.Context, *SampleRequest) (*SampleResponse, error)
@@ -308,6 +325,9 @@ func (UnimplementedQueueServiceServer) Act(context.Context, *ActRequest) (*ActRe
 }
 func (UnimplementedQueueServiceServer) Outbound(context.Context, *OutboundRequest) (*OutboundResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Outbound not implemented")
+}
+func (UnimplementedQueueServiceServer) BlockClient(context.Context, *BlockClientRequest) (*BlockClientResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method BlockClient not implemented")
 }
 func (UnimplementedQueueServiceServer) Sample(context.Context, *SampleRequest) (*SampleResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Sample not implemented")
@@ -542,6 +562,24 @@ func _QueueService_Outbound_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _QueueService_BlockClient_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(BlockClientRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(QueueServiceServer).BlockClient(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: QueueService_BlockClient_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(QueueServiceServer).BlockClient(ctx, req.(*BlockClientRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _QueueService_Sample_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SampleRequest)
 	if err := dec(in); err != nil {
@@ -610,6 +648,10 @@ var QueueService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Outbound",
 			Handler:    _QueueService_Outbound_Handler,
+		},
+		{
+			MethodName: "BlockClient",
+			Handler:    _QueueService_BlockClient_Handler,
 		},
 		{
 			MethodName: "Sample",

@@ -7,6 +7,7 @@
 package trackingv1
 
 import (
+	v1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -372,8 +373,12 @@ type ListDevicesResponse struct {
 	DefaultVirtualServers []string `protobuf:"bytes,330,rep,name=default_virtual_servers,json=defaultVirtualServers,proto3" json:"default_virtual_servers,omitempty"`
 	// The other virtual servers that a Device can name.
 	OtherVirtualServers []string `protobuf:"bytes,331,rep,name=other_virtual_servers,json=otherVirtualServers,proto3" json:"other_virtual_servers,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// The blocks of the nodes that answered.
+	Blocks []*v1.ClientBlock `protobuf:"bytes,80,rep,name=blocks,proto3" json:"blocks,omitempty"`
+	// The names of the nodes that answered.
+	Nodes         []string `protobuf:"bytes,81,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListDevicesResponse) Reset() {
@@ -451,6 +456,20 @@ func (x *ListDevicesResponse) GetDefaultVirtualServers() []string {
 func (x *ListDevicesResponse) GetOtherVirtualServers() []string {
 	if x != nil {
 		return x.OtherVirtualServers
+	}
+	return nil
+}
+
+func (x *ListDevicesResponse) GetBlocks() []*v1.ClientBlock {
+	if x != nil {
+		return x.Blocks
+	}
+	return nil
+}
+
+func (x *ListDevicesResponse) GetNodes() []string {
+	if x != nil {
+		return x.Nodes
 	}
 	return nil
 }
@@ -1043,7 +1062,9 @@ type GetDeviceRecordsResponse struct {
 	// The number of sessions and senders that did not fit into the answer to only_sessions.
 	SessionsLeftOut int32 `protobuf:"varint,721,opt,name=sessions_left_out,json=sessionsLeftOut,proto3" json:"sessions_left_out,omitempty"`
 	// The clients that have been refused since their last message. Only the file has them.
-	TurnedAway    []*RefusedClient `protobuf:"bytes,730,rep,name=turned_away,json=turnedAway,proto3" json:"turned_away,omitempty"`
+	TurnedAway []*RefusedClient `protobuf:"bytes,730,rep,name=turned_away,json=turnedAway,proto3" json:"turned_away,omitempty"`
+	// The node's blocks. The file does not have them.
+	Blocks        []*v1.ClientBlock `protobuf:"bytes,80,rep,name=blocks,proto3" json:"blocks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1151,6 +1172,13 @@ func (x *GetDeviceRecordsResponse) GetSessionsLeftOut() int32 {
 func (x *GetDeviceRecordsResponse) GetTurnedAway() []*RefusedClient {
 	if x != nil {
 		return x.TurnedAway
+	}
+	return nil
+}
+
+func (x *GetDeviceRecordsResponse) GetBlocks() []*v1.ClientBlock {
+	if x != nil {
+		return x.Blocks
 	}
 	return nil
 }
@@ -1523,7 +1551,7 @@ var File_postroad_tracking_v1_devices_proto protoreflect.FileDescriptor
 
 const file_postroad_tracking_v1_devices_proto_rawDesc = "" +
 	"\n" +
-	"\"postroad/tracking/v1/devices.proto\x12\x14postroad.tracking.v1\".\n" +
+	"\"postroad/tracking/v1/devices.proto\x12\x14postroad.tracking.v1\x1a\x1dpostroad/queue/v1/queue.proto\".\n" +
 	"\x12ListAPIKeysRequest\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\"\xdb\x01\n" +
 	"\x13ListAPIKeysResponse\x126\n" +
@@ -1541,7 +1569,7 @@ const file_postroad_tracking_v1_devices_proto_rawDesc = "" +
 	"\tAPIKeyUse\x12\x1b\n" +
 	"\ttime_unix\x18\x01 \x01(\x03R\btimeUnix\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\"\x14\n" +
-	"\x12ListDevicesRequest\"\xfd\x03\n" +
+	"\x12ListDevicesRequest\"\xcb\x04\n" +
 	"\x13ListDevicesResponse\x127\n" +
 	"\adevices\x18\x01 \x03(\v2\x1d.postroad.tracking.v1.AllowedR\adevices\x129\n" +
 	"\bnetworks\x18\x02 \x03(\v2\x1d.postroad.tracking.v1.AllowedR\bnetworks\x127\n" +
@@ -1549,7 +1577,9 @@ const file_postroad_tracking_v1_devices_proto_rawDesc = "" +
 	"\arefused\x18\x04 \x03(\v2#.postroad.tracking.v1.RefusedClientR\arefused\x12P\n" +
 	"\amissing\x18\x05 \x03(\v26.postroad.tracking.v1.ListDevicesResponse.MissingEntryR\amissing\x127\n" +
 	"\x17default_virtual_servers\x18\xca\x02 \x03(\tR\x15defaultVirtualServers\x123\n" +
-	"\x15other_virtual_servers\x18\xcb\x02 \x03(\tR\x13otherVirtualServers\x1a:\n" +
+	"\x15other_virtual_servers\x18\xcb\x02 \x03(\tR\x13otherVirtualServers\x126\n" +
+	"\x06blocks\x18P \x03(\v2\x1e.postroad.queue.v1.ClientBlockR\x06blocks\x12\x14\n" +
+	"\x05nodes\x18Q \x03(\tR\x05nodes\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf9\x02\n" +
@@ -1608,7 +1638,7 @@ const file_postroad_tracking_v1_devices_proto_rawDesc = "" +
 	"\x17GetDeviceRecordsRequest\x12\"\n" +
 	"\ronly_api_keys\x18\x01 \x01(\bR\vonlyApiKeys\x12#\n" +
 	"\ronly_sessions\x18\x02 \x01(\bR\fonlySessions\x12\"\n" +
-	"\fonly_clients\x18\xe4\x05 \x03(\tR\vonlyClients\"\xf5\x06\n" +
+	"\fonly_clients\x18\xe4\x05 \x03(\tR\vonlyClients\"\xad\a\n" +
 	"\x18GetDeviceRecordsResponse\x12<\n" +
 	"\asenders\x18\x01 \x03(\v2\".postroad.tracking.v1.SenderRecordR\asenders\x12=\n" +
 	"\arefused\x18\x02 \x03(\v2#.postroad.tracking.v1.RefusedClientR\arefused\x12u\n" +
@@ -1622,7 +1652,8 @@ const file_postroad_tracking_v1_devices_proto_rawDesc = "" +
 	"\bsessions\x18\xd0\x05 \x03(\v2#.postroad.tracking.v1.ClientSessionR\bsessions\x12+\n" +
 	"\x11sessions_left_out\x18\xd1\x05 \x01(\x05R\x0fsessionsLeftOut\x12E\n" +
 	"\vturned_away\x18\xda\x05 \x03(\v2#.postroad.tracking.v1.RefusedClientR\n" +
-	"turnedAway\x1aD\n" +
+	"turnedAway\x126\n" +
+	"\x06blocks\x18P \x03(\v2\x1e.postroad.queue.v1.ClientBlockR\x06blocks\x1aD\n" +
 	"\x16RecordedSinceUnixEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a[\n" +
@@ -1712,6 +1743,7 @@ var file_postroad_tracking_v1_devices_proto_goTypes = []any{
 	nil,                              // 16: postroad.tracking.v1.ListDevicesResponse.MissingEntry
 	nil,                              // 17: postroad.tracking.v1.GetDeviceRecordsResponse.RecordedSinceUnixEntry
 	nil,                              // 18: postroad.tracking.v1.GetDeviceRecordsResponse.ApiKeysEntry
+	(*v1.ClientBlock)(nil),           // 19: postroad.queue.v1.ClientBlock
 }
 var file_postroad_tracking_v1_devices_proto_depIdxs = []int32{
 	3,  // 0: postroad.tracking.v1.ListAPIKeysResponse.keys:type_name -> postroad.tracking.v1.ListedAPIKey
@@ -1722,30 +1754,32 @@ var file_postroad_tracking_v1_devices_proto_depIdxs = []int32{
 	7,  // 5: postroad.tracking.v1.ListDevicesResponse.unnamed:type_name -> postroad.tracking.v1.Allowed
 	9,  // 6: postroad.tracking.v1.ListDevicesResponse.refused:type_name -> postroad.tracking.v1.RefusedClient
 	16, // 7: postroad.tracking.v1.ListDevicesResponse.missing:type_name -> postroad.tracking.v1.ListDevicesResponse.MissingEntry
-	8,  // 8: postroad.tracking.v1.Allowed.sent:type_name -> postroad.tracking.v1.Sent
-	0,  // 9: postroad.tracking.v1.Allowed.activity:type_name -> postroad.tracking.v1.Activity
-	12, // 10: postroad.tracking.v1.RefusedClient.elsewhere:type_name -> postroad.tracking.v1.ClientSession
-	14, // 11: postroad.tracking.v1.GetDeviceRecordsResponse.senders:type_name -> postroad.tracking.v1.SenderRecord
-	9,  // 12: postroad.tracking.v1.GetDeviceRecordsResponse.refused:type_name -> postroad.tracking.v1.RefusedClient
-	17, // 13: postroad.tracking.v1.GetDeviceRecordsResponse.recorded_since_unix:type_name -> postroad.tracking.v1.GetDeviceRecordsResponse.RecordedSinceUnixEntry
-	18, // 14: postroad.tracking.v1.GetDeviceRecordsResponse.api_keys:type_name -> postroad.tracking.v1.GetDeviceRecordsResponse.ApiKeysEntry
-	9,  // 15: postroad.tracking.v1.GetDeviceRecordsResponse.distrusting:type_name -> postroad.tracking.v1.RefusedClient
-	12, // 16: postroad.tracking.v1.GetDeviceRecordsResponse.sessions:type_name -> postroad.tracking.v1.ClientSession
-	9,  // 17: postroad.tracking.v1.GetDeviceRecordsResponse.turned_away:type_name -> postroad.tracking.v1.RefusedClient
-	13, // 18: postroad.tracking.v1.ClientSession.recipients:type_name -> postroad.tracking.v1.SessionRecipient
-	8,  // 19: postroad.tracking.v1.SenderRecord.sent:type_name -> postroad.tracking.v1.Sent
-	4,  // 20: postroad.tracking.v1.GetDeviceRecordsResponse.ApiKeysEntry.value:type_name -> postroad.tracking.v1.APIKeyUse
-	5,  // 21: postroad.tracking.v1.DeviceService.ListDevices:input_type -> postroad.tracking.v1.ListDevicesRequest
-	10, // 22: postroad.tracking.v1.DeviceService.GetDeviceRecords:input_type -> postroad.tracking.v1.GetDeviceRecordsRequest
-	1,  // 23: postroad.tracking.v1.DeviceService.ListAPIKeys:input_type -> postroad.tracking.v1.ListAPIKeysRequest
-	6,  // 24: postroad.tracking.v1.DeviceService.ListDevices:output_type -> postroad.tracking.v1.ListDevicesResponse
-	11, // 25: postroad.tracking.v1.DeviceService.GetDeviceRecords:output_type -> postroad.tracking.v1.GetDeviceRecordsResponse
-	2,  // 26: postroad.tracking.v1.DeviceService.ListAPIKeys:output_type -> postroad.tracking.v1.ListAPIKeysResponse
-	24, // [24:27] is the sub-list for method output_type
-	21, // [21:24] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	19, // 8: postroad.tracking.v1.ListDevicesResponse.blocks:type_name -> postroad.queue.v1.ClientBlock
+	8,  // 9: postroad.tracking.v1.Allowed.sent:type_name -> postroad.tracking.v1.Sent
+	0,  // 10: postroad.tracking.v1.Allowed.activity:type_name -> postroad.tracking.v1.Activity
+	12, // 11: postroad.tracking.v1.RefusedClient.elsewhere:type_name -> postroad.tracking.v1.ClientSession
+	14, // 12: postroad.tracking.v1.GetDeviceRecordsResponse.senders:type_name -> postroad.tracking.v1.SenderRecord
+	9,  // 13: postroad.tracking.v1.GetDeviceRecordsResponse.refused:type_name -> postroad.tracking.v1.RefusedClient
+	17, // 14: postroad.tracking.v1.GetDeviceRecordsResponse.recorded_since_unix:type_name -> postroad.tracking.v1.GetDeviceRecordsResponse.RecordedSinceUnixEntry
+	18, // 15: postroad.tracking.v1.GetDeviceRecordsResponse.api_keys:type_name -> postroad.tracking.v1.GetDeviceRecordsResponse.ApiKeysEntry
+	9,  // 16: postroad.tracking.v1.GetDeviceRecordsResponse.distrusting:type_name -> postroad.tracking.v1.RefusedClient
+	12, // 17: postroad.tracking.v1.GetDeviceRecordsResponse.sessions:type_name -> postroad.tracking.v1.ClientSession
+	9,  // 18: postroad.tracking.v1.GetDeviceRecordsResponse.turned_away:type_name -> postroad.tracking.v1.RefusedClient
+	19, // 19: postroad.tracking.v1.GetDeviceRecordsResponse.blocks:type_name -> postroad.queue.v1.ClientBlock
+	13, // 20: postroad.tracking.v1.ClientSession.recipients:type_name -> postroad.tracking.v1.SessionRecipient
+	8,  // 21: postroad.tracking.v1.SenderRecord.sent:type_name -> postroad.tracking.v1.Sent
+	4,  // 22: postroad.tracking.v1.GetDeviceRecordsResponse.ApiKeysEntry.value:type_name -> postroad.tracking.v1.APIKeyUse
+	5,  // 23: postroad.tracking.v1.DeviceService.ListDevices:input_type -> postroad.tracking.v1.ListDevicesRequest
+	10, // 24: postroad.tracking.v1.DeviceService.GetDeviceRecords:input_type -> postroad.tracking.v1.GetDeviceRecordsRequest
+	1,  // 25: postroad.tracking.v1.DeviceService.ListAPIKeys:input_type -> postroad.tracking.v1.ListAPIKeysRequest
+	6,  // 26: postroad.tracking.v1.DeviceService.ListDevices:output_type -> postroad.tracking.v1.ListDevicesResponse
+	11, // 27: postroad.tracking.v1.DeviceService.GetDeviceRecords:output_type -> postroad.tracking.v1.GetDeviceRecordsResponse
+	2,  // 28: postroad.tracking.v1.DeviceService.ListAPIKeys:output_type -> postroad.tracking.v1.ListAPIKeysResponse
+	26, // [26:29] is the sub-list for method output_type
+	23, // [23:26] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_postroad_tracking_v1_devices_proto_init() }
