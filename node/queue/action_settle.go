@@ -110,7 +110,7 @@ func (o *Action) settled(res Result) {
 func (o *Action) to(k ondisk.Key) ondisk.Key {
 	switch o.Verb {
 	case VerbFreeze:
-		if k.Hold == "" { // an existing hold is kept
+		if k.Hold == "" || k.Blocked() && ondisk.BlockOf(o.Hold) == "" { // an existing hold is kept, but that of a block yields
 			k.Hold = o.Hold
 		}
 	case VerbThaw:
@@ -134,6 +134,9 @@ var errElsewhere = errors.New("mail to servers of the organisation takes the way
 // refuses returns why an action cannot be applied to a queue, or nil. An administrator cannot redirect mail to where it would only
 // wait. A rule can, because its mail must not take the usual route.
 func (c *Config) refuses(o *Action, k ondisk.Key) error {
+	if o.Verb == VerbThaw && k.Blocked() {
+		return fmt.Errorf("its client is blocked: `postroadctl device unblock %s` releases it", ondisk.BlockOf(k.Hold))
+	}
 	if o.Verb == VerbRedirect && o.To.Host != "" && !o.byRule {
 		if hop := c.Router.Via(o.To.Host, k.Class); hop.Kind == mail.HopUnreachable {
 			return errors.New(hop.Reason)
@@ -337,9 +340,14 @@ func (se *settler) redirected(queue string, w *opened, o *Action) *settled {
 	t := w.parted(w.tag, w.mine)
 	kind := mail.EventRedirect
 	detail := "to " + o.To.Name
+	to := o.to(w.key)
+	var block *ClientBlock
 	switch o.Verb {
 	case VerbFreeze:
 		note := o.Note
+		if w.key.Blocked() {
+			t = withoutHold(t, note.At)
+		}
 		t.Note = &note
 		kind = mail.EventFreeze
 		detail = ""
@@ -347,10 +355,10 @@ func (se *settler) redirected(queue string, w *opened, o *Action) *settled {
 		t.Released, t.Excused = waived(t)
 		t = withoutHold(t, o.Note.At)
 		t.Exempt = true
+		block = se.reblock(&to, &t, w.msg.env)
 		kind = mail.EventThaw
 		detail = ""
 	}
-	to := o.to(w.key)
 	if o.class != nil {
 		to.Class = w.class
 		to.Part = 0
@@ -381,6 +389,9 @@ func (se *settler) redirected(queue string, w *opened, o *Action) *settled {
 		e := se.actionEvent(w, o, mail.EventRoute, join("the require rules have changed", hop.Reason))
 		e.Source, e.Peer, e.Connector, e.Table = "ROUTING", hop.Name, hop.ConnectorName, hop.TableVersion
 		s.events = []mail.Event{e}
+	}
+	if block != nil {
+		s.events = append(s.events, block.event(se.c, w.msg.env, shown(w.msg, w.mine)))
 	}
 	return s
 }
@@ -429,6 +440,8 @@ func (se *settler) actionEvent(w *opened, o *Action, kind mail.EventKind, detail
 	}
 	if rule := ondisk.RuleOf(o.Hold); rule != "" && o.Verb == VerbFreeze && o.Note.By == "" {
 		detail = "rule " + rule
+	} else if name := ondisk.BlockOf(o.Hold); name != "" {
+		detail = blockDetail(name)
 	}
 	e.Detail = o.words(detail)
 	return e

@@ -10,6 +10,7 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
+	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/store/spool"
 )
 
@@ -110,4 +111,41 @@ func benchEnqueue(b *testing.B, store Store, sp *spool.Spool, domains int) {
 	cancel()
 	wg.Wait()
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "msg/s")
+}
+
+// BenchmarkBlock blocks b.N queued messages, and unblocks them. Run it with -benchtime 100000x.
+func BenchmarkBlock(b *testing.B) {
+	sp := openSpool(b, b.TempDir())
+	defer sp.Close()
+	for i := 0; i < b.N; i += 256 {
+		body := sp.NewBody()
+		body.Write(make([]byte, 1024))
+		var list []spool.Incoming
+		for n := i; n < min(i+256, b.N); n++ {
+			e := envelope(n, "b@x")
+			fromPrinter(e)
+			list = append(list, spool.Incoming{ID: spool.ID(e.ID), Body: body, Envelope: codec.EncodeEnvelope(e), Recipients: 1})
+		}
+		if err := sp.Accept(list...); err != nil {
+			b.Fatal(err)
+		}
+	}
+	g := newRig()
+	away(g)
+	r := runOn(sp, g, nil)
+	defer func() { r.stop(); <-r.done }()
+	usual := ondisk.KeyOf(must(g.dir.Resolve(envelope(0, "b@x"))).Targets[0].Destination, mail.Class{}, nil).Name()
+	awaitAll := func() {
+		for sp.Weigh(usual).Entries < int64(b.N) {
+			<-time.After(10 * time.Millisecond)
+		}
+	}
+	awaitAll()
+	b.ResetTimer()
+	if got := must(r.Block(b.Context(), printerBlock, false)); got.Messages != b.N {
+		b.Fatalf("%+v", got)
+	}
+	b.ReportMetric(b.Elapsed().Seconds(), "s/block")
+	must(r.Unblock(b.Context(), "printer", false))
+	awaitAll()
 }

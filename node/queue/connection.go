@@ -227,6 +227,9 @@ func (f *connection) Next() *mail.Transaction {
 			f.quarantine.unreadable(taken, nil, err)
 			continue
 		}
+		if !f.checkBlock(d) {
+			continue
+		}
 		if !f.checkSender(d, classes.senders) || !f.checkRules(d, classes.rules) || !f.checkSize(d) || !f.checkNotice(d) {
 			continue
 		}

@@ -26,6 +26,8 @@ type controlData struct {
 	Outbound *ondisk.Note           `json:"outbound,omitempty"`
 	// Patterns freeze all matching queues, including future ones.
 	Patterns []schedule.FreezePattern `json:"standing,omitempty"`
+	// Blocks hold the mail of clients.
+	Blocks blockList `json:"blocks,omitempty"`
 	// Stages are the frozen stages, by queue ID.
 	Stages map[string]ondisk.Note `json:"stages,omitempty"`
 	// Unrouted has the actions on messages without a plan, by message ID.
@@ -77,10 +79,14 @@ type controlRecord struct {
 
 	unrouted atomic.Int32 // len(data.Unrouted), readable without the lock
 	pending  pendingActions
+
+	blocked atomic.Pointer[blockList] // data.Blocks, readable without the lock
+	unswept chan struct{}             // wakes blocksLoop
 }
 
 func newControlRecord(c *Config, d *dispatcher, in *intake) *controlRecord {
-	return &controlRecord{c: c, log: c.Logger, dispatcher: d, intake: in, pending: pendingActions{news: make(chan struct{}, 1)}}
+	return &controlRecord{c: c, log: c.Logger, dispatcher: d, intake: in, pending: pendingActions{news: make(chan struct{}, 1)},
+		unswept: make(chan struct{}, 1)}
 }
 
 // lock locks mu, and reads the record on first use. An action may arrive before Run has read the record, and would otherwise
@@ -151,6 +157,7 @@ func (cr *controlRecord) stopAll(cause error) error {
 func (cr *controlRecord) apply() error {
 	patterns := cr.matching(cr.data.Patterns)
 	cr.dispatcher.do(func(int64) { cr.dispatcher.sched.Restore(cr.data.Frozen, patterns, cr.data.Outbound) })
+	cr.applyBlocks()
 	return cr.applyUnrouted()
 }
 

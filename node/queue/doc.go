@@ -33,6 +33,7 @@
 //   - webhooks.go turns results into delivery events, which are written with them.
 //   - quarantine sets aside messages that are unreadable or cause crashes (quarantine.go, crash.go).
 //   - ruleSet has the mail rules (rules.go, require.go, recall.go), and controlRecord the control record (control.go, pending.go, unrouted.go).
+//   - block.go has the blocks of clients, which the control record stores, and block_hold.go holds their mail.
 //   - reader lists, searches, samples and forecasts (list.go, search.go, sample.go, forecast.go).
 //
 // [Runner.Act] applies an action, and an actionRun is the state of one such call (action.go). For second copies, [Progress]

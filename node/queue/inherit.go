@@ -44,6 +44,8 @@ func (r *Runner) Inherit(env *mail.Envelope, content io.Reader, progress []byte,
 		all = &ondisk.Note{Reason: "what was settled or frozen before the takeover cannot be read"}
 	} else if from.KeeperCutOff && orders.Requirements != 0 && orders.Requirements != r.c.Requirements().Version {
 		all = &ondisk.Note{Reason: "its node had other require rules than this one, which was cut off from etcd at the takeover"}
+	} else if err := r.inheritBlock(env, orders.Blocks); err != nil {
+		all = &ondisk.Note{Reason: "its client was blocked before the takeover, and the block cannot be stored here: " + err.Error()}
 	} else if len(progress) == 0 {
 		all = orders.stage(env)
 	}
@@ -62,7 +64,7 @@ func (r *Runner) Inherit(env *mail.Envelope, content io.Reader, progress []byte,
 		if len(progress) == 0 {
 			s = orders.unrouted(s, env.ID)
 		}
-		s = frozen(orders.inFlight(s, env.ID, index), all, now)
+		s = frozen(orders.inFlight(unblocked(s, now), env.ID, index), all, now)
 		if t == nil {
 			return s
 		}

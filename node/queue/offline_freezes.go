@@ -43,6 +43,9 @@ func (f Freezes) of(env *mail.Envelope, st spool.Stored) (*ondisk.Note, error) {
 	if f.orders.err != nil {
 		return &ondisk.Note{Reason: "the spool's record of frozen mail could not be read"}, nil
 	}
+	if b := f.orders.Blocks.of(env); b != nil {
+		return &b.Note, nil
+	}
 	if st.Plan == nil {
 		return f.beforeRouting(env), nil
 	}

@@ -336,6 +336,9 @@ const reportWait = time.Minute
 
 // overdue performs EffectDelay and EffectExpire.
 func (se *settler) overdue(e schedule.Effect) {
+	if se.holdOverdue(e) {
+		return
+	}
 	kind := schedule.RoundFailure
 	if e.Kind == schedule.EffectDelay {
 		kind = schedule.RoundDelay
@@ -465,7 +468,7 @@ func (se *settler) release(e schedule.Effect) {
 		return
 	}
 	if key.Hold != "" {
-		se.ruleEnded(e, key, t)
+		se.holdEnded(e, key, t)
 		return
 	}
 	key.Held = false
@@ -523,23 +526,42 @@ func (se *settler) stands(id mail.ID, queue string) (bool, error) {
 	return err == nil, unlessRemoved(err)
 }
 
-// ruleEnded releases a message whose rule has ended or was removed. Another rule may then apply to it.
-func (se *settler) ruleEnded(e schedule.Effect, key ondisk.Key, t ondisk.Tag) {
-	now := se.c.now()
-	ended := ondisk.RuleOf(key.Hold)
-	key.Hold = ""
-	s := se.move(e.Queue, e.Ref, key, withoutHold(t, now), e.Ref.Due)
+// holdEnded releases a message whose rule or block has ended. Another rule or block may then apply to it.
+func (se *settler) holdEnded(e schedule.Effect, key ondisk.Key, t ondisk.Tag) {
+	ended := key.Hold
+	key.Hold, t = "", withoutHold(t, se.c.now())
+	var block *ClientBlock
+	m, unread := se.load(e.Ref.ID)
+	if unread == nil {
+		block = se.reblock(&key, &t, m.env)
+	}
+	if key.Hold == ended { // the client was blocked again meanwhile
+		se.unchanged(e.Queue, e.Ref)
+		return
+	}
+	s := se.move(e.Queue, e.Ref, key, t, e.Ref.Due)
 	if s == nil {
 		return
 	}
 	se.ruleSet.applyTo(s)
-	if m, err := se.load(e.Ref.ID); err == nil {
+	if unread == nil {
 		ev := eventOf(m.env, mail.EventThaw, "ADMIN", se.c.Now())
-		ev.Detail = "rule " + ended + ", which held it, has ended"
+		ev.Detail = holderOf(ended) + ", which held it, has ended"
 		if targets, err := targetsOf(e.Ref, len(m.targets)); err == nil {
 			ev.Recipients = shown(m, targets)
 		}
 		s.events = []mail.Event{ev}
+		if block != nil {
+			s.events = append(s.events, block.event(se.c, m.env, ev.Recipients))
+		}
 	}
 	se.committer.submit([]*settled{s})
+}
+
+// holderOf names the rule or the block behind a hold.
+func holderOf(hold string) string {
+	if name := ondisk.BlockOf(hold); name != "" {
+		return blockDetail(name)
+	}
+	return "rule " + ondisk.RuleOf(hold)
 }

@@ -23,6 +23,8 @@ type group struct {
 	targets []int      // indexes into the plan
 	rule    *Rule      // the rule that holds or redirects them, or nil
 	part    *mail.Part // their state from before a takeover, or nil
+	// block is the block of the client if it holds them, or nil.
+	block *ClientBlock
 }
 
 // way is the key by which planner.group finds the group of a target.
@@ -141,6 +143,7 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 	noRoute := routeRefusals{}
 	named := map[string]int{}
 	parts := partsOf(env.Inherited)
+	block := pl.controlRecord.blocks().of(env)
 	for _, t := range p.Targets {
 		if t.Destination.Place == mail.PlaceForeign && t.Destination.Connector.IsZero() {
 			t.Destination.Connector = env.Connector
@@ -178,6 +181,10 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 			if sent != nil {
 				key, rule = pl.sentOn(sent, env, t, key, rule)
 			}
+			var holder *ClientBlock
+			if block != nil && key.Hold == "" {
+				holder, key.Hold = block, block.hold()
+			}
 			name := key.Name()
 			for g, ok = named[name]; ok && groups[g].part != part && key.Part < math.MaxUint8; g, ok = named[name] {
 				key.Part++ // targets with different inherited state need separate entries
@@ -191,7 +198,7 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 			if !ok {
 				g = len(groups)
 				named[name] = g
-				groups = append(groups, group{key: key, name: name, rule: rule, part: part})
+				groups = append(groups, group{key: key, name: name, rule: rule, part: part, block: holder})
 			}
 			seen[to] = g
 		}
@@ -341,6 +348,8 @@ func (pl *planner) enqueue(it item, p Plan, targets []mail.Target, groups []grou
 		t = inheritTag(t, it.env, g.part)
 		if it.env.Quarantine != "" {
 			t.Note = &ondisk.Note{By: byQuarantine, Reason: it.env.Quarantine, At: due}
+		} else if g.block != nil {
+			t.Note = &g.block.action(pl.c.now()).Note
 		} else if g.key.Hold != "" && t.Note == nil {
 			t.Note = &ondisk.Note{By: g.rule.Action.Note.By, Reason: g.rule.Action.Note.Reason, At: due}
 		}
@@ -460,6 +469,9 @@ func (pl *planner) announceRules(env *mail.Envelope, targets []mail.Target, grou
 			e.Recipients = shown(&message{env, targets}, g.targets)
 			e.Detail = "as before the takeover; " + ondisk.Note(g.part.Note).Text()
 			pl.c.Events(e)
+		}
+		if g.block != nil {
+			pl.c.Events(g.block.event(pl.c, env, shown(&message{env, targets}, g.targets)))
 		}
 		if g.rule == nil {
 			continue

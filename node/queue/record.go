@@ -137,7 +137,7 @@ func (it *Item) record(node string, destination func(schedule.Info) string) item
 func (r itemRecord) envelope() *mail.Envelope { return r.Envelope }
 func (r itemRecord) recipients() []string     { return r.to }
 func (r itemRecord) errors() []string         { return r.failed }
-func (r itemRecord) holds() []string          { return holdWords(r.Key.Hold, r.note) }
+func (r itemRecord) holds() []string          { return holdWords(r.Key.Hold, r.note, r.Queue.AlsoFrozen) }
 func (r itemRecord) created() time.Time       { return time.UnixMilli(r.Created) }
 func (r itemRecord) attempts() (int, string)  { return r.Attempts, r.LastErr }
 

@@ -6,11 +6,12 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/queue/ondisk"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
-// RestoreOrders restores the frozen queues, patterns and stages, and the stop of outbound mail, from a copy of the control
+// RestoreOrders restores the frozen queues, patterns and stages, the blocks, and the stop of outbound mail, from a copy of the control
 // record of a lost disk. An existing freeze keeps its note. The freezes are on disk and in effect when it returns.
 func (cr *controlRecord) RestoreOrders(record []byte) error {
 	old, err := decodeControl(record)
@@ -19,6 +20,12 @@ func (cr *controlRecord) RestoreOrders(record []byte) error {
 	}
 	cr.lock()
 	defer cr.mu.Unlock()
+	if len(old.Blocks) > 0 {
+		if err := cr.addBlocks(old.Blocks...); err != nil {
+			return err
+		}
+		pace.Wake(cr.unswept)
+	}
 	maps.DeleteFunc(old.Frozen, func(name string, _ ondisk.Note) bool { _, ok := cr.data.Frozen[name]; return ok })
 	maps.DeleteFunc(old.Stages, func(id string, _ ondisk.Note) bool { _, ok := cr.data.Stages[id]; return ok })
 	old.Patterns = slices.DeleteFunc(old.Patterns, func(p schedule.FreezePattern) bool { return cr.patternOf(p.Pattern) >= 0 })

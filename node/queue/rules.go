@@ -312,7 +312,7 @@ func (r *Rule) waiting(it Item) bool {
 	switch {
 	case mailrule.AboveRules(it.Envelope), r.Obstacle != nil:
 		return false
-	case it.Key.Hold != "":
+	case it.Key.Hold != "" && !it.Key.Blocked():
 		return false // an existing hold, of an administrator or of a rule, goes first
 	case r.overruled(it), r.Spent(it.Envelope, it.Target.Address):
 		return false
@@ -338,6 +338,7 @@ func (rs *ruleSet) applyTo(s *settled) {
 				continue
 			}
 			o := rule.Action
+			o.Note.At = now
 			o.Match = func(it Item) bool {
 				it.Queue = info
 				it = rs.c.rematched(it)

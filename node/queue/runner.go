@@ -134,6 +134,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	supply.Go(func() { r.rerouteLoop(ctx) })
 	supply.Go(func() { r.watchLoop(ctx) })
 	supply.Go(func() { r.rulesLoop(ctx) })
+	supply.Go(func() { r.blocksLoop(ctx) })
 	supply.Go(func() { r.sizesLoop(ctx) })
 	supply.Go(func() { r.rematchLoop(ctx) })
 	supply.Go(func() { r.agesLoop(ctx) })

@@ -286,7 +286,9 @@ func (s *sampler) queue(name string) *SampledQueue {
 }
 
 // Paused reports whether the queue sends nothing now, whatever its route.
-func (q *SampledQueue) Paused() bool { return q.Whole || q.Kind == schedule.KindDeferred }
+func (q *SampledQueue) Paused() bool {
+	return q.Whole || q.Kind == schedule.KindDeferred || q.Key.Blocked()
+}
 
 // routingFacts copies the fields that routing and rules read. It names them, so that a new field of the envelope stays on this node.
 func routingFacts(e *mail.Envelope) *mail.Envelope {

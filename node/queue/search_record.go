@@ -135,7 +135,7 @@ func (r *record) holds() []string {
 		return []string{ondisk.HoldByHand}
 	}
 	key, _ := ondisk.ParseName(r.at.Name) // a queue before routing has no name, and no hold
-	return holdWords(key.Hold, r.tag.Note)
+	return holdWords(key.Hold, r.tag.Note, r.at.AlsoFrozen)
 }
 
 // ready returns when the entry is due, regardless of its link (Unix ms).

@@ -35,11 +35,15 @@ func waived(t ondisk.Tag) (verdict, failure bool) {
 	return !t.Unfiltered, t.Unfiltered
 }
 
-// holdWords are the values of filter.Hold.
-func holdWords(hold string, n *ondisk.Note) []string {
-	switch {
+// holdWords are the values of filter.Hold. "block" means that nothing else keeps the mail, so that a purge spares a frozen queue.
+func holdWords(hold string, n *ondisk.Note, queueFrozen bool) []string {
+	switch blocked := ondisk.BlockOf(hold) != ""; {
 	case hold == "":
 		return []string{"none"}
+	case blocked && queueFrozen:
+		return []string{ondisk.HoldByHand}
+	case blocked:
+		return []string{"block"}
 	case hold != ondisk.HoldByHand:
 		return []string{"rule"}
 	case !suspect(n):
@@ -67,7 +71,7 @@ func HoldsNamed(f *filter.Filter) (holds []string) {
 
 // releases reports whether a selection names a hold of the suspect mail with this note.
 func (s *Selection) releases(n *ondisk.Note) bool {
-	return slices.ContainsFunc(holdWords(ondisk.HoldByHand, n), func(hold string) bool { return slices.Contains(s.Holds, hold) })
+	return slices.ContainsFunc(holdWords(ondisk.HoldByHand, n, false), func(hold string) bool { return slices.Contains(s.Holds, hold) })
 }
 
 // withQuarantine returns the envelope with this reason for quarantine, copying it if necessary. A report about a quarantined

@@ -110,7 +110,9 @@ func (c *Config) planNotes(env *mail.Envelope, p *Plan, targets []mail.Target, g
 			continue
 		}
 		why := env.Quarantine
-		if g.rule != nil {
+		if g.block != nil {
+			why = blockedText
+		} else if g.rule != nil {
 			why = "held by rule " + g.rule.Name
 		}
 		for _, i := range g.targets {
@@ -137,6 +139,8 @@ func (c *Config) actionNotes(env *mail.Envelope, o *Action, targets []mail.Targe
 	why := "frozen by an administrator"
 	if rule := ondisk.RuleOf(o.Hold); rule != "" {
 		why = "held by rule " + rule
+	} else if ondisk.BlockOf(o.Hold) != "" {
+		why = blockedText
 	}
 	return c.notes(mail.DeliveryHeld, env, mail.Outcome{Text: why}, o.Note.At, targets...)
 }

@@ -242,6 +242,7 @@ func (h *host) config() Config {
 			return h.pressed.Load()
 		},
 		Progress: func(st spool.Stored) ([]byte, error) { return st.Plan, nil },
+		Blocked:  func(progress []byte) bool { return string(progress) == "half" },
 		Adopt:    h.adopt, Relinquish: h.relinquish, GiveFailed: h.giveFailed, TakeFailed: h.takeFailed,
 		Park:          func(_ context.Context, id mail.ID) bool { h.parked.Store(id, true); return true },
 		Unpark:        func(id mail.ID) { h.parked.Delete(id) },

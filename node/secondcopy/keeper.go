@@ -170,7 +170,7 @@ func (k *keeper) load(repair bool) error {
 			c := copies[id]
 			c.Digest = digestOf(u.GetProgress())
 			c.Mark = markOf(u.GetMark())
-			c.Updated = true
+			c.Updated, c.Blocked = true, k.c.blocked(u.GetProgress())
 			copies[id] = c
 		} else if ok {
 			stale.Notes = append(stale.Notes, spool.Note{Key: n.Key})

@@ -167,13 +167,14 @@ func (s *session) list(of custody.Spool) (*secondcopyv1.KeepRequest, error) {
 // step holds the changes that one request makes to the copy spool.
 type step struct {
 	spool.Transfer
+	c      *Config
 	stored map[mail.ID]custody.Copy
 }
 
 func (t *step) update(id mail.ID, c custody.Copy, progress []byte, mark *secondcopyv1.Mark) {
 	c.Digest = digestOf(progress)
 	c.Mark = markOf(mark)
-	c.Updated = true
+	c.Updated, c.Blocked = true, t.c.blocked(progress)
 	t.stored[id] = c
 	t.Notes = append(t.Notes, note(noteProgress, id, &secondcopyv1.Update{Progress: progress, Mark: mark}))
 }
@@ -233,7 +234,7 @@ func (s *session) plan(req *secondcopyv1.KeepRequest, whole []*secondcopyv1.Piec
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	w := s.w
-	t := &step{stored: make(map[mail.ID]custody.Copy, len(whole))}
+	t := &step{c: s.c, stored: make(map[mail.ID]custody.Copy, len(whole))}
 	for _, p := range whole {
 		id := sixteen(p.GetId())
 		if s.kept(id) {

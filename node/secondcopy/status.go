@@ -98,3 +98,15 @@ func (k *keeper) Kept() (messages, octets int64) {
 	stats := s.Stats()
 	return stats.Messages, stats.Bytes
 }
+
+// KeptBlocked counts the copies of messages that a block holds at their owners.
+func (k *keeper) KeptBlocked() (messages int64) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, w := range k.owners {
+		messages += int64(w.core.Blocked())
+	}
+	return messages
+}
+
+func (c *Config) blocked(progress []byte) bool { return c.Blocked != nil && c.Blocked(progress) }

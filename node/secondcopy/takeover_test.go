@@ -345,3 +345,25 @@ func TestOneIDOfTwoOwners(t *testing.T) {
 		c.c.copied("m", c.b)
 	})
 }
+
+func TestTheKeeperCountsBlockedCopies(t *testing.T) {
+	simulate(t, require, func(t *testing.T, c *cluster) {
+		counts := func(want int64) {
+			t.Helper()
+			settle()
+			if got := c.b.KeptBlocked(); got != want {
+				t.Errorf("%d copies are blocked, want %d", got, want)
+			}
+		}
+		start(c.a, c.b)
+		c.a.accept("m", "other")
+		c.a.advance("m")
+		counts(1)
+		c.b.kill()
+		c.b.start()
+		counts(1)
+		c.a.finish("m")
+		counts(0)
+		c.drain()
+	})
+}

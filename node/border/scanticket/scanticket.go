@@ -5,7 +5,7 @@
 // the scanner to pass on. No node stores anything, so a ticket outlasts restarts and delays, holds for each part of a
 // message that the scanner splits, and can be read by any node.
 //
-// A ticket gives no right. Only departure rules and the address for bounces depend on it.
+// A ticket gives no right. Only departure rules, the address for bounces and the blocks of clients depend on it.
 //
 // A sender cannot choose the ticket, because the node writes its own in front of the sender's ENVID. A ticket is also
 // sealed, for mail that reaches the scanner in another way. The key is the GUID of the Organization, which every node has
@@ -58,7 +58,7 @@ func Attach(conf *directory.Configuration, e *mail.Envelope) (envelopeID string,
 	if strings.HasPrefix(own, prefix) { // without a ticket in front, it would pass for one
 		own = ""
 	}
-	if !Needed(conf) {
+	if !Needed(conf) && e.EnvelopeID != "" { // A later block needs the client too, but is no reason to change a sender's ENVID.
 		return own, true
 	}
 	facts := factsOf(e)

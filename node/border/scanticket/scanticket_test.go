@@ -108,6 +108,14 @@ func TestTheSendersEnvelopeIDGoesFirst(t *testing.T) {
 	}
 }
 
+func TestTheClientReturnsWithoutRewriteRules(t *testing.T) {
+	conf := configuration(t, withoutRules, 1)
+	ticket, _ := Attach(conf, &mail.Envelope{From: printer, ClientHost: "10.20.4.7", Trusted: true})
+	if e := returned(conf, printer, ticket); e.BeforeScanner.Client != "10.20.4.7" || e.EnvelopeID != "" {
+		t.Errorf("%q gives %+v", ticket, e)
+	}
+}
+
 // The scanner chooses the ENVID. It may get nothing out of a ticket but what the node has put in.
 func FuzzRedeem(f *testing.F) {
 	conf := configuration(f, withRule, 1)

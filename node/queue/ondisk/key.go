@@ -23,7 +23,7 @@ type Key struct {
 	Visited []mail.GUID
 	// Held is set for deferred delivery (RFC 4865). At the requested time a message moves to the queue without this flag.
 	Held bool
-	// Hold is [HoldByHand] or the hold of a rule if the messages are frozen. Frozen messages do not expire.
+	// Hold is [HoldByHand] or the hold of a rule or a block if the messages are frozen. Frozen messages do not expire.
 	Hold string
 	// Via is the SMTP host ("host:port") to which the messages were redirected, bypassing routing.
 	Via string
@@ -58,6 +58,22 @@ func RuleOf(hold string) string {
 	}
 	return ShownHold(rule)
 }
+
+const blockHold = "block/"
+
+// BlockHold is the hold of a client's block, by its name.
+func BlockHold(name string) string { return blockHold + name }
+
+// BlockOf returns the name of the block behind a hold, or "".
+func BlockOf(hold string) string {
+	if name, ok := strings.CutPrefix(hold, blockHold); ok {
+		return name
+	}
+	return ""
+}
+
+// Blocked reports whether a block holds the messages.
+func (k Key) Blocked() bool { return BlockOf(k.Hold) != "" }
 
 // maxVisited bounds the groups in a key, because a queue's name has a maximum length. The latest groups are kept, since a
 // loop returns to one of those.

@@ -7,8 +7,10 @@ type Note struct {
 	At     int64  `json:"at"` // Unix ms
 }
 
-func (n Note) Text() string {
-	s := "frozen"
+func (n Note) Text() string { return n.Words("frozen") }
+
+// Words appends the author and the reason to a participle.
+func (n Note) Words(s string) string {
 	if n.By != "" {
 		s += " by " + n.By
 	}

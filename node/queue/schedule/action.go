@@ -142,7 +142,7 @@ func (s *Scheduler) Moved(from, to string, next Ref, rest *Ref, now int64) {
 func (s *Scheduler) release(q *queue, now int64) (ends int64) {
 	due := int64(math.MaxInt64)
 	switch {
-	case s.stoppedWhole(q):
+	case s.keepsHeld(q):
 		return 0
 	case q.key.Hold != "":
 		until, held := s.inForce(q.key.Hold)

@@ -24,6 +24,7 @@ const (
 	WaitNeverOpen          // the connector's schedule never opens
 	WaitClientShare        // a client has used up its share of a daily limit
 	WaitProviderPause      // the provider has asked for a pause with Retry-After
+	WaitBlock              // the client is blocked
 )
 
 // Cause is a reason for waiting as a value, so that no other package has to read the sentence.
@@ -31,7 +32,7 @@ type Cause struct {
 	Wait Wait
 	// Text is the part of the sentence that states the cause. A front end may put its own words in that place.
 	Text string
-	// Name is that of the rule, the schedule, the client or the provider's account.
+	// Name is that of the rule, the block, the schedule, the client or the provider's account.
 	Name string
 	// By and Reason are those of a freeze. Reason may also be that of a rule, or the error of a message that is set aside.
 	By, Reason string
@@ -66,6 +67,15 @@ func (i Info) WaitsFor(w Wait) bool {
 func freezeOf(w Wait, n ondisk.Note, arguments string) Cause {
 	return CauseOf(n, w, "`queue thaw "+arguments+"`: "+n.Text())
 }
+
+// blockCause returns the cause for the mail of a blocked client.
+func blockCause(o obstacle, text string) Cause {
+	c := CauseOf(o.note, WaitBlock, text)
+	c.Name = o.detail
+	return c
+}
+
+func blockedBy(n ondisk.Note) string { return n.Words("blocked") }
 
 // FrozenByID returns the cause that a stage, or the placeholder of a kind of queue, states while it is frozen.
 func FrozenByID(id string, n ondisk.Note) Cause { return freezeOf(WaitQueue, n, id) }

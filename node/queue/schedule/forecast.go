@@ -21,6 +21,7 @@ const (
 	BlockQuarantine  = "set aside"
 	BlockMessage     = "frozen message"
 	BlockRule        = "rule"
+	BlockClient      = "block"
 	BlockQueue       = "frozen queue"
 	BlockOutbound    = "outbound"
 	BlockDirectory   = "directory"
@@ -140,7 +141,7 @@ func (d *deadlines) forecastEnd(q *queue, ref Ref, note *ondisk.Note, now int64,
 // A forecast lists all of the forecastReasons that apply, and then the first of the limitReasons.
 var (
 	forecastReasons = []reason{
-		byRule, byFrozenMessage, byFrozenQueue, byFreezePattern, byOutboundStop, byFutureRelease, byNoticedMail, byNoRoute,
+		byRule, byBlock, byFrozenMessage, byFrozenQueue, byFreezePattern, byOutboundStop, byFutureRelease, byNoticedMail, byNoRoute,
 		byLinkBackoff, byReturn, byRetry, byRetryBudget, byConnectionBudget,
 	}
 	limitReasons = []reason{byClientLimit, bySiteLimit, byConnectionLimit}
@@ -230,6 +231,9 @@ func freezeBlock(q *queue, o obstacle) Block {
 		b := Cause{Wait: WaitRule, Name: o.detail, Reason: o.note.Reason, Text: text}.Block(BlockRule, clockStands)
 		b.Until = o.until
 		return b
+	case byBlock:
+		text := "its client is " + blockedBy(o.note) + "; `device unblock " + o.detail + "` releases it"
+		return blockCause(o, text).Block(BlockClient, clockStands)
 	case byFrozenMessage:
 		return FrozenMessage(o.note)
 	case byFrozenQueue:

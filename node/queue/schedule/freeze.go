@@ -15,6 +15,8 @@ type freezes struct {
 	patterns     []FreezePattern
 	outbound     *ondisk.Note     // stops all mail but local delivery
 	rules        map[string]int64 // when the hold of each rule ends (Unix ms), or 0 for no end
+
+	blocks map[string]ondisk.Note // by their holds
 }
 
 // Restore sets the freezes of the previous process. It must be called before queues are added.
@@ -64,9 +66,37 @@ func (s *Scheduler) SetRules(holds map[string]int64, now int64) {
 	}
 }
 
+// SetBlocks sets the blocks of clients, by their holds. Messages held by any other block are released.
+func (s *Scheduler) SetBlocks(holds map[string]ondisk.Note, now int64) {
+	s.blocks = holds
+	for _, q := range s.queues.sorted() {
+		if q.key.Blocked() {
+			s.refresh(q, now)
+		}
+	}
+}
+
+// alsoFrozen reports whether blocked mail would be in a frozen queue without its block.
+func (f *freezes) alsoFrozen(q *queue) bool {
+	if !q.key.Blocked() {
+		return false
+	}
+	usual := q.key
+	usual.Hold = ""
+	_, frozen := f.frozenQueues[usual.Name()]
+	return frozen || f.stoppedWhole(q)
+}
+
+// keepsHeld reports whether a freeze of the queue postpones the end of its messages' hold. A pattern or the stop of outbound mail
+// also freezes the queue to which unblocked mail moves, so no listing has to name a block that is gone.
+func (f *freezes) keepsHeld(q *queue) bool {
+	_, byName := f.frozenQueues[q.name]
+	return byName || !q.key.Blocked() && f.stoppedWhole(q)
+}
+
 // inForce reports whether a hold is in force, and until when (0: without an end).
 func (f *freezes) inForce(hold string) (until int64, ok bool) {
-	if hold == ondisk.HoldByHand {
+	if _, blocked := f.blocks[hold]; blocked || hold == ondisk.HoldByHand {
 		return 0, true
 	}
 	until, ok = f.rules[hold]

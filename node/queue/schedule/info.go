@@ -104,6 +104,8 @@ type Info struct {
 	Pattern string // the freeze pattern that stops the queue, in words; "": none does
 	Remote  bool   // its mail leaves this server
 
+	AlsoFrozen bool // a block holds its mail, which would be in a frozen queue without that block
+
 	Site *SiteInfo // nil: no site rule is for its next hop
 	// Alarm is set while the smart host refuses mail of the queue because of our account.
 	Alarm *Alarm

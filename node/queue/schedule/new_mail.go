@@ -8,7 +8,7 @@ import (
 
 // newMailReasons are the deliberate delays.
 var newMailReasons = []reason{
-	byRule, byFrozenMessage, byFrozenQueue, byFreezePattern, byOutboundStop, byRequest, byNeverOpen, bySchedule,
+	byRule, byBlock, byFrozenMessage, byFrozenQueue, byFreezePattern, byOutboundStop, byRequest, byNeverOpen, bySchedule,
 	ifAccountPaused, ifOverShare, ifMailboxPaused, byProviderHold, ifStreak,
 }
 
@@ -26,7 +26,7 @@ func (s *Scheduler) Obstacles(key ondisk.Key, hop mail.Hop, who quota.Identity, 
 	}
 	for o := range s.obstacles(m, now, newMailReasons...) {
 		switch o.reason {
-		case byRule, byFrozenMessage, byFrozenQueue, byFreezePattern, byOutboundStop:
+		case byRule, byBlock, byFrozenMessage, byFrozenQueue, byFreezePattern, byOutboundStop:
 			texts = append(texts, "the end of a freeze ("+freezeBlock(q, o).Text+")")
 		case byRequest, byNeverOpen, bySchedule:
 			i := Info{Opening: m.link.opening(now)}

@@ -31,6 +31,7 @@ const (
 
 	// An administrator or a rule has stopped the mail.
 	byRule
+	byBlock
 	byFrozenMessage
 	byFrozenQueue
 	byFreezePattern
@@ -78,13 +79,13 @@ const (
 )
 
 // freezeReasons has the freezes of a whole queue first, because thawing its messages would not release them.
-var freezeReasons = []reason{byFrozenQueue, byFreezePattern, byOutboundStop, byRule, byFrozenMessage}
+var freezeReasons = []reason{byFrozenQueue, byFreezePattern, byOutboundStop, byRule, byBlock, byFrozenMessage}
 
 // obstacle is a reason that applies, with its particulars. The zero value is none.
 type obstacle struct {
 	reason reason
 	until  int64       // when it ends (Unix ms); 0 if that is not known
-	detail string      // an error, the name of a rule, or the description of a connection limit
+	detail string      // an error, the name of a rule or a block, or the description of a connection limit
 	note   ondisk.Note // who has frozen the mail and why, which senders must not see
 	limits []Cause     // those of a site, an account, a client or a mailbox; one unless the reason is about new mail
 	alarm  *Alarm
@@ -150,8 +151,10 @@ func (s *Scheduler) check(r reason, m *subject, now int64) (o obstacle, applies 
 	case byRule:
 		rule := ondisk.RuleOf(q.key.Hold)
 		return obstacle{detail: rule, until: s.rules[q.key.Hold], note: m.note}, rule != ""
+	case byBlock:
+		return obstacle{detail: ondisk.BlockOf(q.key.Hold), note: s.blocks[q.key.Hold]}, q.key.Blocked()
 	case byFrozenMessage:
-		return obstacle{note: m.note}, q.key.Hold != "" && ondisk.RuleOf(q.key.Hold) == ""
+		return obstacle{note: m.note}, q.key.Hold != "" && ondisk.RuleOf(q.key.Hold) == "" && !q.key.Blocked()
 	case byFrozenQueue:
 		o.note, applies = s.frozenQueues[q.name]
 	case byFreezePattern:

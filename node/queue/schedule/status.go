@@ -51,6 +51,7 @@ func (s *Scheduler) info(q *queue, now int64) Info {
 		i.BackupOf = q.hop.Around
 	}
 	i.sooner = q.sooner()
+	i.AlsoFrozen = s.alsoFrozen(q)
 	i.HeldUp = q.heldUp(now)
 	i.Spam = s.spamIn(q, now)
 	front := s.frontOf(q)
@@ -104,7 +105,7 @@ func (i *Info) explain(m *subject, o obstacle, now int64) {
 	switch o.reason {
 	case byShutdown:
 		i.WaitingFor = "the server is stopping"
-	case byFrozenQueue, byFreezePattern, byOutboundStop, byRule, byFrozenMessage:
+	case byFrozenQueue, byFreezePattern, byOutboundStop, byRule, byBlock, byFrozenMessage:
 		i.explainFrozen(q, o)
 	case byNoRoute:
 		i.WaitFor(Cause{Wait: WaitRoute, Text: "a route to the destination"}, afterColon(o.detail))
@@ -182,6 +183,9 @@ func (i *Info) explainFrozen(q *queue, o obstacle) {
 			c.Text += " at " + TimeText(c.Until)
 		}
 		i.WaitFor(c, clocksStand)
+	case byBlock:
+		i.Frozen = ondisk.Note{} // the queue itself is not frozen
+		i.WaitFor(blockCause(o, "`device unblock "+o.detail+"`: "+blockedBy(o.note)), clocksStand)
 	case byFrozenMessage:
 		i.WaitFor(Cause{Wait: WaitMessage, Text: "`message thaw`"}, clocksStand)
 	case byFrozenQueue:

@@ -24,6 +24,7 @@ type Copy struct {
 	Digest        uint64    // This is the hash of the stored progress, which is the message's delivery state.
 	VirtualServer mail.GUID // This virtual server accepted the message, and its takeOverAfter setting applies.
 	Updated       bool      // A progress record is stored with the copy.
+	Blocked       bool      // That record says that the message's client is blocked.
 }
 
 // Taken sums up the takeovers from one spool that the owner has not confirmed yet.
@@ -45,6 +46,7 @@ type Taken struct {
 type Keeper struct {
 	copies                map[mail.ID]Copy
 	copiesByVirtualServer map[mail.GUID]int    // These counts save Tick from looking at every copy.
+	blocked               int                  // This many copies are Blocked.
 	takeovers             map[Spool]*takeovers // The owner has not confirmed these takeovers yet.
 
 	scheduled fifo               // These copies are to be taken over.
@@ -80,17 +82,30 @@ func (k *Keeper) Copy(id mail.ID) (Copy, bool) {
 
 // Stored records that a new or updated copy is on disk.
 func (k *Keeper) Stored(id mail.ID, c Copy) {
-	if _, known := k.copies[id]; !known {
+	old, known := k.copies[id]
+	if !known {
 		k.copiesByVirtualServer[c.VirtualServer]++
+	}
+	if old.Blocked {
+		k.blocked--
+	}
+	if c.Blocked {
+		k.blocked++
 	}
 	k.copies[id] = c
 }
+
+// Blocked counts the copies of messages whose client is blocked.
+func (k *Keeper) Blocked() int { return k.blocked }
 
 // Dropped records that a copy is gone, and cancels its takeover if that was scheduled.
 func (k *Keeper) Dropped(id mail.ID) {
 	c, ok := k.copies[id]
 	if !ok {
 		return
+	}
+	if c.Blocked {
+		k.blocked--
 	}
 	delete(k.copies, id)
 	delete(k.reasons, id)
