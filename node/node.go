@@ -34,7 +34,6 @@ import (
 	"github.com/postroad/postroad/node/observe/track"
 	"github.com/postroad/postroad/node/outbound/local"
 	"github.com/postroad/postroad/node/pipeline"
-	"github.com/postroad/postroad/node/secondcopy"
 	"github.com/postroad/postroad/store/catalog"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/etcd"
@@ -120,8 +119,8 @@ type Node struct {
 	devices *devices.Recorder
 	// runs has the earlier runs that did not stop cleanly; the boot reads it.
 	runs runs.History
-	// copies count for back pressure, which is measured before they are there.
-	copies atomic.Pointer[secondcopy.Runner]
+	// measured counts the messages for back pressure, which is measured before the pipeline is there.
+	measured atomic.Pointer[pipeline.Pipeline]
 	// spool is nil until the boot has opened it.
 	spool atomic.Pointer[spool.Spool]
 	// sampler is nil until the boot measures back pressure.
@@ -388,7 +387,7 @@ func (n *Node) startPipeline(p *parts, with pipelineParts) (*pipeline.Pipeline, 
 	pipe.ACME.Listen = n.listenUnreserved
 	pipe.Announce = n.announce
 	n.forwarder.SetLinkState(pipe.Links)
-	n.copies.Store(pipe.Copies)
+	n.measured.Store(pipe)
 	p.add("history", func() { n.closed("history", pipe.Close()) })
 	p.serve("link state", pipe.Links.Run) // other nodes send mail as soon as they hear of this one
 	n.reached("link state")

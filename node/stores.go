@@ -177,15 +177,15 @@ func missing(name string, revision int64) (reason, cure string) {
 func (n *Node) watchPressure(p *parts, s *spool.Spool, c *catalog.Catalog) *pressure.Sampler {
 	sampler := pressure.New(pressure.Config{
 		Measure: func() pressure.Sample {
-			var kept int64
-			if copies := n.copies.Load(); copies != nil {
-				kept, _ = copies.Kept()
+			messages := s.Stats().Messages
+			if pipe := n.measured.Load(); pipe != nil {
+				messages = pipe.PressingMessages()
 			}
 			return pressure.Sample{
 				pressure.Disk:     int64(s.Free()),
 				pressure.Inodes:   pressure.InodesFree(n.cfg.Data),
 				pressure.Memory:   pressure.MemoryUsed(),
-				pressure.Messages: s.Stats().Messages + kept,
+				pressure.Messages: messages,
 			}
 		},
 		Limits: func() pressure.Limits {

@@ -20,7 +20,7 @@ import (
 
 func deviceCommand(c *cli) *cobra.Command {
 	return group("device", "Manage the printers and applications that may relay by IP address",
-		deviceList(c), deviceAllow(c), deviceRemove(c))
+		deviceList(c), deviceAllow(c), deviceRemove(c), deviceBlock(c), deviceUnblock(c))
 }
 
 func (c *connection) devices(ctx context.Context) (*trackingv1.ListDevicesResponse, error) {
@@ -37,7 +37,7 @@ func deviceList(c *cli) *cobra.Command {
 		Short: "Show which devices may relay, what they have sent, and which were refused",
 		Long: `Show the devices, the clients that were refused in the last seven days, the addresses without a name
 that have sent from relay.networks, and those networks. SEARCH is an IP address, a network, or a
-part of a name, an owner or a note.
+part of a name, an owner or a note. Blocked clients are named on standard error.
 
 The state is "silent" only if all nodes have recorded the last 90 days without any mail from the
 device. While records are missing, the state is "not known". NEEDS has the allowances of oldDevices
@@ -56,6 +56,7 @@ that the last message needed. The exit code is 6 if a node did not answer.`,
 			}
 			found := view.SearchDevices(m, cmp.Or(args...))
 			err = c.printDevices(found, only)
+			c.note(view.BlockLines(view.BlocksOfDevices(found)))
 			if only == "" || only == "refused" {
 				c.note(view.RefusedCures(found.GetRefused()))
 			}

@@ -43,6 +43,8 @@ func askedBy(req any) asked {
 		return asked{queueAction(r), r.GetFilter(), scopeOf(r)}
 	case *queuev1.OutboundRequest:
 		return asked{target: either(r.GetDisable(), "disable", "enable") + " outbound mail", scope: scopeOf(r)}
+	case *queuev1.BlockClientRequest:
+		return asked{target: either(r.GetUnblock(), "unblock ", "block ") + typed(r.GetName()), scope: either(r.GetAllNodes(), audit.AllNodes, "")}
 	case *queuev1.RetryRequest:
 		return asked{target: "retry " + cmp.Or(typed(r.GetQueue()), "all queues"), scope: scopeOf(r)}
 	case *logv1.SetLevelRequest:
@@ -203,6 +205,13 @@ func effectOf(resp any) (effect string, failures int) {
 	switch r := resp.(type) {
 	case *queuev1.ActResponse:
 		return queueEffect(r)
+	case *queuev1.BlockClientResponse:
+		var sum int64
+		for _, n := range r.GetResults() {
+			sum += n.GetMessages()
+			failures += either(n.GetError() != "", 1, 0)
+		}
+		return syntax.Count(sum, "message"), failures
 	case *queuev1.QuarantineResponse:
 		return syntax.Count(len(r.GetMessages()), "message"), len(r.GetFailed())
 	case *queuev1.DequeueResponse:

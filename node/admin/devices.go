@@ -28,6 +28,7 @@ func (d *deviceService) GetDeviceRecords(ctx context.Context, req *trackingv1.Ge
 	if req.GetOnlyApiKeys() {
 		return &trackingv1.GetDeviceRecordsResponse{ApiKeys: records.GetApiKeys()}, nil
 	}
+	records.Blocks = d.s.cfg.Node.Blocks()
 	return records, nil
 }
 
@@ -58,7 +59,12 @@ func (d *deviceService) ListAPIKeys(ctx context.Context, req *trackingv1.ListAPI
 // ListDevices joins this node's configuration with the records of all nodes.
 func (d *deviceService) ListDevices(ctx context.Context, _ *trackingv1.ListDevicesRequest) (*trackingv1.ListDevicesResponse, error) {
 	records, missing := d.recordsOfAll(ctx, &trackingv1.GetDeviceRecordsRequest{})
-	return devices.List(d.s.cfg.Configuration(), records, missing, time.Now()), nil
+	resp := devices.List(d.s.cfg.Configuration(), records, missing, time.Now())
+	resp.Nodes, resp.Blocks = sortedNames(records), d.s.cfg.Node.Blocks()
+	for _, r := range sortedByName(records) {
+		resp.Blocks = append(resp.Blocks, r.GetBlocks()...)
+	}
+	return resp, nil
 }
 
 // withDevices names the devices in the rows of top that begin with an IP address.

@@ -202,6 +202,20 @@ func (f *fakeNode) Act(_ context.Context, req *queuev1.ActRequest, who string) (
 	return &queuev1.ActResult{Node: f.name, Messages: 2, Sample: []string{who + ": " + req.GetReason()}}, nil
 }
 
+func (f *fakeNode) Blocks() []*queuev1.ClientBlock { return nil }
+
+// ResolveClient knows only the device printer, and says which node has resolved it.
+func (f *fakeNode) ResolveClient(req *queuev1.BlockClientRequest) (*queuev1.ClientBlock, error) {
+	if req.GetName() != "printer" {
+		return nil, errors.New("no such client")
+	}
+	return &queuev1.ClientBlock{Name: "printer", Account: "resolved by " + f.name}, nil
+}
+
+func (f *fakeNode) BlockClient(_ context.Context, req *queuev1.BlockClientRequest, _ string) *queuev1.BlockClientResult {
+	return &queuev1.BlockClientResult{Node: f.name, OtherBlocks: []string{req.GetResolved().GetAccount()}}
+}
+
 func (f *fakeNode) Outbound(req *queuev1.OutboundRequest, who string) (*queuev1.OutboundResult, error) {
 	return &queuev1.OutboundResult{Node: f.name, Disabled: req.GetDisable()}, f.failure
 }

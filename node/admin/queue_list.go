@@ -54,7 +54,7 @@ func (q *queueService) page(ctx context.Context, req *queuev1.ListRequest) (*que
 	}
 	resp := &queuev1.ListResponse{Queues: q.node.Queues(), SecondCopies: map[string]*nodev1.SecondCopyStatus{}, WebhookEvents: map[string]int64{}}
 	if after == "" {
-		resp.Freezes = q.node.Freezes()
+		resp.Freezes, resp.Blocks = q.node.Freezes(), q.node.Blocks()
 		self := q.s.cfg.Node.Status()
 		resp.Accounts = q.node.ProviderAccounts()
 		resp.Stored = map[string]int64{self.GetName(): self.GetQueued()}
@@ -82,6 +82,7 @@ func (q *queueService) page(ctx context.Context, req *queuev1.ListRequest) (*que
 		for _, a := range answers {
 			resp.Queues = append(resp.Queues, a.GetQueues()...)
 			resp.Freezes = append(resp.Freezes, a.GetFreezes()...)
+			resp.Blocks = append(resp.Blocks, a.GetBlocks()...)
 			maps.Copy(resp.SecondCopies, a.GetSecondCopies())
 			maps.Copy(resp.WebhookEvents, a.GetWebhookEvents())
 			if after == "" {
@@ -93,6 +94,7 @@ func (q *queueService) page(ctx context.Context, req *queuev1.ListRequest) (*que
 		}
 	}
 	slices.SortStableFunc(resp.Freezes, func(a, b *queuev1.StandingFreeze) int { return cmp.Compare(a.GetNode(), b.GetNode()) })
+	slices.SortStableFunc(resp.Blocks, func(a, b *queuev1.ClientBlock) int { return cmp.Compare(a.GetNode(), b.GetNode()) })
 	slices.SortFunc(resp.Accounts, func(a, b *queuev1.ProviderAccount) int {
 		return cmp.Or(cmp.Compare(a.GetName(), b.GetName()), cmp.Compare(a.GetNode(), b.GetNode()))
 	})

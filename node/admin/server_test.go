@@ -96,7 +96,7 @@ func TestEveryMethodIsClassified(t *testing.T) {
 		"ListDevices", "GetDeviceRecords", "ListAPIKeys", "Waiting", "Receipt",
 		"Validate", "Diff", "History", "WhatIf", "Traffic", "Check", "Watch", "Log", "Logged", "ListSources", "ListKeys", "ServerReflectionInfo",
 		"Examine", "MayStop", "FollowLog", "ListLevels", "Sightings", "CreateLink"}
-	forwardable := []string{"Act", "Outbound", "AcceptLoss", "Retry", "SyncSource", "TakeOver", "Header", "Export", "Preview", "SetLevel", "TraceSMTP", "Dialogue", "Send"}
+	forwardable := []string{"Act", "BlockClient", "Outbound", "AcceptLoss", "Retry", "SyncSource", "TakeOver", "Header", "Export", "Preview", "SetLevel", "TraceSMTP", "Dialogue", "Send"}
 	impersonal := []string{"NodeService/Status", "NodeService/Nodes", "TopologyService/Show", "TopologyService/Traffic", "QueueService/Dequeue", "LinkStateService/", "Health/"}
 	impersonal = append(impersonal, "ProbeService/Send", "ProbeService/Sightings")
 	reads = append(reads, "Fetch", "Present")
@@ -106,7 +106,7 @@ func TestEveryMethodIsClassified(t *testing.T) {
 	impersonal = append(impersonal, "IssuerService/", "TrustService/Holdings")
 	reads = append(reads, "GetEscrow", "NewestBackup")
 	forwardable = append(forwardable, "Restart", "TestConnector")
-	operates := []string{"Act", "Outbound", "Retry", "Quarantine", "Dequeue", "Matrix", "Dialogue", "Send"}
+	operates := []string{"Act", "BlockClient", "Outbound", "Retry", "Quarantine", "Dequeue", "Matrix", "Dialogue", "Send"}
 	reads = append(reads, "ListChannels")
 	forwardable = append(forwardable, "TestChannels")
 	operates = append(operates, "TestChannels")

@@ -78,6 +78,12 @@ type QueueSource interface {
 	Queues() []*queuev1.Queue
 	// Freezes are those that hold for queues to come.
 	Freezes() []*queuev1.StandingFreeze
+	// Blocks are the blocks of clients.
+	Blocks() []*queuev1.ClientBlock
+	// ResolveClient finds the clients that a request names. The error says that there are none.
+	ResolveClient(*queuev1.BlockClientRequest) (*queuev1.ClientBlock, error)
+	// BlockClient blocks or unblocks the clients in req.Resolved; who is for the logs.
+	BlockClient(ctx context.Context, req *queuev1.BlockClientRequest, who string) *queuev1.BlockClientResult
 	// Messages gives a page of this node's messages, in order of their queue_id and,
 	// below it, queue. Page tokens are "QUEUE_ID.QUEUE" of the place that was looked at
 	// last; as texts they sort as the places do. The error is a *filter.SyntaxError, or

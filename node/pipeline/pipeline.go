@@ -311,6 +311,7 @@ func (p *Pipeline) wireIn() (err error) {
 		Outdated:      p.outdated,
 		Requirements:  func() uint64 { return p.Table.Requirements().Version },
 		Slow:          func() bool { return p.pressed() == pressure.Medium },
+		DefersBlocked: p.defersBlocked,
 		Node:          p.member.nodeAt,
 		Connections:   c.Connections,
 		LinkState:     p.Links,

@@ -29,6 +29,7 @@ func Queues(ctx context.Context, conn grpc.ClientConnInterface, req *queuev1.Lis
 		}
 		out.Queues = append(out.Queues, m.GetQueues()...)
 		out.Freezes = append(out.Freezes, m.GetFreezes()...)
+		out.Blocks = append(out.Blocks, m.GetBlocks()...)
 		out.Accounts = append(out.Accounts, m.GetAccounts()...)
 		out.Stored = joined(out.Stored, m.GetStored())
 		out.Entries = joined(out.Entries, m.GetEntries())

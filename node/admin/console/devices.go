@@ -22,7 +22,13 @@ import (
 // The page does not refresh itself, because people type names into it.
 func devicesSection() section {
 	return section{Name: "Devices", Path: "/devices", Icon: "M7 9V4h10v5M7 17H4V9h16v8h-3M7 14h10v6H7z",
-		pages: []page{{pattern: "GET /devices", load: loadDevices}}}
+		pages: []page{
+			{pattern: "GET /devices", load: loadDevices},
+			{pattern: "GET /devices/block", role: trust.RoleOperator, timeout: queueActionWithin, load: loadBlock},
+			{pattern: "POST /devices/block", role: trust.RoleOperator, timeout: queueActionWithin, load: loadBlock},
+			{pattern: "GET /devices/unblock", role: trust.RoleOperator, timeout: queueActionWithin, load: loadBlock},
+			{pattern: "POST /devices/unblock", role: trust.RoleOperator, timeout: queueActionWithin, load: loadBlock},
+		}}
 }
 
 // refusedOnTop is how many refused clients stand above the list of allowed devices.
@@ -37,7 +43,9 @@ type devicesPage struct {
 	Table       table
 	Pager       configPager
 	// Networks names the networks that may relay besides the allowed devices.
-	Networks string
+	Networks   string
+	Blocks     []view.Block
+	BlockTable table
 }
 
 type deviceTab struct {
@@ -90,7 +98,8 @@ func loadDevices(r *request) (*content, error) {
 		return nil, err
 	}
 	found := view.SearchDevices(all, tidy(r.Form.Get("q")))
-	p := devicesPage{Tabs: deviceTabs(), Pager: pager}
+	p := devicesPage{Tabs: deviceTabs(), Pager: pager, Blocks: view.BlocksOfDevices(found)}
+	p.BlockTable = blockTable(r, p.Blocks)
 	for i, tab := range p.Tabs {
 		p.Tabs[i].Total = len(view.DevicesIn(found, tab.List))
 		if tab.List == "refused" {
@@ -111,7 +120,7 @@ func loadDevices(r *request) (*content, error) {
 			p.MoreRefused = len(refused)
 			refused = refused[:refusedOnTop]
 		}
-		p.Table = deviceTable(r, list, pageOf(&p.Pager, found.GetDevices()), whole)
+		p.Table = deviceTable(r, list, pageOf(&p.Pager, found.GetDevices()), p.Blocks, whole)
 		var networks []string
 		for _, n := range found.GetNetworks() {
 			networks = append(networks, n.GetAddresses()...)
@@ -120,7 +129,7 @@ func loadDevices(r *request) (*content, error) {
 			p.Networks = someOf(networks)
 		}
 	default:
-		p.Table = deviceTable(r, list, pageOf(&p.Pager, view.DevicesIn(found, list)), whole)
+		p.Table = deviceTable(r, list, pageOf(&p.Pager, view.DevicesIn(found, list)), p.Blocks, whole)
 		refused = nil
 	}
 	hiding := slices.IndexFunc(refused, func(c *trackingv1.RefusedClient) bool { return strings.Contains(c.GetReply(), syntax.Hidden) })
@@ -152,11 +161,15 @@ func pageOf[T any](p *configPager, all []T) []T {
 }
 
 // deviceTable says that a device has sent nothing only if the answer is whole, with the records of every node.
-func deviceTable(r *request, list string, entries []*trackingv1.Allowed, whole bool) table {
+func deviceTable(r *request, list string, entries []*trackingv1.Allowed, blocks []view.Block, whole bool) table {
 	t := plainTable(view.AllowedTable(list, entries, r.now))
 	acts := r.who.Role.Includes(trust.RoleHelpDesk)
 	if acts {
 		t.Columns = append(t.Columns, column{Column: view.Column{Name: "ACTION"}})
+	}
+	mayBlock := r.who.Role.Includes(trust.RoleOperator)
+	if mayBlock {
+		t.Columns = append(t.Columns, column{Column: view.Column{Name: "BLOCK"}})
 	}
 	for i, a := range entries {
 		cells := t.Rows[i].Cells
@@ -164,9 +177,18 @@ func deviceTable(r *request, list string, entries []*trackingv1.Allowed, whole b
 		if cells[1].Level, _ = view.DeviceState(a); cells[1].Level == idle && whole && a.GetSent().GetLastUnix() == 0 {
 			cells[1].Level, cells[1].Text = "", "no mail yet"
 		}
-		if acts {
-			t.Rows[i].Cells = append(cells, deviceAction(r.who.Role, list, a))
+		name := cmp.Or(a.GetName(), cmp.Or(a.GetAddresses()...))
+		blocked := slices.ContainsFunc(blocks, func(b view.Block) bool { return strings.EqualFold(b.Name, name) })
+		if blocked {
+			cells[1].Level, cells[1].Text = warning, "blocked"
 		}
+		if acts {
+			cells = append(cells, deviceAction(r.who.Role, list, a))
+		}
+		if mayBlock {
+			cells = append(cells, blockAction(name, blocked))
+		}
+		t.Rows[i].Cells = cells
 	}
 	return t
 }

@@ -98,3 +98,26 @@ func TestTheFormForDevicesRefusesAFaultyMask(t *testing.T) {
 	r.post(trust.RoleAdmin, "/tasks/device", url.Values{"name": {"scanner"}, "address": {"10.77.1.5 255.255.255.0"}}).
 		has("write 10.77.1.5 for the host alone, or 10.77.1.0/24 for the network")
 }
+
+func TestOnlyOperatorsBlockDevices(t *testing.T) {
+	const call = queuev1.QueueService_BlockClient_FullMethodName
+	f := newFake().set(trackingv1.DeviceService_ListDevices_FullMethodName, &trackingv1.ListDevicesResponse{
+		Devices: []*trackingv1.Allowed{{Name: "printer"}, {Name: "shop"}}, Nodes: []string{"oslo-1", "paris-1"},
+		Blocks: []*queuev1.ClientBlock{{Node: "paris-1", Name: "printer", By: "ada", Reason: hostile, Messages: 1221}},
+	}).set(call, &queuev1.BlockClientResponse{Client: &queuev1.ClientBlock{Name: "shop", Account: "shop"},
+		Results: []*queuev1.BlockClientResult{{Node: "paris-1", Messages: 7}}, Missing: map[string]string{"oslo-1": "connection refused"}})
+	r := newRig(t, f)
+	for _, role := range []trust.Role{trust.RoleViewer, trust.RoleHelpDesk} {
+		r.get(role, "/devices").isInert().has("1,221", "ada", "printer is not blocked on oslo-1").lacks("/devices/block", "/devices/unblock")
+		r.post(role, "/devices/unblock?name=printer", nil).is(http.StatusForbidden)
+	}
+	r.get(trust.RoleOperator, "/devices").has("/devices/unblock?name=printer", "/devices/block?name=shop")
+	r.get(trust.RoleOperator, "/devices/block?name=shop").is(http.StatusOK).has("would be blocked on 1 of 2 nodes", "paris-1: 7 messages held")
+	r.post(trust.RoleOperator, "/devices/block?name=shop", nil).is(http.StatusBadRequest).has("the reason is missing")
+	r.post(trust.RoleOperator, "/devices/block?name=shop", url.Values{"reason": {"flood"}}).has("oslo-1 did not answer", "Not all nodes have made the change")
+	for i, asked := range f.asked(call) {
+		if req := asked.(*queuev1.BlockClientRequest); req.GetDryRun() != (i < 2) || !req.GetAllNodes() || req.GetUnblock() {
+			t.Errorf("call %d: %v", i, req)
+		}
+	}
+}

@@ -129,6 +129,9 @@ func queuesPage(r *request) (*content, error) {
 	for _, f := range m.GetFreezes() {
 		l.Notes = append(l.Notes, view.StandingFreeze(f, "somebody enables it on the command line"))
 	}
+	for _, b := range view.BlocksOfQueues(m) {
+		l.Notes = append(l.Notes, b.String())
+	}
 	for i, q := range shown {
 		l.Rows[i].Target = queueTarget{node: q.GetNode(), queue: q.GetId()}.String()
 		l.Rows[i].Cell["WAITING FOR"] = whyQueueWaits(l.Rows[i].Cell["WAITING FOR"], q)

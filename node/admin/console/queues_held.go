@@ -90,6 +90,8 @@ func heldMessagePage(r *request) (*content, error) {
 		Client: trackedClient(r, cmp.Or(entries[0].GetOriginId(), id))}
 	if rule, ok := strings.CutPrefix(entries[0].GetHold(), "rule/"); ok {
 		p.Why = "the mail rule " + rule
+	} else if name, ok := strings.CutPrefix(entries[0].GetHold(), "block/"); ok {
+		p.Why = "the block of " + name
 	} else if reason := entries[0].GetFrozenReason(); reason != "" {
 		p.Why += ": " + reason
 	}

@@ -41,6 +41,8 @@ func queueWords(c *queuev1.Cause) string {
 		return ruleHolds(c)
 	case queuev1.CauseKind_CAUSE_KIND_FROZEN_MESSAGE:
 		return "the mail is frozen"
+	case queuev1.CauseKind_CAUSE_KIND_BLOCKED_CLIENT:
+		return blockWords(c)
 	case queuev1.CauseKind_CAUSE_KIND_SOME_FROZEN:
 		return "some or all of the messages are frozen"
 	case queuev1.CauseKind_CAUSE_KIND_FROZEN_QUEUE:
@@ -63,6 +65,8 @@ func messageWords(c *queuev1.Cause) string {
 		return ruleHolds(c) + reasonWords(c)
 	case queuev1.CauseKind_CAUSE_KIND_FROZEN_MESSAGE:
 		return frozenWords(c)
+	case queuev1.CauseKind_CAUSE_KIND_BLOCKED_CLIENT:
+		return blockWords(c) + "; an operator can unblock it on the Devices page"
 	case queuev1.CauseKind_CAUSE_KIND_FROZEN_QUEUE:
 		return frozenWords(c) + "; an operator can thaw the whole queue on the Queues page"
 	case queuev1.CauseKind_CAUSE_KIND_FROZEN_PATTERN:
@@ -80,6 +84,10 @@ func messageWords(c *queuev1.Cause) string {
 }
 
 func ruleHolds(c *queuev1.Cause) string { return "the rule " + c.GetName() + " holds the mail" }
+
+func blockWords(c *queuev1.Cause) string {
+	return "the client " + c.GetName() + " is blocked by " + c.GetBy() + reasonWords(c)
+}
 
 func outboundWords(c *queuev1.Cause) string {
 	return "outbound mail of the server is " + frozenWords(c)

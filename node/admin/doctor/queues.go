@@ -93,6 +93,9 @@ func Queues(node string, queues []Queue, freezes []*queuev1.StandingFreeze, m *t
 		case !q.OutboundDisabled:
 			f.Code = MailFrozen
 			f.Cure = "Look at the messages, then thaw or delete them."
+			if slices.ContainsFunc(q.GetCauses(), func(c *queuev1.Cause) bool { return c.GetKind() == queuev1.CauseKind_CAUSE_KIND_BLOCKED_CLIENT }) {
+				f.Cure = "Look at the messages and delete the unwanted ones, then unblock the client."
+			}
 			frozen = append(frozen, f)
 		}
 	}

@@ -44,6 +44,8 @@ func causeKind(w schedule.Wait) queuev1.CauseKind {
 		return queuev1.CauseKind_CAUSE_KIND_OUTBOUND_DISABLED
 	case schedule.WaitRule:
 		return queuev1.CauseKind_CAUSE_KIND_RULE
+	case schedule.WaitBlock:
+		return queuev1.CauseKind_CAUSE_KIND_BLOCKED_CLIENT
 	case schedule.WaitMessage:
 		return queuev1.CauseKind_CAUSE_KIND_FROZEN_MESSAGE
 	case schedule.WaitSomeMessages:

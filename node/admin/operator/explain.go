@@ -210,6 +210,8 @@ func (x *explainer) way(m categorize.Message, t mail.Target, bucket uint8) (r *t
 	case p.Diverted != nil:
 		r = x.diverted(m.Envelope, t, p)
 		r.Recipient = name
+	case p.Key.Blocked():
+		r = &topologyv1.Route{Recipient: name, Result: "held", Reasons: x.rehearsal.Obstacles(p)}
 	case p.Key.Hold != "":
 		r = &topologyv1.Route{Recipient: name, Result: "held"}
 	default:

@@ -552,7 +552,7 @@ func (qs *mailQueues) Outbound(req *queuev1.OutboundRequest, who string) (*queue
 // Stopped says what is frozen on this node.
 type Stopped struct {
 	Queues   int              // frozen as a whole
-	Messages map[string]int64 // held one by one: by "hand", or by a rule's name
+	Messages map[string]int64 // held one by one: by "hand", by a rule's name, or by "block/NAME"
 	Outbound bool             // disabled
 }
 

@@ -77,6 +77,8 @@ func (tp *topology) Dialogue(ctx context.Context, req *probev1.DialogueRequest) 
 	}
 	resp.Obstacles = x.rehearsal.Obstacles(place)
 	switch hop := place.Hop; {
+	case place.Key.Blocked():
+		return concluded(resp, mail.Outcome{Text: "the client is blocked; `postroadctl device list` shows the block"}), nil
 	case place.Key.Hold != "":
 		return concluded(resp, mail.Outcome{Text: "a mail rule holds such mail; `postroadctl route explain` names the rule"}), nil
 	case hop.Kind == mail.HopNode:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/internal/syntax"
+	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -62,11 +63,17 @@ func SearchDevices(m *trackingv1.ListDevicesResponse, text string) *trackingv1.L
 			return !fits(a.GetAddresses(), a.GetName(), a.GetOwner(), a.GetNote(), a.GetSent().GetHello(), a.GetSent().GetSender())
 		})
 	}
+	blocks := map[string]bool{} // by name, because a node that was left out would seem to lack the block
+	for _, b := range BlocksOfDevices(m) {
+		blocks[strings.ToLower(b.Name)] = fits(b.Networks, b.Name, b.Account)
+	}
 	return &trackingv1.ListDevicesResponse{
 		Devices: among(m.GetDevices()), Networks: among(m.GetNetworks()), Unnamed: among(m.GetUnnamed()),
 		Refused: slices.DeleteFunc(slices.Clone(m.GetRefused()), func(c *trackingv1.RefusedClient) bool {
 			return !fits([]string{c.GetAddress()}, c.GetDevice(), c.GetHello(), c.GetSender())
 		}),
+		Blocks:  slices.DeleteFunc(slices.Clone(m.GetBlocks()), func(b *queuev1.ClientBlock) bool { return !blocks[strings.ToLower(b.GetName())] }),
+		Nodes:   m.GetNodes(),
 		Missing: m.GetMissing(), DefaultVirtualServers: m.GetDefaultVirtualServers(), OtherVirtualServers: m.GetOtherVirtualServers(),
 	}
 }

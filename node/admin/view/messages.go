@@ -77,5 +77,8 @@ func whyWaiting(m *queuev1.Message) string {
 	if rule, ok := strings.CutPrefix(m.GetHold(), "rule/"); ok {
 		by = " by rule " + rule
 	}
+	if name, ok := strings.CutPrefix(m.GetHold(), "block/"); ok {
+		return name + " is blocked" + by + clause(": ", m.GetFrozenReason())
+	}
 	return "frozen" + by + clause(": ", m.GetFrozenReason())
 }

@@ -62,13 +62,15 @@ type Waiting struct {
 	AtMost bool `json:"-"`
 	// Connectors is the evidence for their states. Link state may have a connector as up although its mail fails.
 	Connectors connector.Queues `json:"-"`
+	// Blocks are the blocked clients, even if no mail of theirs is queued.
+	Blocks []Block `json:"blocks,omitempty"`
 	// paged says that the nodes have more queues than were counted.
 	paged bool
 }
 
 // WaitingOf sums up a list of queues.
 func WaitingOf(m *queuev1.ListResponse) Waiting {
-	w := Waiting{Known: m != nil, Missing: m.GetMissing()}
+	w := Waiting{Known: m != nil, Missing: m.GetMissing(), Blocks: BlocksOfQueues(m)}
 	w.Connectors = connector.Queues{Failing: map[string]string{}, Queued: map[string]bool{}, Deferred: map[string]bool{}}
 	w.paged = m.GetNextPageToken() != ""
 	w.Partial = len(w.Missing) > 0 || w.paged

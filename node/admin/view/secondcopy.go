@@ -96,7 +96,7 @@ func LostDisk(n *nodev1.StatusResponse) string {
 
 // RestoredFreezes lists the freezes of administrators on a replaced node, given its frozen queues.
 func RestoredFreezes(n *nodev1.StatusResponse, frozen *queuev1.ListResponse) string {
-	lines := standingFreezes(frozen.GetFreezes())
+	lines := append(standingFreezes(frozen.GetFreezes()), BlockLines(BlocksOfQueues(frozen))...)
 	for _, q := range frozen.GetQueues() {
 		if q.GetFrozenBy() != "" && q.GetFrozenAs() == "" {
 			lines = append(lines,

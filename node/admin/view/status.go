@@ -85,7 +85,7 @@ func (o Overview) statusHead(below string) string {
 	if n := o.Hour.GetTotals().GetFailed(); n > 0 && below == "" {
 		text += Wrap("", "Mail to "+syntax.Count(n, "recipient")+" failed in the last hour.") + "'postroadctl track find --state failed' shows why.\n"
 	}
-	return text + o.lastRefusal()
+	return text + o.Waiting.statusOfBlocks() + o.lastRefusal()
 }
 
 // lastRefusal tells of the client that was refused last. No check reports it, because a refusal may be intended.

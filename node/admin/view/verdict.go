@@ -216,6 +216,8 @@ func (o Overview) state(connectors connectorStates) (level, text string, all []R
 	messages(noRoute, w.Unreachable, "has no route", "have no route")
 	name(Warning, "/nodes", h.silent(w.Missing), "node", "does not answer", "do not answer")
 	count(Warning, "/queues", w.Late, "queue has been retrying for over an hour", "queues have been retrying for over an hour")
+	gaps, blocked := w.blockRemarks()
+	all = append(all, gaps...)
 	if o.QueuesFailed {
 		all = append(all, Remark{Warning, "the queues cannot be read", "/queues"})
 	}
@@ -242,6 +244,7 @@ func (o Overview) state(connectors connectorStates) (level, text string, all []R
 	name(Idle, "/nodes", h.drained, "node", "is drained", "are drained")
 	name(Idle, "/map", drained, "connector", "is drained", "are drained")
 	name(Idle, "/map", h.emptyGroups(connectors), "routing group", "has no server", "have no server")
+	name(Idle, "/devices", blocked, "client", "is blocked", "are blocked")
 	messages(Idle, w.Frozen, "is frozen", "are frozen")
 	messages(Idle, w.Retrying, "is deferred", "are deferred")
 	count(Idle, "/queues", w.Files, "file waits to be picked up", "files wait to be picked up")

@@ -177,19 +177,21 @@ var rights = map[string]Rights{
 	// The caller chooses the sender of a real message.
 	probev1.ProbeService_TestConnector_FullMethodName: {NeedsAdmin: true, Forwardable: true},
 
-	queuev1.QueueService_List_FullMethodName:       {Role: RoleViewer},
-	queuev1.QueueService_Messages_FullMethodName:   {Role: RoleViewer},
-	queuev1.QueueService_Shape_FullMethodName:      {Role: RoleViewer},
-	queuev1.QueueService_Show_FullMethodName:       {Role: RoleViewer},
-	queuev1.QueueService_Sample_FullMethodName:     {},
-	queuev1.QueueService_Header_FullMethodName:     {NeedsAdmin: true, Forwardable: true, ReadsMail: true},
-	queuev1.QueueService_Export_FullMethodName:     {NeedsAdmin: true, Forwardable: true, ReadsMail: true},
-	queuev1.QueueService_Preview_FullMethodName:    {NeedsAdmin: true, Forwardable: true, ReadsMail: true},
-	queuev1.QueueService_Act_FullMethodName:        {Role: RoleOperator, HelpDesk: true, Forwardable: true},
-	queuev1.QueueService_Outbound_FullMethodName:   {Role: RoleOperator, Forwardable: true},
-	queuev1.QueueService_Retry_FullMethodName:      {Role: RoleOperator, Forwardable: true, Harmless: true},
-	queuev1.QueueService_Quarantine_FullMethodName: {Role: RoleOperator},
-	queuev1.QueueService_Dequeue_FullMethodName:    {Role: RoleOperator, Impersonal: true}, // a node may also send it with passed_on
+	queuev1.QueueService_List_FullMethodName:     {Role: RoleViewer},
+	queuev1.QueueService_Messages_FullMethodName: {Role: RoleViewer},
+	queuev1.QueueService_Shape_FullMethodName:    {Role: RoleViewer},
+	queuev1.QueueService_Show_FullMethodName:     {Role: RoleViewer},
+	queuev1.QueueService_Sample_FullMethodName:   {},
+	queuev1.QueueService_Header_FullMethodName:   {NeedsAdmin: true, Forwardable: true, ReadsMail: true},
+	queuev1.QueueService_Export_FullMethodName:   {NeedsAdmin: true, Forwardable: true, ReadsMail: true},
+	queuev1.QueueService_Preview_FullMethodName:  {NeedsAdmin: true, Forwardable: true, ReadsMail: true},
+	queuev1.QueueService_Act_FullMethodName:      {Role: RoleOperator, HelpDesk: true, Forwardable: true},
+	queuev1.QueueService_Outbound_FullMethodName: {Role: RoleOperator, Forwardable: true},
+
+	queuev1.QueueService_BlockClient_FullMethodName: {Role: RoleOperator, Forwardable: true},
+	queuev1.QueueService_Retry_FullMethodName:       {Role: RoleOperator, Forwardable: true, Harmless: true},
+	queuev1.QueueService_Quarantine_FullMethodName:  {Role: RoleOperator},
+	queuev1.QueueService_Dequeue_FullMethodName:     {Role: RoleOperator, Impersonal: true}, // a node may also send it with passed_on
 
 	topologyv1.TopologyService_Explain_FullMethodName: {Role: RoleViewer},
 	topologyv1.TopologyService_History_FullMethodName: {Role: RoleViewer},

@@ -74,6 +74,15 @@ func (s *session) needRoom(*rules) error {
 	return nil
 }
 
+// needRoomIfBlocked defers a blocked client before all others. A node or a scanner only passes such mail on, and deferring it
+// could delay their other mail.
+func (s *session) needRoomIfBlocked(*rules) error {
+	if defers := s.v.deps.DefersBlocked; defers != nil && !s.env.HasEntered() && defers(s.env) {
+		return denyNoRoom()
+	}
+	return nil
+}
+
 // needSecondCopy defers mail if the virtual server requires a copy of each message on another node, and no node can
 // store one.
 func (s *session) needSecondCopy(r *rules) error {

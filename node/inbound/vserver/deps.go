@@ -95,6 +95,8 @@ type Deps struct {
 	Requirements func() uint64
 	// Slow reports whether untrusted clients are to be delayed, because the node is short of resources. It may be nil.
 	Slow func() bool
+	// DefersBlocked reports whether a new message is to be deferred, because its client is blocked and disk space runs short. It may be nil.
+	DefersBlocked func(*mail.Envelope) bool
 	// Node identifies the node of this cluster at the other end of a TLS connection. If it is nil, no client is a node.
 	Node func(tls.ConnectionState) (mail.GUID, bool)
 	// Connections ends the connections of withdrawn certificates. It may be nil.

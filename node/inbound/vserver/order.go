@@ -49,6 +49,7 @@ func mailOrder(r *rules) list[*session] {
 		{"sendAs", always, (*session).requireOwnSender},
 		{"", r.sender.usePrimaryAddress, (*session).usePrimaryAddress},
 		{"", always, (*session).openTransaction},
+		{"", always, (*session).needRoomIfBlocked},
 		{"MailRule", len(r.mailRules) > 0, (*session).applyRulesAtMail},
 		{"rateLimits", len(r.rateLimits) > 0, (*session).limitMessageRate},
 		{"", always, (*session).beginPrecheck},

@@ -95,6 +95,16 @@ func (s *Sampler) Level() (Level, Resource) {
 	return s.gauge.Level()
 }
 
+// DiskNearlyShort reports whether free space or inodes are within the margin of [Medium], or free space within that of a reserve
+// of octets. Mail that is refused from then on cannot bring the node to a level at which other mail suffers.
+func (s *Sampler) DiskNearlyShort(reserve int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	disk := s.limits[Disk]
+	disk.Medium = max(disk.Medium, reserve)
+	return Disk.level(disk, s.sample[Disk], Medium) > Normal || Inodes.level(s.limits[Inodes], s.sample[Inodes], Medium) > Normal
+}
+
 // States describes all resources.
 func (s *Sampler) States() []State {
 	s.mu.Lock()

@@ -37,3 +37,27 @@ func TestGarbageDoesNotProlongPressure(t *testing.T) {
 		})
 	}
 }
+
+func TestTheDiskIsNearlyShortBeforeItIsShort(t *testing.T) {
+	for _, c := range []struct {
+		sample  Sample
+		reserve int64
+		want    bool
+	}{
+		{Sample{Disk: 1250, Inodes: 50_00, Memory: 99_00, Messages: 99}, 0, false},
+		{Sample{Disk: 1249, Inodes: 50_00}, 0, true},
+		{Sample{Disk: 2400, Inodes: 50_00}, 2000, true},
+		{Sample{Disk: 5000, Inodes: 6_00}, 0, true},
+		{Sample{Disk: Unknown, Inodes: Unknown}, 2000, false},
+	} {
+		s := New(Config{
+			Measure: func() Sample { return c.sample },
+			Limits: func() Limits {
+				return Limits{Disk: {1000, 500}, Inodes: {5_00, 2_00}, Memory: {75_00, 85_00}, Messages: {5, 9}}
+			},
+		})
+		if got := s.DiskNearlyShort(c.reserve); got != c.want {
+			t.Errorf("%v with a reserve of %d: %v", c.sample, c.reserve, got)
+		}
+	}
+}

@@ -47,6 +47,8 @@ var recordedCommands = []recordedCommand{
 	{"directory undo | $REVISION", "RoutingGroup/oslo"},
 	{"api-keys | app --add first", "Account/app"},
 	{"device allow | printer 192.0.2.7 --virtual-server paris-1-smtp", "printer"},
+	{"device block | printer --reason flood", "block printer on all nodes"},
+	{"device unblock | printer", "unblock printer on all nodes"},
 	{"device remove | printer", "printer"},
 	{"import-recipients | $DIR/people.csv --source hr", "import recipients from hr: Recipient/"},
 	{"source sync | corp", "synchronise corp"},

@@ -287,7 +287,7 @@ func leastRole(m protoreflect.MethodDescriptor) trust.Role {
 		"TrackingService": "Find Follow Search Waiting", "TopService": "Top", "TrustService": "List", "Health": "Check List Watch",
 		"ServerReflection": "ServerReflectionInfo",
 	}
-	operators := map[string]string{"QueueService": "Act Outbound Retry Quarantine Dequeue", "ProbeService": "Matrix Dialogue Send", "ChannelService": "TestChannels"}
+	operators := map[string]string{"QueueService": "Act BlockClient Outbound Retry Quarantine Dequeue", "ProbeService": "Matrix Dialogue Send", "ChannelService": "TestChannels"}
 	viewers["AuditService"] = "ListRecords"
 	viewers["HandoverService"] = "GetInventory"
 	viewers["DeviceService"] = "ListDevices GetDeviceRecords ListAPIKeys"
