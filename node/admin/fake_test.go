@@ -207,7 +207,7 @@ func (f *fakeNode) Blocks() []*queuev1.ClientBlock { return nil }
 // ResolveClient knows only the device printer, and says which node has resolved it.
 func (f *fakeNode) ResolveClient(req *queuev1.BlockClientRequest) (*queuev1.ClientBlock, error) {
 	if req.GetName() != "printer" {
-		return nil, errors.New("no such client")
+		return nil, fmt.Errorf("no client is called %q", req.GetName())
 	}
 	return &queuev1.ClientBlock{Name: "printer", Account: "resolved by " + f.name}, nil
 }

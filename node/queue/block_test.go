@@ -314,7 +314,7 @@ func TestBlockedMailKeepsItsFactsAndItsAge(t *testing.T) {
 		pass(testPolicy.Expiration - time.Minute)
 		equal(t, "bounces before the time", g.reporter.got(), nil)
 		pass(time.Hour)
-		if n := g.store.len(); n != 0 || len(g.reporter.got()) == 0 {
+		if n := g.matching(t, "client = 10.1.0.40"); n != 0 || len(g.reporter.got()) == 0 {
 			t.Errorf("%d messages have not expired", n)
 		}
 	})

@@ -184,7 +184,6 @@ func (i *Info) explainFrozen(q *queue, o obstacle) {
 		}
 		i.WaitFor(c, clocksStand)
 	case byBlock:
-		i.Frozen = ondisk.Note{} // the queue itself is not frozen
 		i.WaitFor(blockCause(o, "`device unblock "+o.detail+"`: "+blockedBy(o.note)), clocksStand)
 	case byFrozenMessage:
 		i.WaitFor(Cause{Wait: WaitMessage, Text: "`message thaw`"}, clocksStand)
