@@ -88,6 +88,7 @@ If the output goes to a pipe or a file, the totals go to standard error.` + filt
 func (p *printer) forPerson() bool { return p.format == "table" && p.columns > 0 }
 
 func (p *printer) printQueues(req *queuev1.ListRequest, m *queuev1.ListResponse) error {
+	defer p.note(view.BlockLines(view.BlocksOfQueues(m)))
 	if len(m.GetQueues()) > 0 && p.forPerson() {
 		summary, t := view.QueuesByCause(req, m, time.Now())
 		return cmp.Or(printText(p.out, summary), p.printTable(p.out, t))

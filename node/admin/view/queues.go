@@ -3,7 +3,6 @@ package view
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -12,7 +11,7 @@ import (
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 )
 
-// Queues lists queues. Its notes name the standing freezes, which may match no queue yet, the blocks, and the
+// Queues lists queues. Its notes name the standing freezes, which may match no queue yet, and the
 // second copies.
 func Queues(m *queuev1.ListResponse, now time.Time) Table {
 	t := NewTable("ID", "NODE", "QUEUE", "DESTINATION", "NEXT HOP", "STATE", "MESSAGES", "SIZE", "OLDEST", "NEXT TRY", "WAITING FOR").
@@ -27,7 +26,7 @@ func Queues(m *queuev1.ListResponse, now time.Time) Table {
 			Dash(q.GetConnector()), Dash(q.GetVirtualServer()), Dash(q.GetClass()), connections(q),
 			When(q.GetLastAttemptUnixMs(), now), Dash(q.GetLastHost()), Dash(q.GetLastError()))
 	}
-	t.Notes = slices.Concat(standingFreezes(m.GetFreezes()), BlockLines(BlocksOfQueues(m)), secondCopies(m.GetSecondCopies()))
+	t.Notes = append(standingFreezes(m.GetFreezes()), secondCopies(m.GetSecondCopies())...)
 	return t
 }
 

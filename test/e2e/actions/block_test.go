@@ -67,7 +67,7 @@ func TestBlockADevice(t *testing.T) {
 	harness.Shows(t, patience, c.Prints("status"), "printer is blocked, by ", ": loop (10 messages held)")
 	says(0, "device list printer", "printer is blocked, by ")
 	says(0, "queue list", "`device unblock printer`: blocked by ")
-	says(0, "directory log", "block printer")
+	says(0, "directory log --user operator -o json", "block printer")
 
 	// The held mail and its second copies exceed the limits on messages, and the disk is nearly short.
 	for _, node := range []string{"paris-1", "paris-2"} {
