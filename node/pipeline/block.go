@@ -1,6 +1,20 @@
 package pipeline
 
-import "github.com/postroad/postroad/node/mail"
+import (
+	"slices"
+
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/store/spool"
+)
+
+// blockedPlan reports whether a block holds one of the entries.
+func (p *Pipeline) blockedPlan(entries []spool.Entry) bool {
+	return len(p.Queues.Blocks()) > 0 && slices.ContainsFunc(entries, func(e spool.Entry) bool {
+		key, err := ondisk.ParseName(e.Queue)
+		return err == nil && key.Blocked()
+	})
+}
 
 // defersBlocked reports whether new mail is from a blocked client, and would use disk space that the other clients need.
 func (p *Pipeline) defersBlocked(e *mail.Envelope) bool {

@@ -28,6 +28,7 @@ func (p *Pipeline) wireCopies() {
 		Pressed:       func() bool { return p.pressed() >= pressure.Medium },
 		Progress:      queue.Progress,
 		Blocked:       queue.IsBlockedProgress,
+		BlockedPlan:   p.blockedPlan,
 		Adopt:         p.adopt,
 		Relinquish:    func(ctx context.Context, ids []mail.ID, to string) error { return p.Queues.Relinquish(ctx, ids, to) },
 		Park:          func(ctx context.Context, id mail.ID) bool { return p.Queues.Park(ctx, id) },

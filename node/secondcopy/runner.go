@@ -47,6 +47,8 @@ type Config struct {
 	Progress func(spool.Stored) ([]byte, error)
 	// Blocked reports whether a result of Progress says that the message's client is blocked. It may be nil.
 	Blocked func(progress []byte) bool
+	// BlockedPlan reports the same of the entries of a new plan. It may be nil.
+	BlockedPlan func([]spool.Entry) bool
 	// Adopt turns a copy into a message for Spool. why is the reason for the takeover, in words for administrators.
 	// The keeper stores the message and then calls announce, which hands it to the queues.
 	Adopt func(owner mail.GUID, why string, envelope, progress, orders []byte, content io.Reader) (in spool.Incoming, announce func(), err error)

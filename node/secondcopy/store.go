@@ -173,10 +173,11 @@ func (o *owner) stepped(id spool.ID, children []spool.Incoming, wanted, finished
 }
 
 // Plan wraps Spool.Plan. A plan without postings or reports is not sent, because a keeper would compute the same plan.
+// That of blocked mail is sent, so that the keeper leaves the copy out of its back pressure.
 func (s Store) Plan(id spool.ID, plan []byte, entries []spool.Entry, posts []spool.Posting, notes []spool.Note, reports ...spool.Incoming) error {
 	wanted := s.o.expect(id, reports)
 	err := s.Spool.Plan(id, plan, entries, posts, notes, reports...)
-	if len(posts)+len(reports) > 0 {
+	if len(posts)+len(reports) > 0 || s.o.c.BlockedPlan != nil && s.o.c.BlockedPlan(entries) {
 		s.o.stepped(id, reports, wanted, false, err)
 	}
 	return err

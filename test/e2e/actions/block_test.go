@@ -79,11 +79,13 @@ func TestBlockADevice(t *testing.T) {
 		t.Errorf("with little disk space, the printer got: %v", err)
 	}
 	othersFlow("pressed@test")
+	for _, node := range []string{"paris-1", "paris-2"} { // released mail counts again
+		c.Change("patch", "Server", node, "backPressure.messagesMedium=600", "backPressure.messagesHigh=700").OK(t)
+	}
 
 	c.Change("device", "remove", "printer").OK(t)
 	c.Kill("paris-2")
 	says(6, "device unblock printer", "unblocked on 1 of 2 nodes", "paris-1: 9 messages released", "paris-2 may still block printer")
-	c.Change("patch", "Server", "paris-1", "backPressure.messagesMedium=600", "backPressure.messagesHigh=700")
 	c.StartNode("paris-2")
 	harness.Shows(t, patience, c.Prints("status"), "printer is not blocked on paris-1", "(10 messages held)")
 	othersFlow("restarted@test")
