@@ -20,6 +20,12 @@ func frozenMail(q Queue, f Finding) Finding {
 	if q.GetFrozenUnixMs() != 0 { // One order may stop many queues on all nodes.
 		f.Fault = "freeze of " + cmp.Or(q.GetFrozenAs(), f.Object)
 	}
+	for _, c := range q.GetCauses() {
+		if c.GetKind() == queuev1.CauseKind_CAUSE_KIND_BLOCKED_CLIENT {
+			f.Fault = "block of " + c.GetName()
+			f.Cure = "Look at the messages and delete the unwanted ones, then unblock the client."
+		}
+	}
 	return lasting(f, q.FrozenFor)
 }
 
