@@ -32,7 +32,7 @@
 //
 // "header.Subject" has the values of the header fields of that name, and "header" the
 // names of all. An absent header field is like no pattern. "client" equals each network
-// that has its address.
+// that has its address. [ParseWithNames] also takes the name of a client.
 //
 // "addressee" has the address of "recipient", the same address without its tag, and all other
 // addresses of the mailbox, contact or group that gets its mail.

@@ -15,6 +15,7 @@ func TestHeaderAndSourceSyntax(t *testing.T) {
 		`header ~ "Subject: *x*"`:       `is no name of a header field`,
 		`X-Spam = yes`:                  `write header.X-Spam`,
 		`client = mx.example`:           `is no IP address`,
+		`client != scanner-3`:           `only commands take the name of a Device`,
 		`client = 10.0.0.0/33`:          `is no IP address`,
 		`authentication = dmarc=failed`: `is no method with its result`,
 		`authentication = fail`:         `is no method with its result`,

@@ -18,14 +18,16 @@ const (
 
 // Parse reads a filter. The error is a *[SyntaxError]. An empty text is an error:
 // "everything" is meant by leaving the filter out, never by accident.
-func Parse(s Subject, text string) (*Filter, error) { return parse(s, text, false) }
+func Parse(s Subject, text string) (*Filter, error) { return parse(&parser{subject: s}, text) }
 
 // ParseStored is [Parse] for a filter that is in force already: typographic quotes and invisible
 // characters are part of its values, as they were for the version that accepted it.
-func ParseStored(s Subject, text string) (*Filter, error) { return parse(s, text, true) }
+func ParseStored(s Subject, text string) (*Filter, error) {
+	return parse(&parser{subject: s, stored: true}, text)
+}
 
-func parse(s Subject, text string, stored bool) (*Filter, error) {
-	p := &parser{subject: s, text: []rune(text), stored: stored}
+func parse(p *parser, text string) (*Filter, error) {
+	p.text = []rune(text)
 	switch {
 	case len(text) > maxLength:
 		return nil, &SyntaxError{maxLength + 1, fmt.Sprintf("the filter has more than %d bytes", maxLength), "write a shorter one"}
@@ -39,7 +41,7 @@ func parse(s Subject, text string, stored bool) (*Filter, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Filter{s, e}, nil
+	return &Filter{p.subject, e}, nil
 }
 
 // invalid is the octet at which a text stops being UTF-8.
@@ -57,6 +59,7 @@ type parser struct {
 	text    []rune
 	pos     int
 	stored  bool
+	names   ClientNames // nil if clients have no names
 }
 
 func (p *parser) fail(at int, rule, cure string) *SyntaxError {
@@ -199,6 +202,9 @@ func (p *parser) comparison() (Expr, error) {
 	value, err := p.value(f, op)
 	if err != nil {
 		return nil, err
+	}
+	if p.names != nil && isClientName(f, op, value) {
+		return p.namedClient(at, op, value)
 	}
 	c, bad := parseValue(f, op, value)
 	c.Name = variant

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/postroad/postroad/internal/syntax"
 )
@@ -52,7 +53,7 @@ func parseValue(f Field, op Op, text string) (Compare, *SyntaxError) {
 		}
 	case formNetwork:
 		if _, ok = parseNetwork(text); !ok && op != Like && text != "" {
-			return c, &SyntaxError{Rule: fmt.Sprintf("%q is no IP address or network", text), Cure: "write it like 192.0.2.1, 192.0.2.0/24 or 2001:db8::/32"}
+			return c, notANetwork(f, text)
 		}
 	case formResult:
 		if !isResult(text) && op != Like && text != "" {
@@ -80,6 +81,14 @@ func parseValue(f Field, op Op, text string) (Compare, *SyntaxError) {
 		}
 	}
 	return c, nil
+}
+
+func notANetwork(f Field, text string) *SyntaxError {
+	bad := &SyntaxError{Rule: fmt.Sprintf("%q is no IP address or network", text), Cure: "write it like 192.0.2.1, 192.0.2.0/24 or 2001:db8::/32"}
+	if f == Client && strings.ContainsFunc(text, unicode.IsLetter) && !strings.Contains(text, ":") {
+		bad.Cure += "; only commands take the name of a Device, so write its addresses, which `postroadctl get Device NAME -o yaml` shows"
+	}
+	return bad
 }
 
 // allows says which operators make sense for a form.

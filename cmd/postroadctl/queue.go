@@ -24,6 +24,10 @@ func filterHelp(s filter.Subject) string {
 	for _, f := range filter.Fields(s) {
 		names = append(names, f.String())
 	}
+	devices := ""
+	if s == filter.Messages {
+		devices = " A client is an IP address, a network or the name of a Device."
+	}
 	return `
 
 A filter compares fields with values. The operators are =, !=, <, <=, >, >=, ~ for a pattern with
@@ -31,7 +35,7 @@ A filter compares fields with values. The operators are =, !=, <, <=, >, >=, ~ f
 parentheses. Put a value in quotes if it contains spaces or parentheses. Write sizes as 10K, 5M or
 1GiB, and ages as 30m, 2h or 3d.
 
-` + strings.TrimSpace(view.Wrap("", "The fields are "+strings.Join(names, ", ")+"."))
+` + strings.TrimSpace(view.Wrap("", "The fields are "+strings.Join(names, ", ")+"."+devices))
 }
 
 func queueList(c *cli) *cobra.Command {

@@ -30,15 +30,7 @@ func readsHeaders(ctx context.Context) bool {
 
 // redactFilter makes the filter of a request see no more than its sender would be shown.
 func redactFilter(ctx context.Context, req any) {
-	var text *string
-	switch r := req.(type) {
-	case *queuev1.ListRequest:
-		text = &r.Filter
-	case *queuev1.MessagesRequest:
-		text = &r.Filter
-	case *queuev1.ActRequest:
-		text = &r.Filter
-	}
+	text := filterIn(req)
 	if text == nil || *text == "" || readsHeaders(ctx) {
 		return
 	}

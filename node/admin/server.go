@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -181,7 +182,7 @@ func New(cfg Config) (*Server, error) {
 			return nil, err
 		}
 		s.add(l, s.newServer(socketCredentials{},
-			grpc.ChainUnaryInterceptor(recorded, fromSocket, s.spelled, s.logged), grpc.ChainStreamInterceptor(recordedStream, s.fromSocketStream, s.loggedStream)))
+			grpc.ChainUnaryInterceptor(recorded, s.fromSocket, s.spelled, s.logged), grpc.ChainStreamInterceptor(recordedStream, s.fromSocketStream, s.loggedStream)))
 	}
 	if cfg.Listener != nil {
 		s.add(cfg.Listener, s.newServer(portCredentials(cfg.TLS, cfg.Issuer, cfg.Connections),
@@ -317,7 +318,8 @@ func (s *Server) fromNode(ctx context.Context) bool {
 }
 
 func (s *Server) authorized(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
-	if err := s.mayCall(ctx, info.FullMethod, req); err != nil {
+	unresolved := s.resolveDevices(req) // Only a caller with rights may learn which devices exist.
+	if err := cmp.Or(s.mayCall(ctx, info.FullMethod, req), unresolved); err != nil {
 		return nil, err
 	}
 	redactFilter(ctx, req)
@@ -336,8 +338,11 @@ func (s *Server) authorizedStream(srv any, stream grpc.ServerStream, info *grpc.
 // fromSocket and fromSocketStream serve the unix socket, whose owner may make every call that has
 // a row in the table of rights. A front end that acts for other people must not rely on the
 // socket: it calls through [Server.ConnectAs], as the person who signed in.
-func fromSocket(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+func (s *Server) fromSocket(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	if _, err := rightsOf(info.FullMethod); err != nil {
+		return nil, err
+	}
+	if err := s.resolveDevices(req); err != nil {
 		return nil, err
 	}
 	return next(forwardDelegation(ctx), req)

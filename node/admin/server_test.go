@@ -159,7 +159,7 @@ func TestEveryMethodIsClassified(t *testing.T) {
 func TestCallWithoutARowIsRefused(t *testing.T) {
 	r := newWorld(t).start(&fakeNode{name: "paris"})
 	const method = "/postroad.node.v1.NodeService/Forgotten"
-	for _, intercept := range []grpc.UnaryServerInterceptor{r.authorized, fromSocket} {
+	for _, intercept := range []grpc.UnaryServerInterceptor{r.authorized, r.fromSocket} {
 		_, err := intercept(t.Context(), nil, &grpc.UnaryServerInfo{FullMethod: method}, func(context.Context, any) (any, error) { return nil, nil })
 		requireCode(t, err, codes.PermissionDenied)
 	}

@@ -53,7 +53,7 @@ func trackingQuery(conf *directory.Configuration, req *trackingv1.SearchRequest)
 		Connector: req.GetConnector(), TLS: req.GetTls(),
 	}
 	if req.GetClient() != "" {
-		if q.Clients, err = clientNetworks(conf, req.GetClient()); err != nil {
+		if q.Clients, err = conf.ClientNetworks(req.GetClient()); err != nil {
 			return q, err
 		}
 	}

@@ -1,7 +1,6 @@
 package operator
 
 import (
-	"fmt"
 	"net/netip"
 	"strings"
 
@@ -10,21 +9,6 @@ import (
 	"github.com/postroad/postroad/node/observe/track"
 	"github.com/postroad/postroad/store/directory"
 )
-
-// clientNetworks reads an IP address, a network, a range or the name of a device.
-func clientNetworks(conf *directory.Configuration, text string) (networks []netip.Prefix, err error) {
-	if r, err := directory.ReadClient(strings.Trim(text, "[]")); err == nil {
-		return r.Networks(), nil
-	}
-	device, _ := conf.Device(text)
-	for _, r := range directory.DeviceRanges(device.Spec) {
-		networks = append(networks, r.Networks()...)
-	}
-	if networks == nil {
-		return nil, fmt.Errorf("client %q: must be an IP address, a network such as 10.20.4.0/24, or the name of a Device", text)
-	}
-	return networks, nil
-}
 
 // meanings returns a query for each thing that a text may name.
 func meanings(conf *directory.Configuration, text string) (all []track.Query) {
@@ -35,7 +19,7 @@ func meanings(conf *directory.Configuration, text string) (all []track.Query) {
 	if ip, err := netip.ParseAddr(strings.Trim(text, "[]")); err == nil {
 		return []track.Query{{Host: ip.WithZone("").String()}}
 	}
-	networks, _ := clientNetworks(conf, text)
+	networks, _ := conf.ClientNetworks(text)
 	bare := syntax.BareAddress(text)
 	_, isPattern := syntax.Domain(bare)
 	asAddress := []track.Query{{Sender: syntax.AddressPattern(text)}, {Recipient: syntax.AddressPattern(text)}}
