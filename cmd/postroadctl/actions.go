@@ -98,8 +98,8 @@ QUEUE and --filter select only queues that exist now. To freeze future queues as
 deferred as QUEUE. 'queue list' shows these standing freezes, and 'queue thaw' with the same flags
 ends them.` + aboutQueueFilters,
 		Example: "  postroadctl queue freeze 3w5e11264sgsf --reason 'their host is overloaded'\n  postroadctl queue " +
-			"freeze --filter 'destination ~ *example.com*' --all-nodes\n" +
-			"  postroadctl queue freeze --next-hop mx.example.com --all-nodes --reason 'their host is overloaded'",
+			"freeze --filter 'destination ~ *example.com*'\n" +
+			"  postroadctl queue freeze --next-hop mx.example.com --reason 'their host is overloaded'",
 	})
 }
 
@@ -122,7 +122,7 @@ func queueDelete(c *cli) *cobra.Command {
 has several recipients, only the selected recipients are deleted.
 
 QUEUE is the ID of a whole queue, from 'queue list'. For a single message, use 'message delete'.` + aboutDeleting + aboutMessageFilters,
-		Example: "  postroadctl queue delete --filter 'sender = spam@example.net' --no-ndr --all-nodes --reason 'spam run'",
+		Example: "  postroadctl queue delete --filter 'sender = spam@example.net' --no-ndr --reason 'spam run'",
 	})
 }
 
@@ -174,11 +174,11 @@ release by accident. It is released only by its ID, or by a --filter that contai
 
 func actCommand(c *cli, action queuev1.Action, onMessages bool, cmd *cobra.Command) *cobra.Command {
 	var f actFlags
-	destructive := action == queuev1.Action_ACTION_DELETE || action == queuev1.Action_ACTION_REDIRECT
+	destructive := isDestructive(action)
 	cmd.RunE = c.runLong(func(_ context.Context, args []string) error {
 		req := &queuev1.ActRequest{
 			Action: action, OnMessages: onMessages, Filter: f.filter, Report: f.ndr, To: f.to, Reason: f.reason, By: operator(),
-			Node: c.node, AllNodes: f.allNodes, Like: f.pattern(),
+			Like: f.pattern(),
 		}
 		if onMessages {
 			req.Messages = args
@@ -203,10 +203,25 @@ func actCommand(c *cli, action queuev1.Action, onMessages bool, cmd *cobra.Comma
 		fl.StringVar(&f.to, "to", "", "new route: connector:NAME, HOST, HOST:PORT or auto")
 	}
 	f.common(cmd)
+	describeScope(cmd, action)
 	if action == queuev1.Action_ACTION_DELETE {
 		fl.Lookup("reason").Usage += "; with --ndr, the senders read it too"
 	}
 	return cmd
+}
+
+// describeScope adds the rules of [cli.scopeOf] to the help of a command.
+func describeScope(cmd *cobra.Command, action queuev1.Action) {
+	cmd.Long += "\n\nThe command acts on all nodes, unless --node names one."
+	usage := "act on all nodes, even at root's socket"
+	if isDestructive(action) {
+		cmd.Long += ` With --yes or without a terminal, it acts
+only on the node that you are connected to and counts the matches on the others, unless you add
+--all-nodes.`
+		usage = "act on all nodes, even with --yes, without a terminal or at root's socket"
+	}
+	cmd.Long += "\nAt root's socket, without a context, it acts only on that host unless you add --all-nodes."
+	cmd.Flags().Lookup("all-nodes").Usage = usage
 }
 
 func (f *actFlags) common(cmd *cobra.Command) {
@@ -255,6 +270,8 @@ func (f *actFlags) check(action queuev1.Action, destructive bool, cmd *cobra.Com
 
 // act shows what an action would affect, asks for confirmation, and then carries it out.
 func (c *cli) act(req *queuev1.ActRequest, f actFlags) error {
+	scope := c.scopeOf(req.GetAction(), f)
+	req.Node, req.AllNodes = c.node, scope.reachesAll()
 	ask := func(dry bool) (*queuev1.ActResponse, error) {
 		ctx, cancel := context.WithTimeout(c.cmd.Context(), c.timeoutOr(actWithin))
 		defer cancel()
@@ -262,27 +279,33 @@ func (c *cli) act(req *queuev1.ActRequest, f actFlags) error {
 		req.Reason = f.reasonFor(dry)
 		return queuev1.NewQueueServiceClient(c.conn).Act(ctx, req)
 	}
+	// leftOut names the nodes that the action has not reached.
+	leftOut := func(m *queuev1.ActResponse) error {
+		c.tellOfOtherNodes(scope, req, m)
+		if f.dryRun {
+			return c.missing(m.GetMissing())
+		}
+		return c.unreached(m.GetMissing())
+	}
 	if !f.dryRun && !f.yes {
 		m, err := ask(true)
 		if err != nil {
 			return err
 		}
-		// Nodes that are missing from the counts are named before the question: the action reaches them too.
-		silent := c.missing(m.GetMissing())
 		cut := verify.Unfinished(m)
 		notFound := withCode(verify.NotFound(m, req), exitNotFound)
 		// A standing freeze has an effect even if no mail waits now.
 		if verify.Touched(m) == 0 && (req.GetLike() == nil || notFound != nil) {
-			if err := cmp.Or(cut, notFound); err != nil {
-				return err
+			if cut == nil && notFound == nil {
+				fmt.Fprintln(c.out, "there is nothing to do")
 			}
-			fmt.Fprintln(c.out, "there is nothing to do")
-			return cmp.Or(withCode(verify.Unchanged(m), exitConflict), silent)
+			return cmp.Or(cut, notFound, withCode(verify.Unchanged(m), exitConflict), leftOut(m))
 		}
+		_ = c.missing(m.GetMissing()) // The counts leave these nodes out, but the action reaches them too.
 		if cut != nil {
 			fmt.Fprintln(c.stderr, cut)
 		}
-		if err := c.confirm(view.Planned(req, m)); err != nil {
+		if err := c.confirm(view.PlannedByNode(req, m) + view.Planned(req, m)); err != nil {
 			return err
 		}
 	}
@@ -290,12 +313,19 @@ func (c *cli) act(req *queuev1.ActRequest, f actFlags) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(c.answerText(m, view.Acted(req, m)), verify.Unfinished(m), withCode(verify.Unrouted(m), exitConflict), c.unmet(req, m))
+	if scope == allByDefault {
+		c.ownResultFirst(m)
+	}
+	printed := c.answerText(m, view.Acted(req, m))
+	if f.dryRun && !c.structured() {
+		fmt.Fprint(c.summaryOutput(), view.PlannedByNode(req, m))
+	}
+	return cmp.Or(printed, verify.Unfinished(m), withCode(verify.Unrouted(m), exitConflict), unmet(req, m), leftOut(m))
 }
 
-// unmet returns the error for the targets that an action could not change, find or reach.
-func (p *printer) unmet(req *queuev1.ActRequest, m *queuev1.ActResponse) error {
-	return cmp.Or(withCode(verify.Unchanged(m), exitConflict), withCode(verify.NotFound(m, req), exitNotFound), p.missing(m.GetMissing()))
+// unmet returns the error for the targets that an action could not change or find.
+func unmet(req *queuev1.ActRequest, m *queuev1.ActResponse) error {
+	return cmp.Or(withCode(verify.Unchanged(m), exitConflict), withCode(verify.NotFound(m, req), exitNotFound))
 }
 
 // confirm asks a question and reads the answer. A script without input must pass --yes instead.

@@ -190,6 +190,9 @@ func (f fakeQueue) Act(ctx context.Context, r *queuev1.ActRequest) (*queuev1.Act
 	if r.GetAction() == queuev1.Action_ACTION_RETRY {
 		return f.force(ctx, r)
 	}
+	if f.cluster != nil {
+		return f.cluster.act(r), nil
+	}
 	named := append(r.GetQueues(), r.GetMessages()...)
 	res := &queuev1.ActResult{Node: f.name}
 	for _, id := range named {

@@ -49,6 +49,7 @@ type fakeNode struct {
 	missing map[string]string        // nodes that do not answer
 	old     bool                     // it is of an earlier version
 	nodes   nodev1.NodeServiceServer // in place of fakeNodes
+	cluster *fakeCluster             // answers actions and has the map, if it is set
 	future  *directoryv1.Object      // the only object, from a newer version
 
 	mu      sync.Mutex
@@ -213,6 +214,9 @@ func (f fakeDirectory) Delete(ctx context.Context, r *directoryv1.DeleteRequest)
 }
 
 func (f fakeTopology) Show(context.Context, *topologyv1.ShowRequest) (*topologyv1.ShowResponse, error) {
+	if f.cluster != nil {
+		return f.cluster.show(), nil
+	}
 	return &topologyv1.ShowResponse{
 		Node: f.name, TableVersion: 3, DirectoryRevision: 5, CatalogAgeMs: 900,
 		Groups: []*topologyv1.Group{

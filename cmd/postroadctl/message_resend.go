@@ -28,7 +28,7 @@ If the message fails again, it bounces again and is kept again.
 --filter selects messages and recipients by their fields, for example 'error ~ *5.7.60*' or
 'sender = scanner@example.com and age < 2d'. 'queue messages --help' and docs/reference/syntax.md
 describe the syntax.`,
-		Example: "  postroadctl message resend --filter 'sender = scanner@example.com' --all-nodes\n  postroadctl message resend --all --node paris-1",
+		Example: "  postroadctl message resend --filter 'sender = scanner@example.com'\n  postroadctl message resend --all --node paris-1",
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch named := len(args) > 0 || f.filter != ""; {
 			case all && named:
@@ -42,7 +42,7 @@ describe the syntax.`,
 		},
 		RunE: c.runLong(func(_ context.Context, args []string) error {
 			req := &queuev1.ActRequest{
-				Action: queuev1.Action_ACTION_RESEND, OnMessages: true, Messages: args, Filter: f.filter, By: operator(), Node: c.node, AllNodes: f.allNodes,
+				Action: queuev1.Action_ACTION_RESEND, OnMessages: true, Messages: args, Filter: f.filter, By: operator(),
 			}
 			if all {
 				req.Queues = []string{mail.QueueFailed}
@@ -53,5 +53,6 @@ describe the syntax.`,
 	cmd.Flags().StringVar(&f.filter, "filter", "", "select the failed messages that match this filter")
 	cmd.Flags().BoolVar(&all, "all", false, "select all failed messages")
 	f.common(cmd)
+	describeScope(cmd, queuev1.Action_ACTION_RESEND)
 	return cmd
 }

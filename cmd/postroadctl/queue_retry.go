@@ -50,7 +50,7 @@ a crash.` + aboutQueueFilters,
 				short.LinksOf[r.GetNode()] = int32(r.GetLinks())
 				short.Links += int32(r.GetLinks())
 			}
-			return cmp.Or(c.answerText(short, view.Retried(req, m)), c.unmet(req, m))
+			return cmp.Or(c.answerText(short, view.Retried(req, m)), unmet(req, m), c.missing(m.GetMissing()))
 		}),
 	}
 	c.serverFlag(cmd, &server)

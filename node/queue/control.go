@@ -133,7 +133,7 @@ func (cr *controlRecord) stopAll(cause error) error {
 	}
 	note := ondisk.Note{Reason: "what was frozen cannot be read from the disk", At: cr.c.now()}
 	cr.log.Error("orders_unreadable", zap.Int("queues", len(heads)), zap.Error(cause),
-		zap.String("cure", "thaw what is to move with postroadctl queue thaw and node outbound enable"))
+		zap.String("cure", "thaw what is to move with postroadctl queue thaw and node outbound enable, each with --node and the name of this node"))
 	err = cr.update(func(d *controlData) {
 		for _, h := range heads {
 			d.Frozen[h.Queue] = note

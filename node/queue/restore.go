@@ -42,6 +42,6 @@ func (cr *controlRecord) RestoreOrders(record []byte) error {
 	cr.dispatcher.do(func(now int64) { cr.dispatcher.sched.SetOutbound(cr.data.Outbound, now) })
 	cr.log.Warn("orders_restored", zap.Int("queues", len(old.Frozen)+len(old.Stages)),
 		zap.Int("patterns", len(old.Patterns)), zap.Bool("outbound_disabled", outbound),
-		zap.String("cure", "thaw what is to move with postroadctl queue thaw and node outbound enable"))
+		zap.String("cure", "thaw what is to move with postroadctl queue thaw and node outbound enable, each with --node and the name of this node"))
 	return nil
 }

@@ -63,16 +63,17 @@ func (m FailingMail) Judge() Finding {
 		Cure:    "Remove the cause of the last error. Failed mail is not kept, so its senders must send it again. List the mail:",
 		Paste:   "postroadctl track find --state failed --since 7d"}
 	// The filter leaves out the spam that has failed on the same path.
-	filter, nodes := "submitter != stranger", "--node "+shellWord(m.Node)
+	filter, node, scope := "submitter != stranger", m.Node, "--node "+shellWord(m.Node)
 	if m.Path == mail.PathConnector {
 		f.Fault = f.Object
 		f.Outcome.Connectors = []string{m.Connector.Name}
-		filter, nodes = fmt.Sprintf("connector = %q and %s", m.Connector.Name, filter), "--all-nodes"
+		filter, node = fmt.Sprintf("connector = %q and %s", m.Connector.Name, filter), ""
+		scope = "--all-nodes" // Root's socket needs the flag.
 	}
 	if m.Kept {
 		f.Cure = "Remove the cause of the last error, then send the failed mail again:"
-		f.Paste = "postroadctl message resend --filter " + shellWord(filter) + " " + nodes
-		f.Remedy = &Remedy{Kind: Resend, Node: m.Node, Filter: filter}
+		f.Paste = "postroadctl message resend --filter " + shellWord(filter) + " " + scope
+		f.Remedy = &Remedy{Kind: Resend, Node: node, Filter: filter}
 	}
 	if advice := codes.OfProvider(m.LastError); advice != "" {
 		f.Cure = instruction(advice) + " " + f.Cure

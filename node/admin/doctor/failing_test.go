@@ -31,6 +31,9 @@ func TestFailingMailNamesTheOutcomeAndOneCommand(t *testing.T) {
 	pastes("postroadctl track find --state failed --since 7d")
 	m.Kept = true
 	pastes(`postroadctl message resend --filter 'connector = "m365" and submitter != stranger' --all-nodes`)
+	if node := m.Judge().Remedy.GetNode(); node != "" {
+		t.Errorf("the console's button resends only the mail of %s", node)
+	}
 	m.Path = mail.PathDirect
 	pastes("postroadctl message resend --filter 'submitter != stranger' --node a")
 }

@@ -77,11 +77,11 @@ func NotFound(m *queuev1.ActResponse, req *queuev1.ActRequest) error {
 	}
 	if req.GetAction() == queuev1.Action_ACTION_RESEND {
 		return fmt.Errorf("%s: no such failed message is kept on the nodes that were asked; "+
-			"'queue messages failed' shows what is where (--node asks one node, --all-nodes all)",
+			"'queue messages failed' shows what is where",
 			strings.Join(none, ", "))
 	}
 	return fmt.Errorf(
-		"%s: no such %s on the nodes that were asked; 'queue list' and 'queue messages' show what is where (--node asks one node, --all-nodes all)",
+		"%s: no such %s on the nodes that were asked; 'queue list' and 'queue messages' show what is where",
 		strings.Join(none, ", "), what)
 }
 

@@ -15,6 +15,54 @@ func Planned(req *queuev1.ActRequest, m *queuev1.ActResponse) string {
 	return actionVerb(req) + " " + actionCounts(req, m)
 }
 
+// PlannedByNode has a line for each node on which an action would have an effect, or might. It is empty if only one node was asked.
+func PlannedByNode(req *queuev1.ActRequest, m *queuev1.ActResponse) string {
+	if len(m.GetResults())+len(m.GetMissing()) < 2 {
+		return ""
+	}
+	var w strings.Builder
+	for _, r := range m.GetResults() {
+		if r.GetQueues()+r.GetMessages()+r.GetLater() == 0 {
+			continue
+		}
+		fmt.Fprintf(&w, "  %s: %s", r.GetNode(), resultCounts(req, r))
+		if n := r.GetLater(); n > 0 {
+			fmt.Fprintf(&w, ", and %d more in flight", n)
+		}
+		w.WriteString("\n")
+	}
+	for _, node := range sortedKeys(m.GetMissing()) {
+		fmt.Fprintf(&w, "  %s: unknown; its mail is included if it answers this time\n", node)
+	}
+	return w.String()
+}
+
+// Elsewhere puts a dry run on the nodes that an action has left out into a line. It is empty if they are known to have no matches.
+func Elsewhere(m *queuev1.ActResponse) string {
+	var total int64
+	var counts, sentences []string
+	unknown := sortedKeys(m.GetMissing())
+	for _, r := range m.GetResults() {
+		if n := r.GetMessages() + r.GetLater(); r.GetError() != "" {
+			unknown = append(unknown, r.GetNode())
+		} else if n > 0 {
+			total += n
+			counts = append(counts, fmt.Sprintf("%s: %d", r.GetNode(), n))
+		}
+	}
+	if total > 0 {
+		sentences = append(sentences,
+			fmt.Sprintf("%s on other nodes (%s).", syntax.CountOf(total, "more message matches", "more messages match"), strings.Join(counts, ", ")))
+	}
+	if len(unknown) > 0 {
+		sentences = append(sentences, "The number of matches is unknown on "+strings.Join(unknown, ", ")+", which did not answer.")
+	}
+	if len(sentences) == 0 {
+		return ""
+	}
+	return strings.Join(sentences, " ") + " The command has left other nodes alone; add --all-nodes to include them.\n"
+}
+
 // Acted says what an action did, with a line for each exception on a node.
 func Acted(req *queuev1.ActRequest, m *queuev1.ActResponse) string {
 	var w strings.Builder
@@ -99,15 +147,16 @@ func Dequeued(m *queuev1.DequeueResponse) string {
 
 func actionVerb(req *queuev1.ActRequest) string { return Word(req.GetAction().String(), "ACTION_") }
 
-// actionCounts counts queues for an action on whole queues, and otherwise messages and recipients.
 func actionCounts(req *queuev1.ActRequest, m *queuev1.ActResponse) string {
-	sum := actionTotal(m)
-	on := " on " + syntax.Count(len(m.GetResults()), "node")
+	return resultCounts(req, actionTotal(m)) + " on " + syntax.Count(len(m.GetResults()), "node")
+}
+
+// resultCounts counts queues for an action on whole queues, and otherwise messages and recipients.
+func resultCounts(req *queuev1.ActRequest, r *queuev1.ActResult) string {
 	if a := req.GetAction(); !req.GetOnMessages() && a != queuev1.Action_ACTION_DELETE && a != queuev1.Action_ACTION_REDIRECT {
-		return queuesWithMessages(sum) + on
+		return queuesWithMessages(r)
 	}
-	return fmt.Sprintf("%s for %s, %s%s", syntax.Count(sum.GetMessages(), "message"),
-		syntax.Count(sum.GetRecipients(), "recipient"), syntax.RoundSize(sum.GetBytes()), on)
+	return fmt.Sprintf("%s for %s, %s", syntax.Count(r.GetMessages(), "message"), syntax.Count(r.GetRecipients(), "recipient"), syntax.RoundSize(r.GetBytes()))
 }
 
 func actionTotal(m *queuev1.ActResponse) *queuev1.ActResult {

@@ -79,7 +79,7 @@ var recordedCommands = []recordedCommand{
 	{"message thaw | $MESSAGE --all-nodes --yes", "1 message"},
 	{"message redirect | $MESSAGE --all-nodes --to connector:out --reason try --yes", "to connector:out"},
 	{"message resend | --all --yes", "resend messages"},
-	{"queue freeze | --filter messages>0 --reason look --yes", "freeze queues with the filter messages>0"},
+	{"queue freeze | --filter messages>0 --reason look --yes", "freeze queues with the filter messages>0 on all nodes"},
 	{"queue thaw | --filter messages>0 --yes", "thaw queues"},
 	{"queue redirect | --filter size>0 --to auto --reason back --yes", "redirect queues to auto"},
 	{"queue retry |", "retry "},

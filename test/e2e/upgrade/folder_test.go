@@ -291,5 +291,5 @@ func (f *filling) await(list, filter string) {
 func (f *filling) order(node string, args ...string) {
 	f.Helper()
 	id := f.Endpoints().Admin
-	f.Ctl(append(args, "--yes", "--endpoint", f.Node(node).Admin, "--ca", id.CA, "--cert", id.Cert, "--key", id.Key)...).OK(f.T)
+	f.Ctl(append(args, "--yes", "--node", node, "--endpoint", f.Node(node).Admin, "--ca", id.CA, "--cert", id.Cert, "--key", id.Key)...).OK(f.T)
 }
