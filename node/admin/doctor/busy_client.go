@@ -2,8 +2,11 @@ package doctor
 
 import (
 	"fmt"
+	"net/netip"
+	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/store/directory"
@@ -20,15 +23,20 @@ var busyClientCheck = Check{Code: BusyClient, Area: Cluster, Limit: localLimit, 
 	Impact: Endangers, Title: "one client sends too much mail",
 	Explanation: "One client has [reached its share](../providers.md#sending-limits) of a daily limit " +
 		"at a provider, or the limits need more than an hour for its queued mail. The usual cause is a program in a loop. The finding " +
-		"names the client by its address or Account, and has the command that deletes only the mail behind the limit. " +
-		"For the limit of one Microsoft Graph mailbox, the command only lists the client's mail. The check itself holds no mail. " +
+		"names the client by its Device, address or Account. Its first command blocks the client, and its second deletes only the mail " +
+		"behind the limit, on all nodes. For the limit of one Microsoft Graph mailbox, the second command only lists the client's mail. The check itself holds no mail. " +
 		"This warning raises an alert as quickly as a failure does."}
 
 // ClientLoad is one client's use of an account at a provider.
 type ClientLoad struct {
 	// Client is the client in words, and Filter selects its messages.
 	Client, Filter string
-	Account        string
+	// Login is the account with which the client authenticates. A client without one may have an Address, and a Device at that address.
+	Login   string
+	Address netip.Addr
+	Device  directory.Device
+	// Account is the account at the provider.
+	Account string
 	// OfMailbox says that Account is one sending mailbox, and that the figures have only its mail.
 	OfMailbox bool
 	// Connectors send with the account, and Reserving are those of them that have reserveQuota.
@@ -52,20 +60,9 @@ func BusyClients(node string, loads []ClientLoad) (found []Finding) {
 		if !c.Reached && c.Needs <= longBacklog {
 			continue
 		}
-		f := Finding{Code: BusyClient, Result: Warn, Object: ClientObject(c.Client), Text: c.text(node), Cure: "If a program is in a loop, stop it."}
-		switch {
-		case c.Waiting == 0 || len(c.Connectors) == 0:
-		case c.OfMailbox: // No filter selects by mailbox, which the header decides.
-			f.Cure += " The command below lists this client's queued mail on " + node + ", including its mail from other mailboxes. " +
-				"Narrow the filter to the unwanted mail before you use it with `message delete`. Mail that you keep is sent as the limit allows."
-			f.Paste = "postroadctl queue messages --filter " + shellWord(c.floodFilter(node))
-		default:
-			flood := c.floodFilter(node)
-			f.Cure += " The command below then deletes this client's mail that waits for the limit on " + node + ", without bounces. " +
-				"It keeps mail that is frozen, on hold, scheduled or already tried. Without the command, the mail is sent as the limit allows."
-			f.Paste = "postroadctl message delete --all-nodes --no-ndr --reason flood --filter " + shellWord(flood)
-			f.Remedy = &Remedy{Kind: ShowMessages, Filter: flood}
-		}
+		f := Finding{Code: BusyClient, Result: Warn, Object: ClientObject(c.Client), Text: c.text(node)}
+		f.Fault = f.Object + " at " + c.Account
+		c.advise(&f)
 		switch {
 		case !c.Reached:
 		case len(c.Reserving) > 0:
@@ -82,17 +79,76 @@ func BusyClients(node string, loads []ClientLoad) (found []Finding) {
 	return found
 }
 
-// floodFilter selects the client's mail that the account's limits hold back on a node.
+// advise adds the fix for a flood. It is the same on all nodes, because each may have a part of the mail.
+func (c ClientLoad) advise(f *Finding) {
+	f.Cure = "If a program is in a loop, stop it."
+	// A login is the client's own text. With a line break in it, a part of the name would look like a command.
+	if len(c.Connectors) == 0 || strings.ContainsFunc(c.Login, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return
+	}
+	if name := c.nameToBlock(); name != "" {
+		unblock := "`postroadctl device unblock` with the same name"
+		if shellWord(name) == name && name[0] != '-' {
+			unblock = "`postroadctl device unblock " + name + "`"
+		}
+		f.Cure = "If a program is in a loop, block the client. All nodes then hold its mail, until you run " + unblock + "."
+		f.Paste = c.blockCommand(name) + "\n"
+	}
+	flood := c.floodFilter()
+	if c.OfMailbox { // No filter selects by mailbox, which the header decides.
+		f.Cure += " Then list this client's queued mail, which includes its mail from other mailboxes. " +
+			"Narrow the filter to the unwanted mail before you use it with `message delete`. Mail that you keep is sent as the limit allows."
+		f.Paste += "postroadctl queue messages --filter " + shellWord(flood)
+		return
+	}
+	f.Cure += " Then delete this client's mail that waits for the limit, on all nodes and without bounces. " +
+		"The filter spares mail that was already tried, is for another connector or is held for another reason. Mail that you keep is sent as the limit allows."
+	// With --all-nodes, the command also reaches all nodes from a script or at root's socket.
+	f.Paste += "postroadctl message delete --all-nodes --no-ndr --reason flood --filter " + shellWord(flood)
+	f.Remedy = &Remedy{Kind: ShowMessages, Filter: flood}
+}
+
+// nameToBlock returns "" for a client that cannot be blocked. A device that stands for a network has other hosts, which may go on sending.
+func (c ClientLoad) nameToBlock() string {
+	isNetwork := func(r directory.ClientRange) bool { return r.First != r.Last }
+	switch {
+	case !c.Address.IsValid():
+		return c.Login
+	case c.Device.Name == "" || slices.ContainsFunc(directory.DeviceRanges(c.Device.Spec), isNetwork):
+		return c.Address.String()
+	}
+	return c.Device.Name
+}
+
+func (c ClientLoad) blockCommand(name string) string {
+	flags := "--reason flood"
+	if c.Login != "" {
+		flags += " --account"
+	}
+	if name[0] == '-' {
+		return "postroadctl device block " + flags + " -- " + shellWord(name)
+	}
+	return "postroadctl device block " + shellWord(name) + " " + flags
+}
+
+// floodFilter selects the client's mail that the account's limits hold back, before and after the client is blocked.
 //
 // Deferred mail is recognised by its attempts, because one deferred message can put a whole queue into the state retry.
-// Other nodes are left out, because their mail for the same connector may be waiting for a bridgehead.
-func (c ClientLoad) floodFilter(node string) string {
+func (c ClientLoad) floodFilter() string {
 	var connectors []string
 	for _, name := range c.Connectors {
 		connectors = append(connectors, fmt.Sprintf("connector = %q", name))
 	}
-	return fmt.Sprintf("%s and node = %q and (%s) and attempts = 0 and hold = none and state != frozen and state != scheduled and state != remote",
-		c.Filter, node, strings.Join(connectors, " or "))
+	const notHeld = "hold = none and state != frozen and state != scheduled and state != remote"
+	return fmt.Sprintf("%s and (%s) and attempts = 0 and (hold = block or %s)", c.Filter, strings.Join(connectors, " or "), notHeld)
+}
+
+// name is the client within a sentence.
+func (c ClientLoad) name() string {
+	if c.Device.Name == "" {
+		return c.Client
+	}
+	return "the device " + c.Device.Name + " (" + c.Client + ")"
 }
 
 func (c ClientLoad) text(node string) string {
@@ -106,12 +162,12 @@ func (c ClientLoad) text(node string) string {
 		if limit == 0 || int64(c.Recipients)*int64(limit) > int64(used)*int64(c.RecipientsPerDay) && c.RecipientsPerDay > 0 {
 			used, limit, unit = c.Recipients, c.RecipientsPerDay, "recipients"
 		}
-		sentences = append(sentences, fmt.Sprintf("Mail from %s has used %d of the %d %s that %s allows in 24 hours.", c.Client, used, limit, unit, c.Account))
+		sentences = append(sentences, fmt.Sprintf("Mail from %s has used %d of the %d %s that %s allows in 24 hours.", c.name(), used, limit, unit, c.Account))
 	}
 	waits := syntax.CountOf(int64(c.Waiting), "message", "messages")
 	if c.Needs > longBacklog {
 		sentences = append(sentences, fmt.Sprintf("The queues of %s hold %s from %s, for which the limits of %s need at least %s.",
-			node, waits, c.Client, c.Account, syntax.RoundAge(c.Needs.Milliseconds())))
+			node, waits, c.name(), c.Account, syntax.RoundAge(c.Needs.Milliseconds())))
 	} else if c.Waiting > 0 {
 		sentences = append(sentences, fmt.Sprintf("The queues of %s hold %s of this client%s.", node, waits, scope))
 	}

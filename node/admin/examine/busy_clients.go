@@ -6,12 +6,14 @@ import (
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/store/directory"
 )
 
 func (n *Node) busyClients() (found []doctor.Finding) {
+	conf := n.Stages.Catalog.Config()
 	for _, a := range n.Stages.Queues.Accounts() {
 		var load doctor.ClientLoad
-		for _, e := range n.Stages.Catalog.Config().SMTPConnectors() {
+		for _, e := range conf.SMTPConnectors() {
 			if !slices.Contains(a.Connectors, e.GUID) {
 				continue
 			}
@@ -20,10 +22,10 @@ func (n *Node) busyClients() (found []doctor.Finding) {
 				load.Reserving = append(load.Reserving, e.Name)
 			}
 		}
-		loads := clientLoads(load, a)
+		loads := clientLoads(conf, load, a)
 		load.OfMailbox = true
 		for _, m := range a.Mailboxes {
-			loads = append(loads, clientLoads(load, m)...)
+			loads = append(loads, clientLoads(conf, load, m)...)
 		}
 		found = append(found, doctor.BusyClients(n.Host.Name, loads)...)
 		if a.WaitingUnknown {
@@ -34,10 +36,12 @@ func (n *Node) busyClients() (found []doctor.Finding) {
 }
 
 // clientLoads completes a load for each client of an account or a mailbox.
-func clientLoads(load doctor.ClientLoad, a schedule.AccountStatus) (loads []doctor.ClientLoad) {
+func clientLoads(conf *directory.Configuration, load doctor.ClientLoad, a schedule.AccountStatus) (loads []doctor.ClientLoad) {
 	load.Account, load.MessagesPerDay, load.RecipientsPerDay = a.Name, a.MessagesPerDay.Limit, a.RecipientsPerDay.Limit
 	for _, c := range a.Clients {
 		load.Client, load.Filter = c.Identity.String(), c.Identity.Filter()
+		load.Login, load.Address = c.Identity.Source()
+		load.Device, _ = conf.DeviceAt(load.Address)
 		load.Messages, load.Recipients = c.All.Messages, c.All.Recipients
 		load.Reached, load.HeldUntil = c.Reached, mail.TimeOf(c.HeldUntil)
 		load.Waiting, load.Needs = c.Waiting.Messages, c.Needs

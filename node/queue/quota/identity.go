@@ -79,6 +79,16 @@ func (who Identity) parts() (kind, name string) {
 	return string(who[:n]), string(who[n:])
 }
 
+// Source returns the client's account, or else its IP address. Reports and local programs have neither.
+func (who Identity) Source() (account string, address netip.Addr) {
+	kind, name := who.parts()
+	if kind == byAccount {
+		return name, address
+	}
+	address, _ = netip.ParseAddr(name)
+	return "", address
+}
+
 // String names the client for people.
 func (who Identity) String() string {
 	switch kind, name := who.parts(); {
