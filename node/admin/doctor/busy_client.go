@@ -111,7 +111,10 @@ func (c ClientLoad) advise(f *Finding) {
 // nameToBlock returns "" for a client that cannot be blocked. A device that stands for a network has other hosts, which may go on sending.
 func (c ClientLoad) nameToBlock() string {
 	isNetwork := func(r directory.ClientRange) bool { return r.First != r.Last }
+	_, err := directory.ReadClient(strings.Trim(c.Login, "[] "))
 	switch {
+	case c.Login != "" && err == nil: // `device block` would take this login for a network too.
+		return ""
 	case !c.Address.IsValid():
 		return c.Login
 	case c.Device.Name == "" || slices.ContainsFunc(directory.DeviceRanges(c.Device.Spec), isNetwork):

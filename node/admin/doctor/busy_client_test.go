@@ -110,6 +110,7 @@ func TestFloodFindingBlocksOnlyTheClient(t *testing.T) {
 		{ClientLoad{Login: "o'neil `x` $y"}, "'o'\\''neil `x` $y' --reason flood --account", "` with the same name"},
 		{ClientLoad{Login: "--help"}, "--reason flood --account -- --help", "` with the same name"},
 		{ClientLoad{Login: "shop\necho"}, "", ""},
+		{ClientLoad{Login: "10.0.0.0/8"}, "", ""},
 		{ClientLoad{Client: "local programs"}, "", ""},
 	} {
 		c.load.Reached, c.load.Connectors = true, []string{"out"}

@@ -22,7 +22,7 @@ func (op *Operator) Blocks() (list []*queuev1.ClientBlock) {
 		out := describeBlock(b)
 		out.Node, out.By, out.Reason, out.SinceUnixMs = op.mailQueues.node, b.Note.By, b.Note.Reason, b.Note.At
 		out.Messages, out.Inherited = atMost(op.mailQueues.stored(), held[b.Name]), b.Inherited
-		now, _ := clientNetworks(op.stages.Catalog.Config(), b.Name) // a device that was deleted has none
+		now, _ := op.stages.Catalog.Config().ClientNetworks(b.Name) // a device that was deleted has none
 		out.Outdated = b.Networks != nil && slices.ContainsFunc(now, func(n netip.Prefix) bool { return !slices.Contains(b.Networks, n) })
 		list = append(list, out)
 	}
@@ -45,7 +45,7 @@ func (op *Operator) ResolveClient(req *queuev1.BlockClientRequest) (*queuev1.Cli
 	if req.GetUnblock() {
 		return describeBlock(b), nil
 	}
-	b.Networks, _ = clientNetworks(conf, b.Name)
+	b.Networks, _ = conf.ClientNetworks(b.Name)
 	if account, ok := conf.Account(b.Name); ok {
 		b.Account = account.Name
 	} else if req.GetExternalAccount() {
