@@ -102,7 +102,9 @@ func TestAnOperatorStopsAFloodOnTwoNodes(t *testing.T) {
 	t.Log(shell(commands[1]).OK(t))
 	queued("client = scanner-3 and recipient = pat@far.test", 0)
 	queued("client = scanner-3", 6)
-	shows(t, func() string { return s.Prints("queue", "messages", "-o", "json")() + fmt.Sprint(s.provider["oslo-2"].Accepted()) }, "of-another-client")
+	shows(t, func() string {
+		return s.Prints("queue", "messages", "-o", "json")() + fmt.Sprint(s.provider["oslo-2"].Accepted())
+	}, "of-another-client")
 	shell("postroadctl device unblock scanner-3").OK(t)
 	queued("client = scanner-3 and connector = partner and hold = none", 2)
 
