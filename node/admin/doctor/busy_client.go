@@ -86,23 +86,25 @@ func (c ClientLoad) advise(f *Finding) {
 	if len(c.Connectors) == 0 || strings.ContainsFunc(c.Login, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		return
 	}
+	afterwards := " Mail that you keep is sent as the limit allows."
 	if name := c.nameToBlock(); name != "" {
 		unblock := "`postroadctl device unblock` with the same name"
 		if shellWord(name) == name && name[0] != '-' {
 			unblock = "`postroadctl device unblock " + name + "`"
 		}
-		f.Cure = "If a program is in a loop, block the client. All nodes then hold its mail, until you run " + unblock + "."
+		f.Cure = "If a program is in a loop, block the client on all nodes."
+		afterwards = " When the program is fixed, end the block with " + unblock + "." + afterwards
 		f.Paste = c.blockCommand(name) + "\n"
 	}
 	flood := c.floodFilter()
 	if c.OfMailbox { // No filter selects by mailbox, which the header decides.
 		f.Cure += " Then list this client's queued mail, which includes its mail from other mailboxes. " +
-			"Narrow the filter to the unwanted mail before you use it with `message delete`. Mail that you keep is sent as the limit allows."
+			"Narrow the filter to the unwanted mail before you use it with `message delete`." + afterwards
 		f.Paste += "postroadctl queue messages --filter " + shellWord(flood)
 		return
 	}
 	f.Cure += " Then delete this client's mail that waits for the limit, on all nodes and without bounces. " +
-		"The filter spares mail that was already tried, is for another connector or is held for another reason. Mail that you keep is sent as the limit allows."
+		"The filter spares mail that was already tried, is for another connector or is held for another reason." + afterwards
 	// With --all-nodes, the command also reaches all nodes from a script or at root's socket.
 	f.Paste += "postroadctl message delete --all-nodes --no-ndr --reason flood --filter " + shellWord(flood)
 	f.Remedy = &Remedy{Kind: ShowMessages, Filter: flood}

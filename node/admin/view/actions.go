@@ -43,7 +43,8 @@ func Elsewhere(m *queuev1.ActResponse) string {
 	var counts, sentences []string
 	unknown := sortedKeys(m.GetMissing())
 	for _, r := range m.GetResults() {
-		if n := r.GetMessages() + r.GetLater(); r.GetError() != "" {
+		n := r.GetMessages() + r.GetLater()
+		if r.GetError() != "" {
 			unknown = append(unknown, r.GetNode())
 		} else if n > 0 {
 			total += n
