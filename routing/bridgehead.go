@@ -125,7 +125,16 @@ func (t *Table) fit(server GUID) (up, drained bool) {
 		return false, false
 	}
 	s := &t.top.Servers[i]
-	return server == t.top.Self || s.takesMail(), s.spared()
+	return server == t.top.Self || s.takesMail() || t.drainsTogether(s), s.spared()
+}
+
+// drainsTogether reports whether a working server is drained only as a member of this server's group; see [Server.GroupDrain].
+func (t *Table) drainsTogether(s *Server) bool {
+	if !s.GroupDrain || s.closed() != "" {
+		return false
+	}
+	self := t.server(t.top.Self)
+	return self != nil && self.Group == s.Group && self.Drain == DrainHard
 }
 
 // judge is fit with the reason.

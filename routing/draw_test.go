@@ -17,6 +17,7 @@ func drawTopology(t *rapid.T) Topology {
 	for g := range groups {
 		name := fmt.Sprintf("g%d", g)
 		top.Groups = append(top.Groups, Group{guid(name), name})
+		groupDrained := rapid.IntRange(0, 7).Draw(t, "group drained") == 7
 		for s := range rapid.IntRange(1, 3).Draw(t, "servers") {
 			name := fmt.Sprintf("g%d-%d", g, s)
 			top.Servers = append(top.Servers, Server{
@@ -26,6 +27,9 @@ func drawTopology(t *rapid.T) Topology {
 				Refusal:  rapid.SampledFrom([]string{"", "", "", "", "", "", "", "full"}).Draw(t, "refusal"),
 				SlowDisk: rapid.IntRange(0, 9).Draw(t, "slow disk") == 9,
 			})
+			if s := &top.Servers[len(top.Servers)-1]; groupDrained && s.Drain != DrainHard {
+				s.Drain, s.GroupDrain = DrainHard, true
+			}
 		}
 	}
 	for i := range rapid.IntRange(0, 14).Draw(t, "connectors") {

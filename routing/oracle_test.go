@@ -44,7 +44,9 @@ func (o *oracle) alive(g GUID) (up, drained bool) {
 	if g == o.top.Self {
 		return true, s.Drain != DrainNone || s.SlowDisk
 	}
-	return s.Up && s.Refusal == "" && s.Drain != DrainHard, s.Drain != DrainNone || s.SlowDisk
+	self, _ := o.server(o.top.Self)
+	barred := s.Drain == DrainHard && !(s.GroupDrain && s.Group == self.Group && self.Drain == DrainHard)
+	return s.Up && s.Refusal == "" && !barred, s.Drain != DrainNone || s.SlowDisk
 }
 
 // senders are the live local bridgeheads.

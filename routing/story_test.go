@@ -247,6 +247,7 @@ func (s *story) set(name string, o options) error {
 			v.Up = !o.has("down")
 			v.Refusal = o["refuses"]
 			v.SlowDisk = o.has("slow")
+			v.GroupDrain = o.has("with-group")
 			v.Drain = map[string]Drain{"soft": DrainSoft, "hard": DrainHard}[o["drain"]]
 			return nil
 		}

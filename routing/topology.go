@@ -49,6 +49,9 @@ type Server struct {
 	Up     bool
 	Reason string
 	Drain  Drain
+	// GroupDrain says that only the drain of its whole group makes Drain [DrainHard]. The group's other servers,
+	// which are drained hard too, still use the server as a bridgehead, so that their mail can leave.
+	GroupDrain bool
 	// Unheard: up as far as anybody knows, but nobody has heard of it yet. Among the
 	// bridgeheads of a connector it stands behind those that are known to live; which
 	// path is cheapest does not depend on it.

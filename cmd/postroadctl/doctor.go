@@ -40,13 +40,14 @@ quorum, all mail keeps a route, and mail or second copies would be stuck on the 
 With --restart, it accepts queued mail, and also a node that has no substitute, such as the only
 bridgehead, as long as all other nodes and members of etcd work. With --wait, it waits for a yes.
 Several nodes are judged as stopped together, and then --restart accepts only queued mail.
+A routing group stands for all its nodes. If a node has the same name, write RoutingGroup/NAME.
 
 The exit code is 1 if a check fails. Warnings do not change it. A node that does not answer is a
 failed check.`,
 		Example: `  postroadctl doctor
   postroadctl doctor --check cert-expiring,cert-expired -o json
   postroadctl doctor --may-stop paris-1
-  postroadctl doctor --may-stop paris-1 --may-stop oslo-1
+  postroadctl doctor --may-stop paris,oslo-1
   postroadctl doctor --may-stop paris-1 --restart --wait`,
 		Args:   needs(),
 		PreRun: c.waitForDoctor,
@@ -80,7 +81,7 @@ failed check.`,
 	cmd.Flags().BoolVar(&all, "all", false, "also show the checks that passed or were skipped, and effects in full")
 	cmd.Flags().BoolVar(&oneNode, "one", false, "check only the node that you are connected to")
 	cmd.Flags().StringSliceVar(&checks, "check", nil, "run only the checks with these codes")
-	cmd.Flags().StringSliceVar(&stop.nodes, "may-stop", nil, "say whether these nodes can be stopped now, all at the same time")
+	cmd.Flags().StringSliceVar(&stop.nodes, "may-stop", nil, "say whether these nodes or routing groups can be stopped now, all at the same time")
 	cmd.Flags().BoolVar(&stop.restart, "restart", false, "with --may-stop: judge a stop of some seconds, as for a restart or an upgrade")
 	cmd.Flags().BoolVar(&stop.wait, "wait", false, "with --may-stop: wait until the node can be stopped, for 5 minutes or for --timeout")
 	cmd.MarkFlagsMutuallyExclusive("may-stop", "one")

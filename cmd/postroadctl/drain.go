@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/admin/client"
@@ -43,6 +44,28 @@ With --wait, the command ends when the node's queues are empty or when --timeout
 --timeout it waits indefinitely. The exit code is 0 if the queues are empty, 6 if mail is left (the
 command says why), and 5 if the node does not answer or has not applied the drain.`,
 		Example: "  postroadctl node drain paris-1 --reason 'new disks' --wait --timeout 30m\n  postroadctl node drain paris-1 --dry-run",
+	})
+}
+
+func groupDrain(c *cli) *cobra.Command {
+	return drainCommand(c, "RoutingGroup", &cobra.Command{
+		Use:   "drain GROUP",
+		Short: "Take a whole site out of service before you switch it off",
+		Long: `Drain all nodes of a routing group in one change, also those that you add later. The command shows
+which mail will take another route, and warns of what stops with the site: routes without a backup,
+mailboxes, etcd's quorum and second copies. Use --dry-run to see that first.
+
+By default the drain is hard: the nodes answer clients with 421 4.3.2, and other sites send them
+no mail, not even for their mailboxes. Their queued mail still leaves through their bridgeheads.
+With --soft, the site is used only if no other route is left.
+
+The drain lasts until 'group undrain'. Until then, the site's hosts and links may be down without
+an alert. Stuck mail, a lost quorum and a daily reminder of the drain still raise alerts.
+
+With --wait, the command ends when the queues of all its nodes are empty or when --timeout has
+passed. Without --timeout it waits indefinitely. The exit code is 0 if the queues are empty, 6 if mail
+is left (the command says why), and 5 if one of the nodes does not answer or has not applied the drain.`,
+		Example: "  postroadctl group drain paris --dry-run\n  postroadctl group drain paris --reason 'power work' --wait --timeout 30m",
 	})
 }
 
@@ -89,6 +112,15 @@ func nodeUndrain(c *cli) *cobra.Command {
 	return undrainCommand(c, "Server", &cobra.Command{Use: "undrain NODE", Short: "Put a drained node back into service"})
 }
 
+func groupUndrain(c *cli) *cobra.Command {
+	return undrainCommand(c, "RoutingGroup", &cobra.Command{
+		Use:   "undrain GROUP",
+		Short: "Put a drained site back into service",
+		Long: `Put a drained routing group back into service. A node that was drained with 'node drain' stays
+drained. Hosts and links that are still down raise alerts after 5 minutes.`,
+	})
+}
+
 func connectorUndrain(c *cli) *cobra.Command {
 	return undrainCommand(c, "Connector", &cobra.Command{Use: "undrain CONNECTOR", Short: "Put a drained connector back into service"})
 }
@@ -126,6 +158,9 @@ func (c *cli) drain(req *topologyv1.DrainRequest, name string, wait bool) error 
 	ctx, cancel := context.WithTimeout(c.cmd.Context(), c.question(wait))
 	m, err := topologyv1.NewTopologyServiceClient(c.conn).Drain(ctx, req)
 	cancel()
+	if strings.Contains(status.Convert(err).Message(), `"RoutingGroup" cannot be drained`) {
+		return &failure{errors.New("nothing was drained, because the version of the connected node cannot drain a routing group; upgrade all nodes first"), exitConflict}
+	}
 	if err != nil {
 		return err
 	}
@@ -153,7 +188,7 @@ func (c *cli) drain(req *topologyv1.DrainRequest, name string, wait bool) error 
 	return p.follow()
 }
 
-// progress follows the queues of a drained server or connector.
+// progress follows the queues of a drained server, routing group or connector.
 type progress struct {
 	*cli
 	drain *topologyv1.DrainResponse
@@ -191,7 +226,17 @@ func (p *progress) unaware() ([]string, error) {
 	return nil, nil
 }
 
+// sample looks twice at a routing group that seems empty. Its nodes are not read at the same moment, so a message
+// that passes from one to another can be missing from both.
 func (p *progress) sample() (*verify.Backlog, error) {
+	b, err := p.look()
+	if err == nil && b.Empty() && p.drain.GetKind() == "RoutingGroup" {
+		return p.look()
+	}
+	return b, err
+}
+
+func (p *progress) look() (*verify.Backlog, error) {
 	unaware, err := p.unaware() // The queues count only if they are read after the drain took effect.
 	if err != nil {
 		return nil, err

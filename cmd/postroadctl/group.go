@@ -18,13 +18,14 @@ import (
 
 func groupCommand(c *cli) *cobra.Command {
 	cmd := group("group", "Manage routing groups (sites) and their connectors",
-		groupList(c), groupAdd(c), groupRemove(c), groupConnect(c), groupDisconnect(c), groupCost(c), groupBridgeheads(c), groupMove(c), groupRename(c))
+		groupList(c), groupAdd(c), groupRemove(c), groupConnect(c), groupDisconnect(c), groupCost(c), groupBridgeheads(c), groupMove(c), groupRename(c),
+		groupDrain(c), groupUndrain(c))
 	cmd.Long = `A routing group is a set of servers that deliver to each other directly, usually those of one
 site. Connectors carry mail between routing groups, over the route with the lowest total cost.
 
-Each change first shows which routes it affects. With --dry-run it also shows the objects as
-'diff' does, and changes nothing. A change that would leave mail without a route, or a server
-without the keeper that it requires, is refused with exit code 4, unless you give --force.
+Each change of the layout first shows which routes it affects. With --dry-run it also shows the
+objects as 'diff' does, and changes nothing. A change that would leave mail without a route, or a
+server without the keeper that it requires, is refused with exit code 4, unless you give --force.
 With -o json or -o yaml, the output has the form of 'diff'.
 
 Distribution groups are recipients, and these commands do not concern them.`
@@ -96,7 +97,13 @@ With -o json or -o yaml, the objects are printed in the form that 'apply' reads.
 					slices.Concat(l.Of(directory.KindRoutingGroup), l.Of(directory.KindServer), l.Of(directory.KindRoutingGroupConnector)), nil)
 			}
 			groups, connectors := view.Groups(l)
-			return c.printTables(c.out, groups, connectors)
+			err = c.printTables(c.out, groups, connectors)
+			for _, o := range l.Of(directory.KindRoutingGroup) {
+				if mode := directory.DrainWord(o.GetRoutingGroup().GetDrain()); mode != "none" {
+					fmt.Fprintln(c.stderr, view.GroupDrained(o.GetMetadata().GetName(), mode))
+				}
+			}
+			return err
 		}),
 	}
 }

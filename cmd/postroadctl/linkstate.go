@@ -13,6 +13,7 @@ import (
 	"github.com/postroad/postroad/node/admin/view"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
 func linkstateList(c *cli) *cobra.Command {
@@ -62,6 +63,12 @@ forwards. A node's own name there means that it is reached on its link state por
 			}
 			for _, h := range m.GetNewHosts() {
 				fmt.Fprintln(c.stderr, verify.JoinNote(h))
+			}
+			shown, _ := topologyv1.NewTopologyServiceClient(c.conn).Show(ctx, &topologyv1.ShowRequest{}) // The list is complete without it.
+			for _, g := range shown.GetGroups() {
+				if g.GetDrain() != "" {
+					fmt.Fprintln(c.stderr, view.GroupDrained(g.GetName(), g.GetDrain()))
+				}
 			}
 			return err
 		}),

@@ -109,6 +109,7 @@ func (c *cli) mayStop(ctx context.Context, q stopQuestion, all bool) error {
 	if err != nil && !errors.As(err, new(notYet)) {
 		return err
 	}
+	c.warn(answer.GetWarnings())
 	_ = c.missing(answer.GetMissing())
 	return cmp.Or(c.answerText(answer, view.MayStop(answer, all)), err)
 }

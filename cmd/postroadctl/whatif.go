@@ -26,9 +26,12 @@ func topologyWhatIf(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "whatif",
 		Short: "Show how a failure or a change would reroute mail, without changing anything",
-		Long: `Show how mail would be routed if connectors were down, were degraded or had other costs, if
-servers or connectors were drained, or if a file were applied. Nothing is changed. These flags
-may be combined and repeated.
+		Long: `Show how mail would be routed if connectors, servers or routing groups were down, if connectors
+were degraded or had other costs, if servers or connectors were drained, or if a file were applied.
+Nothing is changed. These flags may be combined and repeated.
+
+--down takes a name as that of a connector, else of a server, else of a routing group. Write
+Server/NAME or RoutingGroup/NAME to choose. 'doctor --may-stop' also judges mailboxes and etcd.
 
 The output lists the routes between routing groups and to address spaces whose path or cost
 would change, and the routing groups that would be cut off. It also shows how much mail took
@@ -47,6 +50,7 @@ The routes are for a small message of normal priority, from a sender that is in 
 Use --size, --priority, --system and --sender to ask about other mail. The amounts for the last
 24 hours always count all mail.`,
 		Example: `  postroadctl topology whatif --down paris-berlin --down berlin-paris
+  postroadctl topology whatif --down berlin,oslo-1
   postroadctl topology whatif --degraded paris-berlin
   postroadctl topology whatif --drain berlin-1 --cost paris-oslo=5
   postroadctl topology whatif --down satellite --size 20M
@@ -77,6 +81,7 @@ Use --size, --priority, --system and --sender to ask about other mail. The amoun
 			if err != nil {
 				return err
 			}
+			c.warn(m.GetWarnings())
 			c.warnOfOutdatedCopy(ctx)
 			silent := c.missing(m.GetMissing())
 			if done, err := c.message(c.out, m); done {
@@ -86,7 +91,7 @@ Use --size, --priority, --system and --sender to ask about other mail. The amoun
 		}),
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&down, "down", nil, "assume that this connector is down")
+	f.StringSliceVar(&down, "down", nil, "assume that these connectors, servers or routing groups are down")
 	f.StringArrayVar(&degraded, "degraded", nil, "assume that this connector is degraded, which means that it half works")
 	f.StringArrayVar(&costs, "cost", nil, "assume another cost for a connector, as CONNECTOR=N with N from 1 to 100")
 	f.StringArrayVar(&drains, "drain", nil, "assume that this server or connector is drained; NAME=soft assumes a soft drain")

@@ -97,7 +97,7 @@ func (f *finding) whyStopped() (because, cure string) {
 		return "no virtual server listens on port {port}", `Add a VirtualServer with bindings: [":{port}"].`
 	case reasonStopped, "paused", "drained":
 		return "{vs} is stopped or paused, or its server is drained",
-			"Start {vs} with 'postroadctl virtualserver', or end the drain with 'postroadctl node undrain'."
+			"Start {vs} with 'postroadctl virtualserver', or end the drain with 'postroadctl node undrain' or 'postroadctl group undrain'."
 	case "tls_required":
 		return "the client does not use TLS, which {vs} requires of it", "Turn on STARTTLS at the clients. " +
 			"If they cannot use it, give them a virtual server without tls.required, and with authentication.basicInClear if they sign in."

@@ -97,6 +97,9 @@ func askedOfMail(req any) string {
 func askedOfNodes(req any) string {
 	switch r := req.(type) {
 	case *topologyv1.DrainRequest:
+		if r.GetKind() == directory.KindRoutingGroup {
+			return fmt.Sprintf("set the drain of the routing group %s to %s", typed(r.GetName()), typed(r.GetMode()))
+		}
 		return fmt.Sprintf("set the drain of %s to %s", typed(r.GetName()), typed(r.GetMode()))
 	case *nodev1.RestartRequest:
 		return joined(" ", "restart", typed(r.GetNode()))

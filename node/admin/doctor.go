@@ -121,14 +121,14 @@ func (d *doctorService) unfolded(ctx context.Context, req *doctorv1.ExamineReque
 		doctor.NotEverywhere(resp.Findings, resp.Missing)
 		// The statuses of all nodes together say more than each node knows alone.
 		resp.Findings = slices.DeleteFunc(resp.Findings, func(f *doctorv1.Finding) bool {
-			return slices.Contains(doctor.StatusCodes(), f.GetCode()) && !doctor.Unknown(f)
+			return slices.Contains(doctor.StatusCodes(), f.GetCode()) && !doctor.Unknown(f) || doctor.IsGroupDrain(f)
 		})
 		for _, f := range judged {
 			if selects(req.GetChecks(), f.GetCode()) {
 				resp.Findings = append(resp.Findings, f)
 			}
 		}
-		resp.Findings = doctor.ExcuseNewHosts(resp.Findings, facts.Map)
+		resp.Findings = facts.MarkDrainedGroups(doctor.ExcuseNewHosts(resp.Findings, facts.Map))
 	} else if d.s.fromNode(ctx) { // The asking node knows the new hosts.
 		resp.Findings = <-own
 	} else {
@@ -236,44 +236,58 @@ func (d *doctorService) trafficFor(ctx context.Context, self string, servers []*
 
 // MayStop supposes that some nodes are gone, and judges what would be left.
 func (d *doctorService) MayStop(ctx context.Context, req *doctorv1.MayStopRequest) (*doctorv1.MayStopResponse, error) {
-	var names []string
+	var names, warnings []string
 	for _, typed := range doctor.SplitNodes(req.GetNode()) {
-		name := d.s.spell(typed, directory.KindServer)
-		if _, err := d.s.peers.find(name, unknownNode); err != nil && name != d.s.cfg.Node.Status().GetName() {
+		servers, err := d.s.serversMeant(typed)
+		if err != nil {
 			return nil, err
 		}
-		if !slices.Contains(names, name) {
-			names = append(names, name)
+		if len(servers) == 0 {
+			return nil, status.Errorf(codes.NotFound, "no node is called %q, nor is a routing group; `postroadctl node list` shows them", typed)
+		}
+		if _, isServer := d.s.known(typed, directory.KindServer); isServer {
+			warnings = append(warnings, d.s.otherMeanings(typed, "server")...)
+		}
+		for _, name := range servers {
+			if !slices.Contains(names, name) {
+				names = append(names, name)
+			}
 		}
 	}
-	if err := d.s.hasMailboxes(); err != nil {
+	facts, missing, err := d.s.stopFacts(ctx, names)
+	if err != nil {
 		return nil, err
 	}
-	members := d.s.members(ctx)
-	facts := doctor.StopFacts{Stopped: names, Map: d.s.cfg.Node.Topology(), Mailboxes: map[string]int{}}
-	resp := &doctorv1.MayStopResponse{Node: doctor.JoinNodes(names)}
+	resp := &doctorv1.MayStopResponse{Node: doctor.JoinNodes(names), Findings: facts.Judge(), Missing: missing, Members: facts.Beside, Warnings: warnings}
+	resp.MayStop = doctor.Failed(resp.GetFindings()) == nil
+	return resp, nil
+}
+
+// stopFacts gathers what would be left without some servers. missing has the nodes that did not answer.
+func (s *Server) stopFacts(ctx context.Context, names []string) (facts doctor.StopFacts, missing map[string]string, err error) {
+	if err := s.hasMailboxes(); err != nil {
+		return facts, nil, err
+	}
+	members := s.members(ctx)
+	facts = doctor.StopFacts{Stopped: names, Map: s.cfg.Node.Topology(), Mailboxes: map[string]int{}}
 	var beside sync.WaitGroup
 	probes := facts.Probes()
-	beside.Go(func() { facts.Records = d.s.askRecords(ctx, probes) })
-	facts.Nodes, resp.Missing = d.s.statuses(ctx)
+	beside.Go(func() { facts.Records = s.askRecords(ctx, probes) })
+	facts.Nodes, missing = s.statuses(ctx)
 	beside.Wait()
 	facts.Members = members()
 	without := &topologyv1.WhatIfRequest{Down: facts.LostConnectors()}
-	var err error
 	for _, name := range names {
 		without.Drains = append(without.Drains, &topologyv1.NewDrain{Name: name})
-		if facts.Mailboxes[name], err = d.s.cfg.Examiner.Mailboxes(name); err != nil {
-			return nil, status.Error(codes.Internal, err.Error())
+		if facts.Mailboxes[name], err = s.cfg.Examiner.Mailboxes(name); err != nil {
+			return facts, nil, status.Error(codes.Internal, err.Error())
 		}
 		facts.Beside = append(facts.Beside, membersBeside(ctx, name, facts.Map, facts.Members)...)
 	}
-	if facts.Without, err = d.s.cfg.Node.WhatIf(without, nil); err != nil {
-		return nil, status.Error(codes.Internal, err.Error())
+	if facts.Without, err = s.cfg.Node.WhatIf(without, nil); err != nil {
+		return facts, nil, status.Error(codes.Internal, err.Error())
 	}
-	resp.Findings = facts.Judge()
-	resp.Members = facts.Beside
-	resp.MayStop = doctor.Failed(resp.GetFindings()) == nil
-	return resp, nil
+	return facts, missing, nil
 }
 
 // hasMailboxes refuses on a node that does not know where the mailboxes are.

@@ -16,6 +16,7 @@ import (
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/directory/layout"
 )
 
 // drainTries is how often a drain is repeated when somebody else changed the
@@ -25,8 +26,8 @@ const drainTries = 3
 // maxReason bounds the words that go into an object and into every node's log.
 const maxReason = 200
 
-// drainKinds are the kinds that can be drained, in the order in which a name
-// without a kind is looked for.
+// drainKinds are the kinds in which a name without a kind is looked for, in this order. A routing
+// group is drained only if the request names that kind, because it often has the name of a server.
 var drainKinds = [...]string{
 	directory.KindServer, directory.KindRoutingGroupConnector, directory.KindSMTPConnector, directory.KindForeignConnector,
 }
@@ -92,6 +93,13 @@ func (t *topologyService) drain(ctx context.Context, req *topologyv1.DrainReques
 		note = nil
 	}
 	setDrain(o, mode, note)
+	stops := func() []string { return nil }
+	if o.GetRoutingGroup() != nil && mode != directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED {
+		stops = t.s.stopsWith(ctx, resp.GetNodes(), mode)
+		if err := t.s.checkGroupDrain(ctx, o); err != nil {
+			return nil, err
+		}
+	}
 	// The asked node may not have the newest revision yet: what-if compares none.
 	supposed := proto.CloneOf(o)
 	supposed.Metadata.Revision = 0
@@ -99,6 +107,7 @@ func (t *topologyService) drain(ctx context.Context, req *topologyv1.DrainReques
 	if err != nil { // a drain in need must not fail for want of a forecast
 		resp.Warnings = append(resp.Warnings, "what moves is not known: "+status.Convert(err).Message())
 	}
+	resp.Warnings = slices.Concat(resp.Warnings, stops(), t.s.remainingDrains(ctx, o))
 	in := intent{origin: review.Edited, kinds: []string{m.GetKind()}, dryRun: req.GetDryRun(), validates: true}
 	changes, revision, warnings, err := t.s.reviewed(ctx, in, func(ctx context.Context) ([]directory.Change, int64, []directory.Problem, error) {
 		return t.s.cfg.Directory.Apply(ctx, []*directoryv1.Object{o}, req.GetDryRun())
@@ -118,13 +127,14 @@ func (t *topologyService) drain(ctx context.Context, req *topologyv1.DrainReques
 // toDrain reads the object of the directory that a request means.
 func (t *topologyService) toDrain(ctx context.Context, kind, name string) (*directoryv1.Object, error) {
 	if name == "" {
-		return nil, status.Error(codes.InvalidArgument, "name: must be that of a server or connector")
+		return nil, status.Error(codes.InvalidArgument, "name: must be that of a server, a routing group or a connector")
 	}
 	kinds := drainKinds[:]
 	switch {
 	case kind == anyConnector:
 		kinds = kinds[1:]
 	case kind != "":
+		kinds = slices.Concat(kinds, []string{directory.KindRoutingGroup})
 		if !slices.Contains(kinds, kind) {
 			return nil, status.Errorf(codes.InvalidArgument, "kind: %q cannot be drained; %s can", kind, strings.Join(kinds, ", "))
 		}
@@ -143,7 +153,7 @@ func (t *topologyService) toDrain(ctx context.Context, kind, name string) (*dire
 	}
 	switch len(found) {
 	case 0:
-		return nil, status.Errorf(codes.NotFound, "no %s is called %q; `postroadctl topology show` lists servers and connectors",
+		return nil, status.Errorf(codes.NotFound, "no %s is called %q; `postroadctl topology show` lists servers, routing groups and connectors",
 			cmp.Or(kind, "server and no connector"), name)
 	case 1:
 		return found[0], nil
@@ -154,6 +164,8 @@ func (t *topologyService) toDrain(ctx context.Context, kind, name string) (*dire
 
 func drainOf(o *directoryv1.Object) drainable {
 	switch o.GetMetadata().GetKind() {
+	case directory.KindRoutingGroup:
+		return o.GetRoutingGroup()
 	case directory.KindRoutingGroupConnector:
 		return o.GetRoutingGroupConnector()
 	case directory.KindSMTPConnector:
@@ -168,6 +180,8 @@ func setDrain(o *directoryv1.Object, mode directoryv1.DrainMode, note *directory
 	switch s := o.GetSpec().(type) {
 	case *directoryv1.Object_Server:
 		s.Server.Drain, s.Server.DrainNote = mode, note
+	case *directoryv1.Object_RoutingGroup:
+		s.RoutingGroup.Drain, s.RoutingGroup.DrainNote = mode, note
 	case *directoryv1.Object_RoutingGroupConnector:
 		s.RoutingGroupConnector.Drain, s.RoutingGroupConnector.DrainNote = mode, note
 	case *directoryv1.Object_SmtpConnector:
@@ -181,6 +195,9 @@ func setDrain(o *directoryv1.Object, mode directoryv1.DrainMode, note *directory
 func (t *topologyService) holders(m *directoryv1.Metadata) []string {
 	if m.GetKind() == directory.KindServer {
 		return []string{m.GetName()}
+	}
+	if m.GetKind() == directory.KindRoutingGroup {
+		return layout.Layout(t.s.serverObjects()).ServersIn(m.GetName())
 	}
 	var all []string
 	for _, k := range t.node.Topology().GetConnectors() {

@@ -47,7 +47,7 @@ func (n *reviewedNodes) askBefore(ctx context.Context, kinds []string) {
 	if slices.ContainsFunc(kinds, review.MovesQueuedMail) {
 		asking.Go(func() { n.Queued(ctx) })
 	}
-	if slices.Contains(kinds, directory.KindServer) {
+	if slices.Contains(kinds, directory.KindServer) || slices.Contains(kinds, directory.KindRoutingGroup) {
 		asking.Go(func() { n.Sessions(ctx) })
 	}
 	asking.Wait()

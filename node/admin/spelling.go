@@ -3,18 +3,23 @@ package admin
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/directory/layout"
 )
 
 // spelled corrects the names in a request before it is handled or passed on, so that all behind
@@ -60,9 +65,6 @@ func (s *Server) spellRequest(req any) {
 			r.Name = s.spell(r.Name, r.Kind)
 		}
 	case *topologyv1.WhatIfRequest:
-		for i, name := range r.Down {
-			r.Down[i] = s.spell(name, connectors...)
-		}
 		for i, name := range r.Degraded {
 			r.Degraded[i] = s.spell(name, connectors...)
 		}
@@ -94,6 +96,63 @@ func (s *Server) spellDrained(kind, name string, kinds []string) (string, string
 	return kind, s.spell(name, kinds...)
 }
 
+// serversMeant returns the server with a name, or else the servers of the routing group with that name. It returns
+// none if neither exists.
+func (s *Server) serversMeant(typed string) ([]string, error) {
+	if name, ok := s.known(typed, directory.KindServer); ok {
+		return []string{name}, nil
+	}
+	group, ok := s.known(typed, directory.KindRoutingGroup)
+	if !ok {
+		return nil, nil
+	}
+	servers := layout.Layout(s.serverObjects()).ServersIn(group)
+	if len(servers) == 0 {
+		return nil, status.Errorf(codes.InvalidArgument, "the routing group %s has no server", group)
+	}
+	return servers, nil
+}
+
+// otherMeanings warns if a name was taken for a "server" or a "connector", and could mean other servers too.
+func (s *Server) otherMeanings(typed, taken string) (warnings []string) {
+	meant, _ := s.serversMeant(taken + "/" + typed) // none for a connector
+	for _, kind := range []string{directory.KindServer, directory.KindRoutingGroup} {
+		if servers, _ := s.serversMeant(kind + "/" + typed); len(servers) > 0 && !slices.Equal(servers, meant) {
+			warnings = append(warnings, fmt.Sprintf("%q is taken as the %s; write %s/%[1]s to mean %[4]s", typed, taken, kind, strings.Join(servers, ", ")))
+		}
+	}
+	return warnings
+}
+
+// spellDown corrects the names of the objects that are supposed to be down, and writes servers, also those of a routing
+// group, as "Server/NAME". A connector goes before a server of the same name.
+func (s *Server) spellDown(req *topologyv1.WhatIfRequest) (down, warnings []string, err error) {
+	for _, typed := range req.GetDown() {
+		connector, isConnector := s.known(typed, drainKinds[1:]...)
+		isNew := slices.ContainsFunc(req.GetObjects(), func(o *directoryv1.Object) bool {
+			return o.GetMetadata().GetName() == typed && slices.Contains(drainKinds[1:], directory.KindOf(o))
+		})
+		if isConnector || isNew {
+			down, warnings = append(down, connector), append(warnings, s.otherMeanings(typed, "connector")...)
+			continue
+		}
+		servers, err := s.serversMeant(typed)
+		if err != nil {
+			return nil, nil, err
+		}
+		if len(servers) == 0 { // The what-if words the error.
+			down = append(down, typed)
+		}
+		for _, name := range servers {
+			down = append(down, directory.KindServer+"/"+name)
+		}
+		if _, isServer := s.known(typed, directory.KindServer); isServer {
+			warnings = append(warnings, s.otherMeanings(typed, "server")...)
+		}
+	}
+	return down, warnings, nil
+}
+
 // spellWay corrects where mail is redirected to; a host stays as it is.
 func (s *Server) spellWay(to string) string {
 	switch word, name, _ := strings.Cut(to, ":"); {
@@ -110,19 +169,25 @@ func (s *Server) spellWay(to string) string {
 // spell gives "name" or "Kind/name", in any letter case, as the object of one of the kinds is
 // called. What the node does not know stays.
 func (s *Server) spell(typed string, kinds ...string) string {
-	found := typed
+	name, _ := s.known(typed, kinds...)
+	return name
+}
+
+// known is [Server.spell], and reports whether the object exists.
+func (s *Server) known(typed string, kinds ...string) (found string, exists bool) {
+	found = typed
 	for _, kind := range kinds {
 		name := directory.TrimKind(kind, typed)
 		for _, known := range s.cfg.Catalog.Names(kind) {
 			if known == name {
-				return name
+				return name, true
 			}
 			if strings.EqualFold(known, name) {
-				found = known
+				found, exists = known, true
 			}
 		}
 	}
-	return found
+	return found, exists
 }
 
 // inAnyCase does something with an object in etcd, under its right name if it has none as typed.

@@ -87,12 +87,17 @@ func (t *topologyService) History(ctx context.Context, req *topologyv1.HistoryRe
 
 // WhatIf weighs the changes with the load of all nodes.
 func (t *topologyService) WhatIf(ctx context.Context, req *topologyv1.WhatIfRequest) (*topologyv1.WhatIfResponse, error) {
+	down, warnings, err := t.s.spellDown(req)
+	if err != nil {
+		return nil, err
+	}
+	req.Down = down
 	of, missing := t.s.traffic(ctx)
 	resp, err := t.node.WhatIf(req, of)
 	if err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "%v", err)
 	}
-	resp.Missing = missing
+	resp.Missing, resp.Warnings = missing, warnings
 	return resp, nil
 }
 

@@ -72,6 +72,9 @@ func drainsOf(conf *directory.Configuration) drains {
 			all[drainable{kind, name}] = drainState{s.GetDrain(), s.GetDrainNote().GetBy(), s.GetDrainNote().GetReason()}
 		}
 	}
+	for _, g := range conf.Groups() {
+		note(directory.KindRoutingGroup, g.Name, g.Spec)
+	}
 	for _, s := range conf.Servers() {
 		note(directory.KindServer, s.Name, s.Spec)
 	}
@@ -112,7 +115,7 @@ func (d *drains) log(conf *directory.Configuration, log *zap.Logger) {
 // nodes learn of it while etcd is away.
 func ownDrain(conf *directory.Configuration, self [16]byte) linkstate.Drain {
 	s, _ := conf.ServerByGUID(self)
-	switch s.Spec.GetDrain() {
+	switch conf.DrainOf(s) {
 	case directoryv1.DrainMode_DRAIN_MODE_SOFT:
 		return linkstate.DrainSoft
 	case directoryv1.DrainMode_DRAIN_MODE_HARD:

@@ -60,7 +60,8 @@ func newStage(of *side) (_ *stage, err error) {
 }
 
 func isInterrupted(o *directory.Object) bool {
-	return o.GetVirtualServer().GetState() == directoryv1.RunState_RUN_STATE_PAUSED || o.GetServer().GetDrain() == directoryv1.DrainMode_DRAIN_MODE_HARD
+	drain := directory.EffectiveDrain(o.GetServer(), o.GetRoutingGroup())
+	return o.GetVirtualServer().GetState() == directoryv1.RunState_RUN_STATE_PAUSED || drain == directoryv1.DrainMode_DRAIN_MODE_HARD
 }
 
 func resumed(o *directory.Object) *directory.Object {
@@ -70,6 +71,8 @@ func resumed(o *directory.Object) *directory.Object {
 	o = proto.CloneOf(o)
 	if v := o.GetVirtualServer(); v != nil {
 		v.State = directoryv1.RunState_RUN_STATE_UNSPECIFIED
+	} else if g := o.GetRoutingGroup(); g != nil {
+		g.Drain = directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED
 	} else {
 		o.GetServer().Drain = directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED
 	}

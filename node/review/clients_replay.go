@@ -9,6 +9,7 @@ import (
 
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/simulate"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -283,6 +284,8 @@ func settingOf(o simulate.Outcome, e *simulate.Entrance, server directory.Server
 		return ruleKeys(o.Hop.Rules)
 	case o.Rule != "":
 		return directory.Key{Kind: directory.KindMailRule, Name: o.Rule}.String()
+	case o.Setting == "drain" && server.Spec.GetDrain() != directoryv1.DrainMode_DRAIN_MODE_HARD:
+		return directory.Key{Kind: directory.KindRoutingGroup, Name: server.Spec.GetRoutingGroup()}.String()
 	case e == nil || o.Setting == "drain":
 		return directory.Key{Kind: directory.KindServer, Name: server.Name}.String()
 	case kind == directory.KindOrganization:

@@ -41,7 +41,7 @@ func (c *comparison) routes(context.Context) {
 	}
 	// A drain says itself that its server takes no part.
 	servers := slices.DeleteFunc(c.lastingServers(), func(s directory.Server) bool {
-		return s.Spec.GetDrain() != directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED
+		return c.after.conf.DrainOf(s) != directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED
 	})
 	outside, inside, senders := c.outsideTargets(), groupTargets(servers), c.probeSenders()
 	classes := c.routingAlike(servers)

@@ -83,7 +83,7 @@ func (s *side) use(conf *directory.Configuration) {
 
 func isDrained(o *directory.Object) bool {
 	return cmp.Or(o.GetServer().GetDrain(), o.GetSmtpConnector().GetDrain(), o.GetForeignConnector().GetDrain(),
-		o.GetRoutingGroupConnector().GetDrain()) != directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED
+		o.GetRoutingGroupConnector().GetDrain(), o.GetRoutingGroup().GetDrain()) != directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED
 }
 
 // serverSpec returns the Server with a name, or nil.

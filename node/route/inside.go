@@ -56,7 +56,7 @@ func (s *snapshot) conditionOf(server directory.Server, routeKind routing.Kind) 
 		return conditionUnreachable
 	case s.isUnavailable(guid):
 		return conditionUnavailable
-	case server.Spec.GetDrain() != directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED || s.unheard[guid] || s.hasSlowDisk(guid):
+	case s.config.DrainOf(server) != directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED || s.unheard[guid] || s.hasSlowDisk(guid):
 		return conditionAvoided
 	}
 	return conditionGood

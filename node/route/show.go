@@ -30,11 +30,17 @@ func (r *Route) Map(stateOf func(server mail.GUID) string) *topologyv1.ShowRespo
 			Refusal:     server.Refusal,
 			SlowDisk:    server.SlowDisk,
 			SmtpAddress: directory.SMTPAddress(configured.Spec),
+
+			DrainedWithGroup: configured.Spec.GetDrain() == 0 && s.config.DrainOf(configured) != 0,
 		})
 	}
 	response := &topologyv1.ShowResponse{TableVersion: s.table.Version()}
 	for _, group := range s.topology.Groups {
-		response.Groups = append(response.Groups, &topologyv1.Group{Name: group.Name, Servers: serversByGroup[group.GUID]})
+		shown := &topologyv1.Group{Name: group.Name, Servers: serversByGroup[group.GUID]}
+		if configured, _ := s.config.Group(group.Name); configured.Spec.GetDrain() != 0 {
+			shown.Drain = directory.DrainWord(configured.Spec.GetDrain())
+		}
+		response.Groups = append(response.Groups, shown)
 	}
 	for i := range s.topology.Connectors {
 		response.Connectors = append(response.Connectors, s.connectorEdges(&s.topology.Connectors[i])...)

@@ -12,6 +12,8 @@ import (
 type Supposition struct {
 	// Down names the connectors over which no server could send.
 	Down []string
+	// DownServers names the servers that would be down.
+	DownServers []string
 	// Degraded says for connectors how far mail would keep away from them, if they half worked at every server.
 	Degraded map[string]routing.Degraded
 	// Costs gives connectors a new cost from 1 to 100. It applies to each routing group and each address space (pattern
@@ -29,9 +31,16 @@ func (s Supposition) Apply(topology routing.Topology) (routing.Topology, error) 
 	for _, name := range s.Down {
 		connector := connectorNamed(&topology, name)
 		if connector == nil {
-			return topology, unknownConnectorError(name)
+			return topology, fmt.Errorf("no connector is called %q, nor is a server or routing group; `postroadctl topology show` lists them", name)
 		}
 		markDown(connector)
+	}
+	for _, name := range s.DownServers {
+		server := serverNamed(&topology, name)
+		if server == nil {
+			return topology, fmt.Errorf("no server is called %q; `postroadctl topology show` lists them", name)
+		}
+		server.Up, server.Reason = false, "supposed to be down"
 	}
 	for name, degraded := range s.Degraded {
 		connector := connectorNamed(&topology, name)
@@ -61,6 +70,15 @@ func (s Supposition) Apply(topology routing.Topology) (routing.Topology, error) 
 // unknownConnectorError returns the error for a name that no connector has.
 func unknownConnectorError(name string) error {
 	return fmt.Errorf("no connector is called %q; `postroadctl topology show` lists them", name)
+}
+
+// serverNamed returns a pointer to the topology's server with this name, or nil.
+func serverNamed(topology *routing.Topology, name string) *routing.Server {
+	i := slices.IndexFunc(topology.Servers, func(s routing.Server) bool { return s.Name == name })
+	if i < 0 {
+		return nil
+	}
+	return &topology.Servers[i]
 }
 
 // connectorNamed returns a pointer to the topology's connector with this name, or nil.
@@ -114,8 +132,8 @@ func setCost(connector *routing.Connector, cost int) {
 
 // setDrain sets the drain of the server with this name, or else of the connector. It reports whether it found either.
 func setDrain(topology *routing.Topology, name string, drain routing.Drain) bool {
-	if i := slices.IndexFunc(topology.Servers, func(s routing.Server) bool { return s.Name == name }); i >= 0 {
-		topology.Servers[i].Drain = drain
+	if server := serverNamed(topology, name); server != nil {
+		server.Drain, server.GroupDrain = drain, false
 		return true
 	}
 	if connector := connectorNamed(topology, name); connector != nil {

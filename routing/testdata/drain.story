@@ -46,3 +46,9 @@ set a-1 drain=hard
 ask address SMTP example.com from=a-2
 ask address SMTP example.com
 ask server a-1 from=a-2
+# A whole group: its servers still use their own bridgeheads, unless one has a drain of its own. Other groups do not.
+set a-2 drain=hard with-group
+ask address SMTP example.com from=a-2
+set a-1 drain=hard with-group
+ask address SMTP example.com from=a-2
+ask server b-1 from=a-2

@@ -145,7 +145,7 @@ func (c *Configuration) keepers(self Server, perimeterToo, drainedToo bool) []Se
 			first = c.guestsBefore(self, group, place)
 		}
 		ring = slices.DeleteFunc(ring, func(s Server) bool {
-			return lostTogether(s.Spec, self.Spec) || Leaves(s.Spec) || !drainedToo && s.Spec.GetDrain() != directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED
+			return lostTogether(s.Spec, self.Spec) || Leaves(s.Spec) || !drainedToo && c.DrainOf(s) != directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED
 		})
 		for i := range min(len(ring), keepersInGroup) {
 			keepers = append(keepers, ring[(first+i)%len(ring)])

@@ -175,6 +175,17 @@ func (c *checker) serverAddresses() {
 	}
 }
 
+// EffectiveDrain is how far a server is drained: the stronger of its own drain and that of its routing group.
+func EffectiveDrain(s *directoryv1.Server, g *directoryv1.RoutingGroup) directoryv1.DrainMode {
+	return max(s.GetDrain(), g.GetDrain())
+}
+
+// DrainOf returns the [EffectiveDrain] of a server. Only the removal of a server, as in [Leaves], goes by its own drain.
+func (c *Configuration) DrainOf(s Server) directoryv1.DrainMode {
+	g, _ := c.Group(s.Spec.GetRoutingGroup())
+	return EffectiveDrain(s.Spec, g.Spec)
+}
+
 // DrainWord is what operators type and see: "none", "soft" or "hard".
 func DrainWord(m directoryv1.DrainMode) string {
 	switch m {

@@ -19,9 +19,11 @@ func TrimKind(kind, s string) string {
 	return s
 }
 
-// Names are those of all servers, virtual servers, or connectors of a kind.
+// Names are those of all routing groups, servers, virtual servers, or connectors of a kind.
 func (c *Configuration) Names(kind string) []string {
 	switch kind {
+	case KindRoutingGroup:
+		return namesOf(c.Groups())
 	case KindServer:
 		return namesOf(c.Servers())
 	case KindVirtualServer:

@@ -28,6 +28,10 @@ func (w *world) edit(c *command) bool {
 		}
 	case c.has("delete connector"):
 		*w.connectorOf(c) = connector{}
+	case c.has("drain the office"):
+		w.officeDrain = drainField
+	case c.has("undrain the office"):
+		w.officeDrain = ""
 	case c.has("drain"):
 		w.connectorOf(c).fields += drainField
 	case c.has("undrain"):

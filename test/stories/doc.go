@@ -20,6 +20,7 @@
 //	rule NAME FIELDS         a mail rule
 //	delete connector NAME | delete rule NAME
 //	drain CONNECTOR | undrain CONNECTOR
+//	drain the office | undrain the office    the routing group of the first node
 //	virtual-server FIELDS    more settings for the virtual server of each node
 //	relay.only on | off
 //

@@ -42,6 +42,7 @@ type world struct {
 	organization  string // more fields
 	virtualServer string
 	secondCopy    string // the fields for the first routing group. By default it has none, so that stories can predict the mail of each node alone.
+	officeDrain   string // the field that drains the first routing group
 	moreObjects   string // entries of a YAML list
 	truePorts     bool   // nodes see at which port a client has connected, without which they cannot replay its sessions
 
@@ -126,7 +127,7 @@ func (w *world) wait(d time.Duration) {
 func (w *world) objects() []*directoryv1.Object {
 	text := `
 - {kind: Organization, name: example, spec: {}}
-- {kind: RoutingGroup, name: office, spec: {secondCopy: {` + cmp.Or(w.secondCopy, "mode: off") + `}}}
+- {kind: RoutingGroup, name: office, spec: {secondCopy: {` + cmp.Or(w.secondCopy, "mode: off") + `}` + w.officeDrain + `}}
 `
 	for i, name := range w.nodes {
 		drain := ""

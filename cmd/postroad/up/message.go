@@ -40,15 +40,17 @@ func (o *organization) mailbox(r *directoryv1.Recipient) (mailbox, bool) {
 		return mailbox{}, false
 	}
 	i := slices.IndexFunc(o.servers, func(s server) bool { return s.name == m.GetHomeServer() })
-	if i < 0 || o.drained(m.GetHomeServer()) {
+	if i < 0 || o.drained(o.servers[i]) {
 		return mailbox{}, false
 	}
 	return mailbox{primary(r), m.GetHomeServer(), o.servers[i].group}, true
 }
 
-func (o *organization) drained(server string) bool {
+func (o *organization) drained(s server) bool {
 	return slices.ContainsFunc(o.objects, func(obj *directoryv1.Object) bool {
-		return obj.GetMetadata().GetName() == server && obj.GetServer().GetDrain() == directoryv1.DrainMode_DRAIN_MODE_HARD
+		const hard = directoryv1.DrainMode_DRAIN_MODE_HARD
+		name := obj.GetMetadata().GetName()
+		return name == s.name && obj.GetServer().GetDrain() == hard || name == s.group && obj.GetRoutingGroup().GetDrain() == hard
 	})
 }
 

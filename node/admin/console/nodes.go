@@ -24,19 +24,27 @@ func nodesSection() section {
 		{pattern: "GET /nodes/{name}", refresh: live, load: loadNode},
 		{pattern: "GET /nodes/{name}/drain", role: trust.RoleAdmin, load: loadDrain},
 		{pattern: "POST /nodes/{name}/drain", role: trust.RoleAdmin, load: loadDrain},
+		{pattern: "GET /groups/{name}/drain", role: trust.RoleAdmin, load: loadGroupDrain},
+		{pattern: "POST /groups/{name}/drain", role: trust.RoleAdmin, load: loadGroupDrain},
 	}}
 }
 
 // nodeView joins what link state knows of a node with the node's own answer.
 type nodeView struct {
 	Name, Group, Link string
-	Drained           bool
-	State             state
+	// Drained is true for any drain, GroupDrained for that of the routing group, and OwnDrain for the node's own.
+	Drained, GroupDrained, OwnDrain bool
+	State                           state
 	// Status is nil if the node has not answered.
 	Status *nodev1.StatusResponse
 }
 
 func nodeLink(name string) string { return "/nodes/" + url.PathEscape(name) }
+
+func groupDrainLink(name string) string { return "/groups/" + url.PathEscape(name) + "/drain" }
+
+// GroupDrainLink leads to the drain of the node's routing group.
+func (n nodeView) GroupDrainLink() string { return groupDrainLink(n.Group) }
 
 // askNodes returns every node of the configuration, so that one which does not answer keeps its row.
 func askNodes(r *request) ([]nodeView, *topologyv1.ShowResponse, reading[*nodev1.NodesResponse], error) {
@@ -50,6 +58,7 @@ func askNodes(r *request) ([]nodeView, *topologyv1.ShowResponse, reading[*nodev1
 		for _, s := range g.GetServers() {
 			n := nodeView{Name: s.GetName(), Group: g.GetName(), Link: nodeLink(s.GetName()), Drained: s.GetDrain() != "",
 				State: newState(view.ServerState(s)), Status: verify.Named(answers.Value.GetNodes(), s.GetName())}
+			n.GroupDrained, n.OwnDrain = g.GetDrain() != "", n.Drained && !s.GetDrainedWithGroup()
 			if _, silent := answers.Value.GetMissing()[n.Name]; silent && s.GetState() == "up" {
 				n.State = state{warning, "no answer"}
 			} else if n.Status.GetMailPortClosed() != "" && n.State.Level == good {

@@ -14,24 +14,36 @@ import (
 const waysShown = 100
 
 type drainPage struct {
-	Name, Link, Mode, Verb string
-	Change                 string
-	Warnings               []string
-	Effects                view.Effects
-	Bridgeheads            view.Table
-	CutsOff                bool
-	More                   string
-	NoReason               bool
+	Name, Mode, Verb string
+	// The form posts to Action, and leads back to Link.
+	Action, Link string
+	IsGroup      bool
+	Change       string
+	Warnings     []string
+	Effects      view.Effects
+	Bridgeheads  view.Table
+	CutsOff      bool
+	More         string
+	NoReason     bool
 }
 
-// loadDrain shows what a drain or its end would do, and does it when the form comes with a reason.
 func loadDrain(r *request) (*content, error) {
+	link := nodeLink(r.PathValue("name"))
+	return drainForm(r, "Server", link+"/drain", link)
+}
+
+func loadGroupDrain(r *request) (*content, error) {
+	return drainForm(r, "RoutingGroup", groupDrainLink(r.PathValue("name")), "/nodes")
+}
+
+// drainForm shows what a drain or its end would do, and does it when the form comes with a reason.
+func drainForm(r *request, kind, action, back string) (*content, error) {
 	if _, err := oneOf(r, "mode", []string{"hard", "soft", "none"}); err != nil {
 		return nil, err
 	}
 	name := r.PathValue("name")
 	posted := r.Method == http.MethodPost
-	req := &topologyv1.DrainRequest{Kind: "Server", Name: name, Mode: cmp.Or(r.Form.Get("mode"), "hard"), By: r.who.Name,
+	req := &topologyv1.DrainRequest{Kind: kind, Name: name, Mode: cmp.Or(r.Form.Get("mode"), "hard"), By: r.who.Name,
 		Reason: strings.TrimSpace(r.PostForm.Get("reason"))}
 	req.DryRun = req.GetReason() == ""
 	m, err := topologyv1.NewTopologyServiceClient(r.conn).Drain(r.Context(), req)
@@ -39,10 +51,11 @@ func loadDrain(r *request) (*content, error) {
 		return nil, err
 	}
 	if !req.GetDryRun() {
-		return &content{redirect: nodeLink(name)}, nil
+		return &content{redirect: back}, nil
 	}
 	p := drainPage{
-		Name: name, Link: nodeLink(name), Mode: req.GetMode(), Verb: "Drain", Change: view.Drained(m, false), Warnings: m.GetWarnings(), NoReason: posted,
+		Name: name, Action: action, Link: back, IsGroup: kind == "RoutingGroup",
+		Mode: req.GetMode(), Verb: "Drain", Change: view.Drained(m, false), Warnings: m.GetWarnings(), NoReason: posted,
 	}
 	if p.Mode == "none" {
 		p.Verb = "Undrain"

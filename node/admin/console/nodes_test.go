@@ -79,13 +79,16 @@ func TestDrainShowsItsEffectFirstAndNeedsAReason(t *testing.T) {
 	r.post(trust.RoleAdmin, page+"?mode=gentle", reason).is(http.StatusBadRequest)
 	r.post(trust.RoleOperator, page, reason).is(http.StatusForbidden)
 	r.post(trust.RoleAdmin, page+"?mode=soft", reason).is(http.StatusSeeOther)
+	r.get(trust.RoleAdmin, "/groups/site-00/drain").is(http.StatusOK).has("No new mail will be routed to the routing group", "/groups/site-00/drain?mode=hard")
+	r.post(trust.RoleOperator, "/groups/site-00/drain", reason).is(http.StatusForbidden)
+	r.post(trust.RoleAdmin, "/groups/site-00/drain?mode=none", reason).is(http.StatusSeeOther)
 	var done []string
 	for _, m := range f.asked(method) {
 		if req := m.(*topologyv1.DrainRequest); !req.GetDryRun() {
-			done = append(done, req.GetName(), req.GetMode(), req.GetReason(), req.GetBy())
+			done = append(done, req.GetKind(), req.GetName(), req.GetMode(), req.GetReason(), req.GetBy())
 		}
 	}
-	if got, want := strings.Join(done, ", "), "site-00-1, soft, new disks, alice"; got != want {
+	if got, want := strings.Join(done, ", "), "Server, site-00-1, soft, new disks, alice, RoutingGroup, site-00, none, new disks, alice"; got != want {
 		t.Errorf("the drains are %q, want %q", got, want)
 	}
 }

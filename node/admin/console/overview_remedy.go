@@ -48,6 +48,9 @@ func buttonFor(r *doctor.Remedy) *remedyButton {
 			Link: link("/queues/act", "verb", "resend", "of", "messages", "scope", "all", "node", r.GetNode(), "queue", mail.QueueFailed, "filter", r.GetFilter()),
 			cure: "Fix the cause, then resend the mail. Delete the messages that nobody needs."}
 	case doctor.Undrain:
+		if r.GetGroup() != "" {
+			return &remedyButton{Text: "Undrain the routing group…", roles: only(trust.RoleAdmin), Link: groupDrainLink(r.GetGroup()) + "?mode=none"}
+		}
 		return &remedyButton{Text: "Undrain the node…", roles: only(trust.RoleAdmin), Link: nodeLink(r.GetNode()) + "/drain?mode=none"}
 	case doctor.AllowDevice:
 		return &remedyButton{Text: "Allow this device…", roles: only(trust.RoleHelpDesk), Link: link("/tasks/device", "address", r.GetClient()),

@@ -198,7 +198,8 @@ var clusterChecks = []Check{
 		Explanation: "An administrator has stopped the outbound mail of a node with `postroadctl node outbound disable`."},
 	{Code: Drained, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "No node or connector is drained.",
 		Impact: Endangers, Title: "a drain keeps new mail away",
-		Explanation: "A node or connector is drained, so new mail is routed away from it. The warning reminds you to end the drain."},
+		Explanation: "A node, routing group or connector is drained, so new mail is routed away from it. The warning reminds you to end the drain. " +
+			"For a routing group, its alert is repeated daily."},
 	{Code: GroupUnjoined, Area: Cluster, Limit: LongestLimit, Passed: "Every routing group has connectors to others.",
 		Impact: Hurts, Title: "no connector joins two routing groups",
 		Explanation: "No chain of connectors joins two routing groups that have servers. Their nodes may run, but they exchange neither mail " +

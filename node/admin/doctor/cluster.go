@@ -79,6 +79,9 @@ func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 			f.Nodes = names
 		}
 	}
+	if reminders := groupDrains(c.Map.GetGroups()...); len(reminders) > 0 { // The nodes judge the other drains.
+		all = append(all, Complete([]string{Drained}, reminders)...)
+	}
 	return all
 }
 

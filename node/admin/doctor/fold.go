@@ -77,13 +77,14 @@ func merge(findings []*doctorv1.Finding) (all []*doctorv1.Finding) {
 		if m == nil {
 			m = &doctorv1.Finding{Code: k.code, Area: f.GetArea(), Result: k.result, Object: k.object, Text: k.text, Cure: k.cure, Paste: k.paste}
 			m.EndsUnixMs, m.Undecided = f.GetEndsUnixMs(), f.GetUndecided()
-			m.Maintenance = f.GetMaintenance()
+			m.Maintenance, m.OfDrainedGroup = f.GetMaintenance(), f.GetOfDrainedGroup()
 			m.Pending, m.AuthenticationFailed = f.GetPending(), f.GetAuthenticationFailed()
 			m.Outcome, m.LastError = f.GetOutcome(), f.GetLastError()
 			same[k] = m
 			all = append(all, m)
 		}
 		m.Remedy, m.Silence = cmp.Or(m.GetRemedy(), f.GetRemedy()), cmp.Or(m.GetSilence(), f.GetSilence())
+		m.OfDrainedGroup = m.GetOfDrainedGroup() && f.GetOfDrainedGroup()
 		m.Fault = cmp.Or(m.GetFault(), f.GetFault())
 		m.Nodes = append(m.Nodes, f.GetNodes()...)
 		m.DependsOn = append(m.DependsOn, f.GetDependsOn()...)

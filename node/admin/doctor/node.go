@@ -108,7 +108,7 @@ func Objects(objects []*nodev1.ObjectStatus) (found []Finding) {
 	return found
 }
 
-// Drains warns if a node is drained, or a connector of which it is a bridgehead.
+// Drains warns if a node or its routing group is drained, or a connector of which it is a bridgehead.
 func Drains(node string, m *topologyv1.ShowResponse) (found []Finding) {
 	add := func(object, noun, name, mode string, r *Remedy) {
 		if isDrained(mode) {
@@ -117,8 +117,11 @@ func Drains(node string, m *topologyv1.ShowResponse) (found []Finding) {
 				Cure: "End the drain when the work is done.", Paste: fmt.Sprintf("postroadctl %s undrain %s", noun, shellWord(name)), Remedy: r})
 		}
 	}
-	s, _ := serverOf(m, node)
-	add(server(node), "node", node, s.GetDrain(), &Remedy{Kind: Undrain, Node: node})
+	s, group := serverOf(m, node)
+	found = groupDrains(group)
+	if !s.GetDrainedWithGroup() {
+		add(server(node), "node", node, s.GetDrain(), &Remedy{Kind: Undrain, Node: node})
+	}
 	for _, c := range m.GetConnectors() {
 		if IsBridgehead(c, node) {
 			add(connector(c), "connector", c.GetName(), c.GetDrain(), nil)

@@ -86,7 +86,7 @@ func Queues(node string, queues []Queue, freezes []*queuev1.StandingFreeze, m *t
 			aside = append(aside, f)
 		case q.GetState() != queuev1.State_STATE_FROZEN:
 			if found, ok := stall(q, f, names); ok {
-				stalled = append(stalled, found)
+				stalled = append(stalled, withGroupUndrain(found, q, m))
 			} else if found, ok := heldUp(q, f, names); ok {
 				stalled = append(stalled, found)
 			}

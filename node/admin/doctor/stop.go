@@ -226,7 +226,11 @@ func (s StopFacts) mail(node string) []Finding {
 		Text: syntax.CountOf(single, "message is queued", "messages are queued") + " on the node without a second copy" +
 			s.byNumber("", " on a node that keeps running") + ", and would not move until it runs again.",
 		Cure: "Drain the node first.", Paste: "postroadctl node drain " + shellWord(node) + " --wait"}
-	if self, _ := serverOf(s.Map, node); isDrained(self.GetDrain()) {
+	self, group := serverOf(s.Map, node)
+	if members := verify.ServerNames(group); len(members) > 1 && !slices.ContainsFunc(members, func(name string) bool { return !s.stops(name) }) {
+		f.Cure, f.Paste = "Drain its routing group first.", "postroadctl group drain "+shellWord(group.GetName())+" --wait"
+	}
+	if isDrained(self.GetDrain()) {
 		f.Result = Warn
 		f.Cure = "The mail is safe on the disk. To see why it is queued, list the queues."
 		f.Paste = "postroadctl queue list --node " + shellWord(node)

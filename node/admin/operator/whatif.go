@@ -50,7 +50,7 @@ func (tp *topology) WhatIf(req *topologyv1.WhatIfRequest, of []*topologyv1.Traff
 			return nil, err
 		}
 		after = topo.Build(next, table, tp.self, 0)
-		obey(&after, req.GetObjects())
+		obey(&after, next, req.GetObjects())
 		sending = sendingChanges(&before, &after, conf, next)
 	}
 	var degraded []*topologyv1.SupposedDegradation
@@ -113,26 +113,31 @@ func impaired(top *routing.Topology) bool {
 	})
 }
 
-// obey gives servers the drain state that their objects would tell them: what they
-// say of themselves now follows their object.
-func obey(top *routing.Topology, objs []*directoryv1.Object) {
+// obey gives servers the drain that a configuration tells them, if they or their routing groups are among the objects.
+// What such servers say of themselves now follows their present objects.
+func obey(top *routing.Topology, conf *directory.Configuration, objs []*directoryv1.Object) {
+	supposed := make(map[directory.Key]bool)
 	for _, o := range objs {
-		i := slices.IndexFunc(top.Servers, func(s routing.Server) bool { return s.Name == o.GetMetadata().GetName() })
-		if o.GetServer() == nil || i < 0 {
-			continue
-		}
-		top.Servers[i].Drain = routing.DrainNone
-		switch o.GetServer().GetDrain() {
-		case directoryv1.DrainMode_DRAIN_MODE_SOFT:
-			top.Servers[i].Drain = routing.DrainSoft
-		case directoryv1.DrainMode_DRAIN_MODE_HARD:
-			top.Servers[i].Drain = routing.DrainHard
+		supposed[directory.KeyOf(o)] = true
+	}
+	told := topo.Build(conf, nil, mail.GUID(top.Self), 0)
+	for i, s := range conf.Servers() { // A map has the servers in this order.
+		group := directory.Key{Kind: directory.KindRoutingGroup, Name: s.Spec.GetRoutingGroup()}
+		if supposed[group] || supposed[directory.Key{Kind: directory.KindServer, Name: s.Name}] {
+			top.Servers[i].Drain = told.Servers[i].Drain
 		}
 	}
 }
 
 func supposition(req *topologyv1.WhatIfRequest) (route.Supposition, error) {
-	s := route.Supposition{Down: req.GetDown(), Costs: make(map[string]int), Drains: make(map[string]routing.Drain)}
+	s := route.Supposition{Costs: make(map[string]int), Drains: make(map[string]routing.Drain)}
+	for _, name := range req.GetDown() {
+		if server := directory.TrimKind(directory.KindServer, name); server != name {
+			s.DownServers = append(s.DownServers, server)
+		} else {
+			s.Down = append(s.Down, name)
+		}
+	}
 	for _, c := range req.GetCosts() {
 		s.Costs[c.GetConnector()] = int(c.GetCost())
 	}

@@ -11,7 +11,7 @@ import (
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
-// Backlog is the mail that still waits for a drained server or connector.
+// Backlog is the mail that still waits for a drained server, routing group or connector.
 type Backlog struct {
 	At     time.Time
 	Left   int64
@@ -38,10 +38,15 @@ func (b *Backlog) Empty() bool {
 func BacklogOf(d *topologyv1.DrainResponse, m *queuev1.ListResponse, at time.Time) *Backlog {
 	b := &Backlog{At: at, Silent: make(map[string]string)}
 	stopped := func(q *queuev1.Queue) bool { return slices.Contains(DrainedConnectors(q), d.GetName()) }
+	ofServers := d.GetKind() == "Server" || d.GetKind() == "RoutingGroup"
+	servers := d.GetNodes()
+	if d.GetKind() == "Server" {
+		servers = []string{d.GetName()}
+	}
 	for _, q := range m.GetQueues() {
 		ours := q.GetConnector() == d.GetName() || stopped(q)
-		if d.GetKind() == "Server" {
-			ours = q.GetNode() == d.GetName()
+		if ofServers {
+			ours = slices.Contains(servers, q.GetNode())
 		}
 		if ours && q.GetMessages() > 0 {
 			b.Queues = append(b.Queues, q)
@@ -49,9 +54,11 @@ func BacklogOf(d *topologyv1.DrainResponse, m *queuev1.ListResponse, at time.Tim
 	}
 	left := CountMessages(m, b.Queues)
 	b.Left = left.Messages + left.Files
-	if d.GetKind() == "Server" {
-		b.addCopies(d.GetName(), m.GetSecondCopies())
-		b.Events = m.GetWebhookEvents()[d.GetName()]
+	if ofServers {
+		for _, server := range servers {
+			b.addCopies(server, servers, m.GetSecondCopies())
+			b.Events += m.GetWebhookEvents()[server]
+		}
 	} else if d.GetAfter() == "hard" && b.Left > 0 {
 		b.NoRoute = !slices.ContainsFunc(b.Queues, func(q *queuev1.Queue) bool { return !stopped(q) })
 	}
@@ -73,13 +80,17 @@ func DrainedConnectors(q *queuev1.Queue) (names []string) {
 	return names
 }
 
-// addCopies adds the second copies that a drained server keeps for other servers.
-func (b *Backlog) addCopies(server string, nodes map[string]*nodev1.SecondCopyStatus) {
+// addCopies adds the second copies that a drained server keeps for other servers. drained are all servers of the drain.
+func (b *Backlog) addCopies(server string, drained []string, nodes map[string]*nodev1.SecondCopyStatus) {
 	for _, o := range nodes[server].GetOwners() {
 		owner := nodes[o.GetNode()]
-		moves := slices.ContainsFunc(owner.GetKeepers(), func(k *nodev1.Keeper) bool { return k.GetNode() != server && k.GetProblem() == "" })
+		moves := slices.ContainsFunc(owner.GetKeepers(), func(k *nodev1.Keeper) bool {
+			return !slices.Contains(drained, k.GetNode()) && k.GetProblem() == ""
+		})
 		line := fmt.Sprintf("%s for %s", syntax.CountOf(o.GetCopies(), "second copy", "second copies"), o.GetNode())
 		switch {
+		case o.GetConnected() && slices.Contains(drained, o.GetNode()): // Its own queues count that mail.
+			continue
 		case o.GetConnected() && owner != nil && !moves && o.GetDue() == 0:
 			line += ", which has no other keeper"
 			if owner.GetMode() == "require" {

@@ -13,13 +13,18 @@ import (
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
-// Drained says how a drain or its end changed a server or connector.
+// Drained says how a drain or its end changed a server, routing group or connector.
 func Drained(m *topologyv1.DrainResponse, dryRun bool) string {
 	change := drainState(m.GetBefore()) + " → " + drainState(m.GetAfter())
 	if m.GetBefore() == m.GetAfter() {
 		change = drainState(m.GetAfter()) + " already"
 	}
 	return fmt.Sprintf("%s/%s: %s%s\n", m.GetKind(), m.GetName(), change, DryRunMark(dryRun))
+}
+
+// GroupDrained says in a listing that a routing group is drained.
+func GroupDrained(name, mode string) string {
+	return fmt.Sprintf("routing group %[1]s is drained (%[2]s); `postroadctl group undrain %[1]s` ends the drain", name, mode)
 }
 
 func drainState(mode string) string {

@@ -136,6 +136,21 @@ func (h LinkHealth) NodeFigure(missing map[string]string) Figure {
 	return f
 }
 
+// drains names the drained routing groups, and the running nodes that have a drain of their own.
+func (h LinkHealth) drains() (groups, nodes []string) {
+	for _, g := range h.shown.GetGroups() {
+		if g.GetDrain() != "" {
+			groups = append(groups, g.GetName())
+		}
+		for _, s := range g.GetServers() {
+			if !s.GetDrainedWithGroup() && slices.Contains(h.drained, s.GetName()) {
+				nodes = append(nodes, s.GetName())
+			}
+		}
+	}
+	return groups, nodes
+}
+
 // awaited words the hosts that are pending.
 func (h LinkHealth) awaited() []Remark {
 	if len(h.pending) == 0 {
@@ -239,7 +254,9 @@ func (o Overview) state(connectors connectorStates) (level, text string, all []R
 	}
 	troubles := len(all)
 	all = append(all, h.awaited()...)
-	name(Idle, "/nodes", h.drained, "node", "is drained", "are drained")
+	drainedGroups, drainedNodes := h.drains()
+	name(Idle, "/nodes", drainedGroups, "routing group", "is drained", "are drained")
+	name(Idle, "/nodes", drainedNodes, "node", "is drained", "are drained")
 	name(Idle, "/map", drained, "connector", "is drained", "are drained")
 	name(Idle, "/map", h.emptyGroups(connectors), "routing group", "has no server", "have no server")
 	messages(Idle, w.Frozen, "is frozen", "are frozen")

@@ -57,3 +57,40 @@ func TestADrainedHostMayReboot(t *testing.T) {
 		}
 	}
 }
+
+func TestADrainedGroupHidesOnlyItsAbsence(t *testing.T) {
+	for name, c := range map[string]struct {
+		drainAt, undrainAt, backAt time.Duration
+		also                       string
+		want                       []string
+	}{
+		"off for hours":          {0, 6 * time.Hour, 5 * time.Hour, "", nil},
+		"undrained during boot":  {0, time.Hour, time.Hour + 4*time.Minute, "", nil},
+		"it stays off":           {0, time.Hour, 2 * time.Hour, "", []string{"Server/c", "over Server/c"}},
+		"no quorum":              {0, 6 * time.Hour, time.Hour, doctor.EtcdDown, []string{"etcd", "over etcd"}},
+		"drained after it fails": {10 * time.Minute, 8 * time.Hour, 8 * time.Hour, "", []string{"Server/c"}},
+	} {
+		w := NewWatch(NewLog(), 1)
+		var told []string
+		for at := time.Duration(0); at < 7*time.Hour; at += Round {
+			now, checks := epoch.Add(at), []string{doctor.NodeSilent, doctor.ServerDown, doctor.EtcdDown}
+			var found []doctor.Finding
+			if at < c.backAt {
+				found = []doctor.Finding{failureOfC(doctor.NodeSilent), failureOfC(doctor.ServerDown), {Code: c.also, Result: doctor.Fail, Object: doctor.Etcd}}
+			}
+			findings := doctor.Complete(checks, found)
+			for _, f := range findings {
+				f.OfDrainedGroup = f.GetObject() == "Server/c" && at >= c.drainAt && at < c.undrainAt
+			}
+			w.Observe(Survey{Checks: checks, Findings: findings}, []string{"chat"}, now)
+			items := w.Owed("chat", now)
+			for _, it := range items {
+				told = append(told, map[bool]string{true: "over "}[it.Ended]+it.Finding.GetObject())
+			}
+			w.log.Told("chat", items, now)
+		}
+		if !slices.Equal(told, c.want) {
+			t.Errorf("%s: told %q, want %q", name, told, c.want)
+		}
+	}
+}

@@ -230,7 +230,7 @@ func (w *Watch) untold(channel string, now time.Time) (items []Item) {
 // reminderDue repeats a warning of an expiry whenever half of the remaining time has passed.
 func reminderDue(f *doctorv1.Finding, told, now time.Time) bool {
 	pause := remindOfWarning
-	if f.GetResult() == doctor.Fail {
+	if f.GetResult() == doctor.Fail || doctor.IsGroupDrain(f) { // A forgotten drain hides the failure of a whole site.
 		pause = remindOfFailure
 	} else if ends := f.GetEndsUnixMs(); ends != 0 {
 		pause = min(pause, max(time.UnixMilli(ends).Sub(told)/2, day))

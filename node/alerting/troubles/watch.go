@@ -58,6 +58,7 @@ type Watch struct {
 	seen     map[string]*sighting
 	gone     map[string]time.Time
 	appeared map[string][]time.Time
+	excused  map[string]excuse
 	// inherited has the troubles that were open when the watch began, and that it has not seen yet.
 	inherited map[string]bool
 }
@@ -80,7 +81,7 @@ type sighting struct {
 // NewWatch returns a watch that writes into the log.
 func NewWatch(log *Log, speed Speed) *Watch {
 	w := &Watch{log: log, speed: speed, ran: map[string]time.Time{}, gone: map[string]time.Time{}, appeared: map[string][]time.Time{}}
-	w.inherited = map[string]bool{}
+	w.inherited, w.excused = map[string]bool{}, map[string]excuse{}
 	for key, t := range log.troubles {
 		w.inherited[key] = isOpen(t)
 	}
@@ -95,7 +96,8 @@ func (w *Watch) Observe(s Survey, channels []string, now time.Time) {
 	}
 	s.Findings, w.missing = w.takeHints(s), s.Missing
 	earlier := slices.DeleteFunc(w.faults, func(f *doctorv1.Finding) bool { return w.ran[f.GetCode()].Equal(now) })
-	w.faults = slices.DeleteFunc(doctor.Fold(slices.Concat(s.Findings, earlier)), func(f *doctorv1.Finding) bool { return f.GetResult() < doctor.Warn })
+	found := slices.Concat(w.withoutDrainedGroups(s.Findings, now), earlier)
+	w.faults = slices.DeleteFunc(doctor.Fold(found), func(f *doctorv1.Finding) bool { return f.GetResult() < doctor.Warn })
 	before := w.seen
 	w.seen = map[string]*sighting{}
 	for rest := w.faults; len(rest) > 0; {
@@ -313,6 +315,8 @@ func (w *Watch) end(survey Survey, now time.Time) {
 		f := t.GetFinding()
 		switch {
 		case !isOpen(t), w.seen[key] != nil, w.seen[worseOf(f)] != nil, lingering[key], survey.undecided(f), w.lastsUnderAnotherCheck(f):
+			delete(w.gone, key)
+		case w.excused[key].last.Equal(now): // An alert from before the drain ends only with its fault.
 			delete(w.gone, key)
 		case !w.ran[f.GetCode()].Equal(now):
 		case w.gone[key].IsZero():

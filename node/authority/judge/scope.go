@@ -86,6 +86,9 @@ func asksForDrain(r *topologyv1.DrainRequest, after *directory.Object) bool {
 	if !ok || !names(r.GetName(), key) || !strings.HasSuffix(key.Kind, r.GetKind()) { // the kind may be empty, or "Connector"
 		return false
 	}
+	if key.Kind == directory.KindRoutingGroup && r.GetKind() != key.Kind { // A server may have the name of its routing group.
+		return false
+	}
 	mode := directoryv1.DrainMode_value["DRAIN_MODE_"+strings.ToUpper(r.GetMode())] // "none" is the zero value
 	return drained.GetDrain() == directoryv1.DrainMode(mode)
 }

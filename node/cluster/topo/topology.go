@@ -78,7 +78,8 @@ func (b *builder) group(name string) routing.GUID {
 }
 
 func (b *builder) server(s directory.Server) routing.Server {
-	out := routing.Server{GUID: routing.GUID(s.GUID), Name: s.Name, Group: b.group(s.Spec.GetRoutingGroup()), Up: true, Drain: drainMode(s.Spec.GetDrain())}
+	out := routing.Server{GUID: routing.GUID(s.GUID), Name: s.Name, Group: b.group(s.Spec.GetRoutingGroup()), Up: true, Drain: drainMode(b.conf.DrainOf(s))}
+	out.GroupDrain = out.Drain == routing.DrainHard && drainMode(s.Spec.GetDrain()) != routing.DrainHard
 	r := b.table.Get(linkstate.GUID(s.GUID))
 	if r == nil {
 		// It never ran, or it is this node that knows nobody yet: then all are alike.
@@ -198,7 +199,7 @@ func LinkReason(reason string, suppressedUntilMs int64) string {
 func AsConfigured(conf *directory.Configuration, self mail.GUID) routing.Topology {
 	top := Build(conf, nil, self, 0)
 	for i := range top.Servers {
-		top.Servers[i].Drain = routing.DrainNone
+		top.Servers[i].Drain, top.Servers[i].GroupDrain = routing.DrainNone, false
 	}
 	for i := range top.Connectors {
 		top.Connectors[i].Drain = routing.DrainNone

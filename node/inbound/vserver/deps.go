@@ -252,6 +252,7 @@ func (d Deps) withDefaults() Deps {
 
 // isDrained reports whether an administrator has drained this node fully, so that it takes mail only from other nodes.
 func (d *Deps) isDrained() bool {
-	s, _ := d.Directory.Config().ServerByGUID(d.Self)
-	return s.Spec.GetDrain() == directoryv1.DrainMode_DRAIN_MODE_HARD
+	conf := d.Directory.Config()
+	s, _ := conf.ServerByGUID(d.Self)
+	return conf.DrainOf(s) == directoryv1.DrainMode_DRAIN_MODE_HARD
 }

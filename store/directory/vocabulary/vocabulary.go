@@ -106,7 +106,7 @@ func Parse(lines []string) Vocabulary {
 
 // sincePrevious has the terms that the previous release lacks, in the form of [Vocabulary.Lines].
 // previous.TestMixed compares the result with that release, and names the lines that belong here.
-var sincePrevious = []string{"MailRule 16 17", "MailRuleAction 8", "Security 2"}
+var sincePrevious = []string{"MailRule 16 17", "MailRuleAction 8", "RoutingGroup 70 71", "Security 2"}
 
 // Previous returns the vocabulary of the previous release, which is the oldest version that can run beside this one.
 func Previous() Vocabulary {

@@ -45,6 +45,7 @@ var cases = []struct {
 	{"essential-server", essentialServer},
 	{"connector-test", connectorTest},
 	{"renamed-group", renamedGroup},
+	{"group-drain", groupDrain},
 	{"files-in-backups", filesInBackups},
 }
 
@@ -252,4 +253,9 @@ func highVolumeEmail(t *testing.T, p pair) {
 	p.change(p.there, "patch SMTPConnector %s disabled=true", name)
 	p.shows(p.here, "get SMTPConnector "+name+" -o yaml", "preset: microsoft365-hve", "disabled: true")
 	p.change(p.there, "delete SMTPConnector %s", name)
+}
+
+// A node of the previous release would ignore the drain of its routing group, so nodes of both releases refuse it.
+func groupDrain(t *testing.T, p pair) {
+	harness.Must(t, p.ctl(current, p.here, "", "group drain berlin").Says(4, "nothing was drained", "cannot drain a routing group"))
 }

@@ -71,6 +71,8 @@ var recordedCommands = []recordedCommand{
 	{"connector dequeue | out", "fetch the mail of out"},
 	{"node drain | oslo-1 --soft", "set the drain of oslo-1 to soft"},
 	{"node undrain | oslo-1", "set the drain of oslo-1 to none"},
+	{"group drain | oslo --soft", "set the drain of the routing group oslo to soft"},
+	{"group undrain | oslo", "set the drain of the routing group oslo to none"},
 	{"node outbound disable | --all-nodes --yes --reason storm", "disable outbound mail on all nodes"},
 	{"message show | $MESSAGE --header", "read the header of"},
 	{"message export | $MESSAGE $DIR/message.eml", "export "},

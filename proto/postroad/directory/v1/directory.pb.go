@@ -138,7 +138,7 @@ func (SecondCopyMode) EnumDescriptor() ([]byte, []int) {
 	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{1}
 }
 
-// How far a server or connector is taken out of service.
+// How far a server, routing group or connector is taken out of service.
 type DrainMode int32
 
 const (
@@ -3068,8 +3068,13 @@ type RoutingGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A note for administrators. It has no effect on mail.
 	// Default: none. Example: Head office.
-	Description   string      `protobuf:"bytes,1,opt,name=description,proto3" json:"description,omitempty"`
-	SecondCopy    *SecondCopy `protobuf:"bytes,100,opt,name=second_copy,json=secondCopy,proto3" json:"second_copy,omitempty"`
+	Description string      `protobuf:"bytes,1,opt,name=description,proto3" json:"description,omitempty"`
+	SecondCopy  *SecondCopy `protobuf:"bytes,100,opt,name=second_copy,json=secondCopy,proto3" json:"second_copy,omitempty"`
+	// Drains all servers of the routing group, so that the site can be switched off. A server with a
+	// drain of its own has the stronger of the two. `postroadctl group drain` sets this field.
+	// Default: not drained. Example: hard.
+	Drain         DrainMode  `protobuf:"varint,70,opt,name=drain,proto3,enum=postroad.directory.v1.DrainMode" json:"drain,omitempty"`
+	DrainNote     *DrainNote `protobuf:"bytes,71,opt,name=drain_note,json=drainNote,proto3" json:"drain_note,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3114,6 +3119,20 @@ func (x *RoutingGroup) GetDescription() string {
 func (x *RoutingGroup) GetSecondCopy() *SecondCopy {
 	if x != nil {
 		return x.SecondCopy
+	}
+	return nil
+}
+
+func (x *RoutingGroup) GetDrain() DrainMode {
+	if x != nil {
+		return x.Drain
+	}
+	return DrainMode_DRAIN_MODE_UNSPECIFIED
+}
+
+func (x *RoutingGroup) GetDrainNote() *DrainNote {
+	if x != nil {
+		return x.DrainNote
 	}
 	return nil
 }
@@ -3601,7 +3620,7 @@ func (x *ServerOutbound) GetMaxConnections() int32 {
 	return 0
 }
 
-// A record of who drained the server or connector, when and why. The drain commands write it. It
+// A record of who drained the object, when and why. The drain commands write it. It
 // has no effect on mail, except that a server with the reason "node remove" hands its mail over.
 type DrainNote struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -12611,11 +12630,14 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\rrefute_within\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\frefuteWithin\x12<\n" +
 	"\fanti_entropy\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\vantiEntropy\x12@\n" +
 	"\x0ediverged_after\x18\n" +
-	" \x01(\v2\x19.google.protobuf.DurationR\rdivergedAfter\"t\n" +
+	" \x01(\v2\x19.google.protobuf.DurationR\rdivergedAfter\"\xed\x01\n" +
 	"\fRoutingGroup\x12 \n" +
 	"\vdescription\x18\x01 \x01(\tR\vdescription\x12B\n" +
 	"\vsecond_copy\x18d \x01(\v2!.postroad.directory.v1.SecondCopyR\n" +
-	"secondCopy\"\xb8\x02\n" +
+	"secondCopy\x126\n" +
+	"\x05drain\x18F \x01(\x0e2 .postroad.directory.v1.DrainModeR\x05drain\x12?\n" +
+	"\n" +
+	"drain_note\x18G \x01(\v2 .postroad.directory.v1.DrainNoteR\tdrainNote\"\xb8\x02\n" +
 	"\fBackPressure\x12(\n" +
 	"\x10disk_size_medium\x18\x01 \x01(\x03R\x0ediskSizeMedium\x12$\n" +
 	"\x0edisk_size_high\x18\x02 \x01(\x03R\fdiskSizeHigh\x12#\n" +
@@ -13752,188 +13774,190 @@ var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	127, // 39: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
 	127, // 40: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
 	36,  // 41: postroad.directory.v1.RoutingGroup.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	45,  // 42: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
-	2,   // 43: postroad.directory.v1.Server.drain:type_name -> postroad.directory.v1.DrainMode
-	43,  // 44: postroad.directory.v1.Server.outbound:type_name -> postroad.directory.v1.ServerOutbound
-	40,  // 45: postroad.directory.v1.Server.back_pressure:type_name -> postroad.directory.v1.BackPressure
-	44,  // 46: postroad.directory.v1.Server.drain_note:type_name -> postroad.directory.v1.DrainNote
-	42,  // 47: postroad.directory.v1.Server.local_senders:type_name -> postroad.directory.v1.LocalSender
-	63,  // 48: postroad.directory.v1.Server.local_milters:type_name -> postroad.directory.v1.Milter
-	13,  // 49: postroad.directory.v1.LocalSender.scanner:type_name -> postroad.directory.v1.Scanner
-	46,  // 50: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
-	47,  // 51: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
-	67,  // 52: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
-	71,  // 53: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
-	74,  // 54: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
-	76,  // 55: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
-	77,  // 56: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
-	79,  // 57: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
-	5,   // 58: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
-	6,   // 59: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
-	52,  // 60: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
-	53,  // 61: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
-	54,  // 62: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
-	55,  // 63: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
-	56,  // 64: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
-	57,  // 65: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
-	58,  // 66: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
-	60,  // 67: postroad.directory.v1.VirtualServer.checks:type_name -> postroad.directory.v1.Check
-	65,  // 68: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
-	66,  // 69: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
-	63,  // 70: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
-	36,  // 71: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	50,  // 72: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
-	51,  // 73: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
-	49,  // 74: postroad.directory.v1.VirtualServer.api:type_name -> postroad.directory.v1.SubmissionAPI
-	3,   // 75: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
-	127, // 76: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	4,   // 77: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
-	7,   // 78: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
-	7,   // 79: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
-	127, // 80: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
-	127, // 81: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
-	8,   // 82: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
-	127, // 83: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
-	127, // 84: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
-	59,  // 85: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
-	127, // 86: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
-	9,   // 87: postroad.directory.v1.Check.refuse:type_name -> postroad.directory.v1.Defect
-	62,  // 88: postroad.directory.v1.Check.policy_service:type_name -> postroad.directory.v1.PolicyService
-	10,  // 89: postroad.directory.v1.Check.stage:type_name -> postroad.directory.v1.CheckStage
-	61,  // 90: postroad.directory.v1.Check.zones:type_name -> postroad.directory.v1.WeightedList
-	127, // 91: postroad.directory.v1.PolicyService.timeout:type_name -> google.protobuf.Duration
-	64,  // 92: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
-	11,  // 93: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
-	127, // 94: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
-	127, // 95: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
-	127, // 96: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
-	12,  // 97: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
-	70,  // 98: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
-	68,  // 99: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
-	69,  // 100: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
-	73,  // 101: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	72,  // 102: postroad.directory.v1.ServerAuthentication.windows:type_name -> postroad.directory.v1.WindowsAuthentication
-	13,  // 103: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
-	127, // 104: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
-	127, // 105: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
-	127, // 106: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
-	127, // 107: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
-	127, // 108: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
-	127, // 109: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
-	127, // 110: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
-	127, // 111: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
-	127, // 112: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
-	127, // 113: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
-	127, // 114: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
-	127, // 115: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
-	127, // 116: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
-	127, // 117: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
-	78,  // 118: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
-	78,  // 119: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
-	127, // 120: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
-	127, // 121: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
-	127, // 122: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
-	14,  // 123: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
-	80,  // 124: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
-	81,  // 125: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
-	96,  // 126: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	127, // 127: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
-	127, // 128: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
-	127, // 129: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
-	127, // 130: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
-	127, // 131: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
-	127, // 132: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
-	127, // 133: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
-	127, // 134: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
-	127, // 135: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
-	83,  // 136: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
-	127, // 137: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
-	127, // 138: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
-	127, // 139: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
-	84,  // 140: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	82,  // 141: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
-	16,  // 142: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	2,   // 143: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	44,  // 144: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 145: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
-	85,  // 146: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	86,  // 147: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	17,  // 148: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
-	88,  // 149: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	18,  // 150: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
-	95,  // 151: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
-	84,  // 152: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	82,  // 153: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
-	16,  // 154: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	19,  // 155: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	14,  // 156: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
-	96,  // 157: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	2,   // 158: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	44,  // 159: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 160: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
-	85,  // 161: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	86,  // 162: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	94,  // 163: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
-	63,  // 164: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
-	21,  // 165: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
-	93,  // 166: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
-	20,  // 167: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
-	91,  // 168: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
-	92,  // 169: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
-	90,  // 170: postroad.directory.v1.SMTPConnector.sender_policy:type_name -> postroad.directory.v1.ConnectorSenderPolicy
-	22,  // 171: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
-	96,  // 172: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	127, // 173: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
-	97,  // 174: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
-	88,  // 175: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	18,  // 176: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
-	47,  // 177: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
-	84,  // 178: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	82,  // 179: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
-	2,   // 180: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	44,  // 181: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 182: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
-	85,  // 183: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	86,  // 184: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	63,  // 185: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
-	16,  // 186: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	19,  // 187: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	100, // 188: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
-	104, // 189: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
-	106, // 190: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
-	107, // 191: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
-	102, // 192: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
-	103, // 193: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
-	105, // 194: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
-	23,  // 195: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
-	112, // 196: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
-	111, // 197: postroad.directory.v1.Account.api_keys:type_name -> postroad.directory.v1.APIKey
-	24,  // 198: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
-	25,  // 199: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
-	27,  // 200: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
-	26,  // 201: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
-	118, // 202: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
-	119, // 203: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
-	14,  // 204: postroad.directory.v1.MailRule.tls:type_name -> postroad.directory.v1.TLSPolicy
-	28,  // 205: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
-	96,  // 206: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	122, // 207: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
-	127, // 208: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
-	127, // 209: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
-	127, // 210: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
-	124, // 211: postroad.directory.v1.SignIn.oidc:type_name -> postroad.directory.v1.OpenIDProvider
-	73,  // 212: postroad.directory.v1.SignIn.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	125, // 213: postroad.directory.v1.SignIn.admins:type_name -> postroad.directory.v1.RoleHolders
-	125, // 214: postroad.directory.v1.SignIn.operators:type_name -> postroad.directory.v1.RoleHolders
-	125, // 215: postroad.directory.v1.SignIn.viewers:type_name -> postroad.directory.v1.RoleHolders
-	125, // 216: postroad.directory.v1.SignIn.helpdesk:type_name -> postroad.directory.v1.RoleHolders
-	29,  // 217: postroad.directory.v1.ConsoleUser.role:type_name -> postroad.directory.v1.ConsoleRole
-	112, // 218: postroad.directory.v1.ConsoleUser.keys:type_name -> postroad.directory.v1.ScramKeys
-	219, // [219:219] is the sub-list for method output_type
-	219, // [219:219] is the sub-list for method input_type
-	219, // [219:219] is the sub-list for extension type_name
-	219, // [219:219] is the sub-list for extension extendee
-	0,   // [0:219] is the sub-list for field type_name
+	2,   // 42: postroad.directory.v1.RoutingGroup.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 43: postroad.directory.v1.RoutingGroup.drain_note:type_name -> postroad.directory.v1.DrainNote
+	45,  // 44: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
+	2,   // 45: postroad.directory.v1.Server.drain:type_name -> postroad.directory.v1.DrainMode
+	43,  // 46: postroad.directory.v1.Server.outbound:type_name -> postroad.directory.v1.ServerOutbound
+	40,  // 47: postroad.directory.v1.Server.back_pressure:type_name -> postroad.directory.v1.BackPressure
+	44,  // 48: postroad.directory.v1.Server.drain_note:type_name -> postroad.directory.v1.DrainNote
+	42,  // 49: postroad.directory.v1.Server.local_senders:type_name -> postroad.directory.v1.LocalSender
+	63,  // 50: postroad.directory.v1.Server.local_milters:type_name -> postroad.directory.v1.Milter
+	13,  // 51: postroad.directory.v1.LocalSender.scanner:type_name -> postroad.directory.v1.Scanner
+	46,  // 52: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
+	47,  // 53: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
+	67,  // 54: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
+	71,  // 55: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
+	74,  // 56: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
+	76,  // 57: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
+	77,  // 58: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
+	79,  // 59: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
+	5,   // 60: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
+	6,   // 61: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
+	52,  // 62: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
+	53,  // 63: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
+	54,  // 64: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
+	55,  // 65: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
+	56,  // 66: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
+	57,  // 67: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
+	58,  // 68: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
+	60,  // 69: postroad.directory.v1.VirtualServer.checks:type_name -> postroad.directory.v1.Check
+	65,  // 70: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
+	66,  // 71: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
+	63,  // 72: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
+	36,  // 73: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	50,  // 74: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
+	51,  // 75: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
+	49,  // 76: postroad.directory.v1.VirtualServer.api:type_name -> postroad.directory.v1.SubmissionAPI
+	3,   // 77: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
+	127, // 78: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	4,   // 79: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
+	7,   // 80: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
+	7,   // 81: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
+	127, // 82: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
+	127, // 83: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
+	8,   // 84: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
+	127, // 85: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
+	127, // 86: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
+	59,  // 87: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
+	127, // 88: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
+	9,   // 89: postroad.directory.v1.Check.refuse:type_name -> postroad.directory.v1.Defect
+	62,  // 90: postroad.directory.v1.Check.policy_service:type_name -> postroad.directory.v1.PolicyService
+	10,  // 91: postroad.directory.v1.Check.stage:type_name -> postroad.directory.v1.CheckStage
+	61,  // 92: postroad.directory.v1.Check.zones:type_name -> postroad.directory.v1.WeightedList
+	127, // 93: postroad.directory.v1.PolicyService.timeout:type_name -> google.protobuf.Duration
+	64,  // 94: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
+	11,  // 95: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
+	127, // 96: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
+	127, // 97: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
+	127, // 98: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
+	12,  // 99: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
+	70,  // 100: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
+	68,  // 101: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
+	69,  // 102: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
+	73,  // 103: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	72,  // 104: postroad.directory.v1.ServerAuthentication.windows:type_name -> postroad.directory.v1.WindowsAuthentication
+	13,  // 105: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
+	127, // 106: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
+	127, // 107: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
+	127, // 108: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
+	127, // 109: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
+	127, // 110: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
+	127, // 111: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
+	127, // 112: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
+	127, // 113: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
+	127, // 114: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
+	127, // 115: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
+	127, // 116: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
+	127, // 117: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
+	127, // 118: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
+	127, // 119: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
+	78,  // 120: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
+	78,  // 121: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
+	127, // 122: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
+	127, // 123: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
+	127, // 124: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
+	14,  // 125: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
+	80,  // 126: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
+	81,  // 127: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
+	96,  // 128: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	127, // 129: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
+	127, // 130: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
+	127, // 131: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
+	127, // 132: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
+	127, // 133: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
+	127, // 134: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
+	127, // 135: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
+	127, // 136: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
+	127, // 137: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
+	83,  // 138: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
+	127, // 139: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
+	127, // 140: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
+	127, // 141: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
+	84,  // 142: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	82,  // 143: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
+	16,  // 144: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	2,   // 145: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 146: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 147: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
+	85,  // 148: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	86,  // 149: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	17,  // 150: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
+	88,  // 151: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	18,  // 152: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
+	95,  // 153: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
+	84,  // 154: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	82,  // 155: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
+	16,  // 156: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	19,  // 157: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	14,  // 158: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
+	96,  // 159: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	2,   // 160: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 161: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 162: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
+	85,  // 163: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	86,  // 164: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	94,  // 165: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
+	63,  // 166: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
+	21,  // 167: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
+	93,  // 168: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
+	20,  // 169: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
+	91,  // 170: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
+	92,  // 171: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
+	90,  // 172: postroad.directory.v1.SMTPConnector.sender_policy:type_name -> postroad.directory.v1.ConnectorSenderPolicy
+	22,  // 173: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
+	96,  // 174: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	127, // 175: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
+	97,  // 176: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
+	88,  // 177: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	18,  // 178: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
+	47,  // 179: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
+	84,  // 180: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	82,  // 181: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
+	2,   // 182: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 183: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 184: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
+	85,  // 185: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	86,  // 186: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	63,  // 187: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
+	16,  // 188: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	19,  // 189: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	100, // 190: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
+	104, // 191: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
+	106, // 192: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
+	107, // 193: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
+	102, // 194: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
+	103, // 195: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
+	105, // 196: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
+	23,  // 197: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
+	112, // 198: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
+	111, // 199: postroad.directory.v1.Account.api_keys:type_name -> postroad.directory.v1.APIKey
+	24,  // 200: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
+	25,  // 201: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
+	27,  // 202: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
+	26,  // 203: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
+	118, // 204: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
+	119, // 205: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
+	14,  // 206: postroad.directory.v1.MailRule.tls:type_name -> postroad.directory.v1.TLSPolicy
+	28,  // 207: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
+	96,  // 208: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	122, // 209: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	127, // 210: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
+	127, // 211: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
+	127, // 212: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
+	124, // 213: postroad.directory.v1.SignIn.oidc:type_name -> postroad.directory.v1.OpenIDProvider
+	73,  // 214: postroad.directory.v1.SignIn.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	125, // 215: postroad.directory.v1.SignIn.admins:type_name -> postroad.directory.v1.RoleHolders
+	125, // 216: postroad.directory.v1.SignIn.operators:type_name -> postroad.directory.v1.RoleHolders
+	125, // 217: postroad.directory.v1.SignIn.viewers:type_name -> postroad.directory.v1.RoleHolders
+	125, // 218: postroad.directory.v1.SignIn.helpdesk:type_name -> postroad.directory.v1.RoleHolders
+	29,  // 219: postroad.directory.v1.ConsoleUser.role:type_name -> postroad.directory.v1.ConsoleRole
+	112, // 220: postroad.directory.v1.ConsoleUser.keys:type_name -> postroad.directory.v1.ScramKeys
+	221, // [221:221] is the sub-list for method output_type
+	221, // [221:221] is the sub-list for method input_type
+	221, // [221:221] is the sub-list for extension type_name
+	221, // [221:221] is the sub-list for extension extendee
+	0,   // [0:221] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_directory_proto_init() }

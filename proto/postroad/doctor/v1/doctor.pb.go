@@ -121,7 +121,7 @@ const (
 	RemedyKind_REMEDY_KIND_RETRY RemedyKind = 6
 	// The remedy sends the failed mail of the node again.
 	RemedyKind_REMEDY_KIND_RESEND RemedyKind = 7
-	// The remedy ends the drain of the node.
+	// The remedy ends the drain of the node or the routing group.
 	RemedyKind_REMEDY_KIND_UNDRAIN RemedyKind = 8
 	// The remedy makes a Device of the client.
 	RemedyKind_REMEDY_KIND_ALLOW_DEVICE RemedyKind = 9
@@ -866,8 +866,11 @@ type Finding struct {
 	// This is set on a hold that a failed authentication has caused. Its cure also applies to the link and the queues of
 	// that connector.
 	AuthenticationFailed bool `protobuf:"varint,41,opt,name=authentication_failed,json=authenticationFailed,proto3" json:"authentication_failed,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// True if the finding says only that a host or link of a drained routing group is down. It raises
+	// no alert.
+	OfDrainedGroup bool `protobuf:"varint,70,opt,name=of_drained_group,json=ofDrainedGroup,proto3" json:"of_drained_group,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Finding) Reset() {
@@ -1040,6 +1043,13 @@ func (x *Finding) GetAuthenticationFailed() bool {
 	return false
 }
 
+func (x *Finding) GetOfDrainedGroup() bool {
+	if x != nil {
+		return x.OfDrainedGroup
+	}
+	return false
+}
+
 // Remedy is a step of a cure that needs no shell.
 type Remedy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1050,7 +1060,9 @@ type Remedy struct {
 	// This node is to be undrained, or has the failed mail.
 	Node string `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
 	// This is the IP address of the client that is to be allowed.
-	Client        string `protobuf:"bytes,4,opt,name=client,proto3" json:"client,omitempty"`
+	Client string `protobuf:"bytes,4,opt,name=client,proto3" json:"client,omitempty"`
+	// This routing group is to be undrained, in place of a node.
+	Group         string `protobuf:"bytes,70,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1109,6 +1121,13 @@ func (x *Remedy) GetNode() string {
 func (x *Remedy) GetClient() string {
 	if x != nil {
 		return x.Client
+	}
+	return ""
+}
+
+func (x *Remedy) GetGroup() string {
+	if x != nil {
+		return x.Group
 	}
 	return ""
 }
@@ -1208,6 +1227,7 @@ func (x *Silence) GetUntilUnixMs() int64 {
 type MayStopRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// This is the node that would be stopped. Several nodes are separated by commas, and are judged as stopped together.
+	// A routing group stands for all its servers. A name that both have means the server, unless it is written as "RoutingGroup/NAME".
 	Node          string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1262,7 +1282,9 @@ type MayStopResponse struct {
 	// These nodes did not answer, for the reason given.
 	Missing map[string]string `protobuf:"bytes,4,rep,name=missing,proto3" json:"missing,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// These members of etcd run on the node's host.
-	Members       []*v1.Member `protobuf:"bytes,5,rep,name=members,proto3" json:"members,omitempty"`
+	Members []*v1.Member `protobuf:"bytes,5,rep,name=members,proto3" json:"members,omitempty"`
+	// There is a warning for each name in the request that could mean something else too.
+	Warnings      []string `protobuf:"bytes,70,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1328,6 +1350,13 @@ func (x *MayStopResponse) GetMissing() map[string]string {
 func (x *MayStopResponse) GetMembers() []*v1.Member {
 	if x != nil {
 		return x.Members
+	}
+	return nil
+}
+
+func (x *MayStopResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -1471,7 +1500,7 @@ const file_postroad_doctor_v1_doctor_proto_rawDesc = "" +
 	"\x06backup\x18\x05 \x01(\bR\x06backup\x12!\n" +
 	"\ftarget_group\x18\x06 \x01(\tR\vtargetGroup\x12#\n" +
 	"\rsome_deferred\x18\a \x01(\bR\fsomeDeferred\x12\x1e\n" +
-	"\vsent_ago_ms\x18\b \x01(\x03R\tsentAgoMs\"\xaf\x05\n" +
+	"\vsent_ago_ms\x18\b \x01(\x03R\tsentAgoMs\"\xd9\x05\n" +
 	"\aFinding\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12,\n" +
 	"\x04area\x18\x02 \x01(\x0e2\x18.postroad.doctor.v1.AreaR\x04area\x122\n" +
@@ -1496,12 +1525,14 @@ const file_postroad_doctor_v1_doctor_proto_rawDesc = "" +
 	"last_error\x18\x1a \x01(\tR\tlastError\x12\x14\n" +
 	"\x05fault\x18\x1b \x01(\tR\x05fault\x12\x18\n" +
 	"\apending\x18( \x01(\bR\apending\x123\n" +
-	"\x15authentication_failed\x18) \x01(\bR\x14authenticationFailed\"\x80\x01\n" +
+	"\x15authentication_failed\x18) \x01(\bR\x14authenticationFailed\x12(\n" +
+	"\x10of_drained_group\x18F \x01(\bR\x0eofDrainedGroup\"\x96\x01\n" +
 	"\x06Remedy\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.postroad.doctor.v1.RemedyKindR\x04kind\x12\x16\n" +
 	"\x06filter\x18\x02 \x01(\tR\x06filter\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x16\n" +
-	"\x06client\x18\x04 \x01(\tR\x06client\"\xab\x01\n" +
+	"\x06client\x18\x04 \x01(\tR\x06client\x12\x14\n" +
+	"\x05group\x18F \x01(\tR\x05group\"\xab\x01\n" +
 	"\aSilence\x12\x14\n" +
 	"\x05check\x18\x01 \x01(\tR\x05check\x12\x16\n" +
 	"\x06object\x18\x02 \x01(\tR\x06object\x12\x0e\n" +
@@ -1510,13 +1541,14 @@ const file_postroad_doctor_v1_doctor_proto_rawDesc = "" +
 	"\x0fchanged_unix_ms\x18\x05 \x01(\x03R\rchangedUnixMs\x12\"\n" +
 	"\runtil_unix_ms\x18\x06 \x01(\x03R\vuntilUnixMs\"$\n" +
 	"\x0eMayStopRequest\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\"\xba\x02\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\"\xd6\x02\n" +
 	"\x0fMayStopResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x19\n" +
 	"\bmay_stop\x18\x02 \x01(\bR\amayStop\x127\n" +
 	"\bfindings\x18\x03 \x03(\v2\x1b.postroad.doctor.v1.FindingR\bfindings\x12J\n" +
 	"\amissing\x18\x04 \x03(\v20.postroad.doctor.v1.MayStopResponse.MissingEntryR\amissing\x127\n" +
-	"\amembers\x18\x05 \x03(\v2\x1d.postroad.directory.v1.MemberR\amembers\x1a:\n" +
+	"\amembers\x18\x05 \x03(\v2\x1d.postroad.directory.v1.MemberR\amembers\x12\x1a\n" +
+	"\bwarnings\x18F \x03(\tR\bwarnings\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\")\n" +

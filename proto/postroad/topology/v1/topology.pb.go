@@ -250,7 +250,9 @@ type Group struct {
 	// The name of the routing group.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The servers in the routing group.
-	Servers       []*Server `protobuf:"bytes,2,rep,name=servers,proto3" json:"servers,omitempty"`
+	Servers []*Server `protobuf:"bytes,2,rep,name=servers,proto3" json:"servers,omitempty"`
+	// How the routing group is drained: "soft" or "hard". It is empty if the routing group is not drained.
+	Drain         string `protobuf:"bytes,70,opt,name=drain,proto3" json:"drain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -299,6 +301,13 @@ func (x *Group) GetServers() []*Server {
 	return nil
 }
 
+func (x *Group) GetDrain() string {
+	if x != nil {
+		return x.Drain
+	}
+	return ""
+}
+
 // Server is a server with its present state.
 type Server struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -308,7 +317,8 @@ type Server struct {
 	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	// The "host:port" at which other nodes hand mail to the server.
 	SmtpAddress string `protobuf:"bytes,3,opt,name=smtp_address,json=smtpAddress,proto3" json:"smtp_address,omitempty"`
-	// How the server is drained: "soft" or "hard". It is empty if the server is not drained.
+	// How the server is drained, by itself or with its routing group: "soft" or "hard". It is empty
+	// if the server is not drained.
 	Drain string `protobuf:"bytes,4,opt,name=drain,proto3" json:"drain,omitempty"`
 	// Why the server refuses the mail of other nodes for now. It is empty if the server takes mail.
 	Refusal string `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`
@@ -319,9 +329,11 @@ type Server struct {
 	// route.
 	SlowDisk bool `protobuf:"varint,7,opt,name=slow_disk,json=slowDisk,proto3" json:"slow_disk,omitempty"`
 	// Set if the server's host has never joined. The state then says only what routing assumes.
-	NewHost       *v1.NewHost `protobuf:"bytes,8,opt,name=new_host,json=newHost,proto3" json:"new_host,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	NewHost *v1.NewHost `protobuf:"bytes,8,opt,name=new_host,json=newHost,proto3" json:"new_host,omitempty"`
+	// True if the server's routing group is drained, and the server has no drain of its own.
+	DrainedWithGroup bool `protobuf:"varint,70,opt,name=drained_with_group,json=drainedWithGroup,proto3" json:"drained_with_group,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Server) Reset() {
@@ -408,6 +420,13 @@ func (x *Server) GetNewHost() *v1.NewHost {
 		return x.NewHost
 	}
 	return nil
+}
+
+func (x *Server) GetDrainedWithGroup() bool {
+	if x != nil {
+		return x.DrainedWithGroup
+	}
+	return false
 }
 
 // Connector is a connector with its present state.
@@ -2013,7 +2032,8 @@ func (x *TableChange) GetExamples() []string {
 // WhatIfRequest is the request of the call WhatIf.
 type WhatIfRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The connectors that would be down.
+	// The connectors, servers and routing groups that would be down. A name that several of them
+	// have is looked up in that order, unless it is written as "Server/NAME" or "RoutingGroup/NAME".
 	Down []string `protobuf:"bytes,1,rep,name=down,proto3" json:"down,omitempty"`
 	// The connectors that would have another cost.
 	Costs []*NewCost `protobuf:"bytes,2,rep,name=costs,proto3" json:"costs,omitempty"`
@@ -2287,6 +2307,8 @@ type WhatIfResponse struct {
 	// The servers that could no longer send to any other routing group, while another server of their
 	// group still could.
 	CutOffServers []string `protobuf:"bytes,24,rep,name=cut_off_servers,json=cutOffServers,proto3" json:"cut_off_servers,omitempty"`
+	// A warning for each name in the request that could mean something else too.
+	Warnings      []string `protobuf:"bytes,70,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2429,6 +2451,13 @@ func (x *WhatIfResponse) GetDegraded() []*SupposedDegradation {
 func (x *WhatIfResponse) GetCutOffServers() []string {
 	if x != nil {
 		return x.CutOffServers
+	}
+	return nil
+}
+
+func (x *WhatIfResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -3476,10 +3505,10 @@ func (x *Flow) GetEnteredBytes() int64 {
 // DrainRequest is the request of the call Drain.
 type DrainRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The kind of object: "Server", a kind of connector, or "Connector" for any kind of connector.
-	// The default is whichever object has the name.
+	// The kind of object: "Server", "RoutingGroup", a kind of connector, or "Connector" for any kind
+	// of connector. The default is whichever server or connector has the name.
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	// The name of the server or connector.
+	// The name of the object.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// With "hard" it gets no new mail. With "soft" it is used only if nothing else is left. "none"
 	// ends the drain.
@@ -3582,7 +3611,8 @@ type DrainResponse struct {
 	Revision int64 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The routes that change.
 	Effects *WhatIfResponse `protobuf:"bytes,6,opt,name=effects,proto3" json:"effects,omitempty"`
-	// The servers whose queues have to empty: the server itself, or the bridgeheads of the connector.
+	// The servers whose queues have to empty: the server itself, those of the routing group, or the
+	// bridgeheads of the connector.
 	Nodes []string `protobuf:"bytes,7,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	// Consequences that the administrator should know about.
 	Warnings []string `protobuf:"bytes,8,rep,name=warnings,proto3" json:"warnings,omitempty"`
@@ -4457,10 +4487,11 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\amissing\x18\a \x03(\v2/.postroad.topology.v1.ShowResponse.MissingEntryR\amissing\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"S\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x126\n" +
-	"\aservers\x18\x02 \x03(\v2\x1c.postroad.topology.v1.ServerR\aservers\"\x85\x02\n" +
+	"\aservers\x18\x02 \x03(\v2\x1c.postroad.topology.v1.ServerR\aservers\x12\x14\n" +
+	"\x05drain\x18F \x01(\tR\x05drain\"\xb3\x02\n" +
 	"\x06Server\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12!\n" +
@@ -4469,7 +4500,8 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\arefusal\x18\x05 \x01(\tR\arefusal\x12)\n" +
 	"\x10beyond_partition\x18\x06 \x01(\bR\x0fbeyondPartition\x12\x1b\n" +
 	"\tslow_disk\x18\a \x01(\bR\bslowDisk\x126\n" +
-	"\bnew_host\x18\b \x01(\v2\x1b.postroad.issuer.v1.NewHostR\anewHost\"\x9e\x05\n" +
+	"\bnew_host\x18\b \x01(\v2\x1b.postroad.issuer.v1.NewHostR\anewHost\x12,\n" +
+	"\x12drained_with_group\x18F \x01(\bR\x10drainedWithGroup\"\x9e\x05\n" +
 	"\tConnector\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12!\n" +
@@ -4637,7 +4669,7 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\x04cost\x18\x02 \x01(\x05R\x04cost\"2\n" +
 	"\bNewDrain\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04mode\x18\x02 \x01(\tR\x04mode\"\xdc\x06\n" +
+	"\x04mode\x18\x02 \x01(\tR\x04mode\"\xf8\x06\n" +
 	"\x0eWhatIfResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12#\n" +
 	"\rtable_version\x18\x02 \x01(\x04R\ftableVersion\x123\n" +
@@ -4656,7 +4688,8 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\asending\x18\x15 \x03(\v2#.postroad.topology.v1.SendingChangeR\asending\x12I\n" +
 	"\ras_configured\x18\x16 \x01(\v2$.postroad.topology.v1.WhatIfResponseR\fasConfigured\x12E\n" +
 	"\bdegraded\x18\x17 \x03(\v2).postroad.topology.v1.SupposedDegradationR\bdegraded\x12&\n" +
-	"\x0fcut_off_servers\x18\x18 \x03(\tR\rcutOffServers\x1a:\n" +
+	"\x0fcut_off_servers\x18\x18 \x03(\tR\rcutOffServers\x12\x1a\n" +
+	"\bwarnings\x18F \x03(\tR\bwarnings\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"L\n" +

@@ -50,7 +50,7 @@ type TopologyServiceClient interface {
 	// Traffic says what the asked node sent over connectors in the last day, and
 	// what waits there for each of them.
 	Traffic(ctx context.Context, in *TrafficRequest, opts ...grpc.CallOption) (*TrafficResponse, error)
-	// Drain keeps new mail away from a server or connector, or lets it return, by
+	// Drain keeps new mail away from a server, routing group or connector, or lets it return, by
 	// changing its directory object.
 	Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*DrainResponse, error)
 }
@@ -153,7 +153,7 @@ type TopologyServiceServer interface {
 	// Traffic says what the asked node sent over connectors in the last day, and
 	// what waits there for each of them.
 	Traffic(context.Context, *TrafficRequest) (*TrafficResponse, error)
-	// Drain keeps new mail away from a server or connector, or lets it return, by
+	// Drain keeps new mail away from a server, routing group or connector, or lets it return, by
 	// changing its directory object.
 	Drain(context.Context, *DrainRequest) (*DrainResponse, error)
 	mustEmbedUnimplementedTopologyServiceServer()
