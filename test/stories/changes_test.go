@@ -102,6 +102,7 @@ func find(objects []*directoryv1.Object, like *directoryv1.Object) *directoryv1.
 // publish gives all running nodes the present settings.
 func (w *world) publish() {
 	before := w.stored
+	w.published++
 	w.objects()
 	if w.reviews {
 		w.review(changesBetween(before, w.stored))

@@ -77,7 +77,8 @@ func startRelay(w *world, name string, disk vfs.FS, data string) *relay {
 		r.countMail(w, &c)
 	}
 	r.openStores(w, &c)
-	r.run(t, func(ctx context.Context) error { return c.Catalog.Follow(ctx, r.directory) })
+	source := snapshotsFrom{r.directory, w.published + 1}
+	r.run(t, func(ctx context.Context) error { return c.Catalog.Follow(ctx, source) })
 	r.directory <- w.objects()
 	<-c.Catalog.CaughtUp()
 	c.Self, _ = c.Catalog.Config().Server(name)
@@ -161,12 +162,18 @@ func unpressed() *pressure.Sampler {
 // snapshots stands in for etcd. Each value replaces all objects.
 type snapshots chan []*directoryv1.Object
 
-func (s snapshots) Watch(ctx context.Context, _ directory.Position, apply func(directory.Event) error) error {
-	for revision := int64(1); ; revision++ {
+// snapshotsFrom numbers the snapshots, so that a node that restarts has the revision of the others.
+type snapshotsFrom struct {
+	snapshots
+	first int64
+}
+
+func (s snapshotsFrom) Watch(ctx context.Context, _ directory.Position, apply func(directory.Event) error) error {
+	for revision := s.first; ; revision++ {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case objects := <-s:
+		case objects := <-s.snapshots:
 			at := directory.Position{Identity: "test", Revision: revision}
 			if err := apply(directory.Event{Position: at, Put: objects, Snapshot: true, Begin: true, End: true}); err != nil {
 				return err

@@ -49,10 +49,11 @@ type world struct {
 	emptied, removed string // the node at that step of `node remove`
 	handsOver        bool   // nodes keep the record of removed hosts
 
-	stored   []*directoryv1.Object // the last result of objects
-	created  uint64
-	revision int64
-	reviews  bool // each change is reviewed first
+	stored    []*directoryv1.Object // the last result of objects
+	created   uint64
+	revision  int64
+	published int64 // the number of changes since the start
+	reviews   bool  // each change is reviewed first
 
 	lan       standin.Network // between nodes
 	devices   standin.Network // without delay, so that submitting takes no time
