@@ -96,7 +96,8 @@ func (t *topologyService) drain(ctx context.Context, req *topologyv1.DrainReques
 	stops := func() []string { return nil }
 	if o.GetRoutingGroup() != nil && mode != directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED {
 		stops = t.s.stopsWith(ctx, resp.GetNodes(), mode)
-		if err := t.s.checkGroupDrain(ctx, o); err != nil {
+		nodes, _ := t.s.reviewedNodes().Statuses(ctx)
+		if err := checkGroupDrain(o, nodes); err != nil {
 			return nil, err
 		}
 	}

@@ -10,14 +10,14 @@ import (
 	"google.golang.org/grpc/status"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/vocabulary"
 )
 
 // checkGroupDrain refuses the drain of a routing group while a node would ignore it. The review warns of nodes that do
 // not answer, because a site that has failed must be drainable too.
-func (s *Server) checkGroupDrain(ctx context.Context, group *directoryv1.Object) error {
-	nodes, _ := s.reviewedNodes().Statuses(ctx)
+func checkGroupDrain(group *directoryv1.Object, nodes []*nodev1.StatusResponse) error {
 	gaps := vocabulary.GapsOf(vocabulary.Novelties([]directory.Change{{After: group}}), nodes)
 	if len(gaps) == 0 {
 		return nil

@@ -12,8 +12,10 @@ import (
 
 	"github.com/postroad/postroad/node/authority/trust"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/directory/vocabulary"
 )
 
 func smtpConnector(name string) *directoryv1.Object {
@@ -122,5 +124,20 @@ func TestRepeatedDrainKeepsTheRevisionOfItsObject(t *testing.T) {
 	m, err := topologyv1.NewTopologyServiceClient(w.local(r)).Drain(t.Context(), &topologyv1.DrainRequest{Name: "k", Mode: "hard"})
 	if err != nil || m.GetRevision() != 6 {
 		t.Errorf("%v, %v", m, err)
+	}
+}
+
+func TestEveryNodeMustKnowTheDrainOfARoutingGroup(t *testing.T) {
+	group := &directoryv1.Object{Metadata: &directoryv1.Metadata{Kind: "RoutingGroup", Name: "paris"},
+		Spec: &directoryv1.Object_RoutingGroup{RoutingGroup: &directoryv1.RoutingGroup{Drain: directoryv1.DrainMode_DRAIN_MODE_SOFT}}}
+	current := &nodev1.StatusResponse{Name: "new", Group: "paris", Vocabulary: &nodev1.Vocabulary{Lines: vocabulary.Own().Lines()}}
+	previous := &nodev1.StatusResponse{Name: "old", Group: "oslo", Vocabulary: &nodev1.Vocabulary{Lines: vocabulary.Previous().Lines()}}
+	if err := checkGroupDrain(group, []*nodev1.StatusResponse{current}); err != nil {
+		t.Error(err)
+	}
+	err := checkGroupDrain(group, []*nodev1.StatusResponse{current, previous})
+	requireCode(t, err, codes.FailedPrecondition)
+	if !strings.Contains(err.Error(), "routing group: old; upgrade") {
+		t.Error(err)
 	}
 }

@@ -152,7 +152,7 @@ func (s StopFacts) GroupPreview(hard bool) (warnings []string) {
 		mailboxes += s.Mailboxes[node]
 	}
 	if mailboxes > 0 {
-		say(routes, []Finding{{Text: "Mail for the " + syntax.CountOf(mailboxes, "mailbox", "mailboxes") + " of the routing group would be queued at other sites."}})
+		say(routes, []Finding{{Text: "Mail for " + syntax.CountOf(mailboxes, "mailbox", "mailboxes") + " in the routing group would be queued at other sites."}})
 	}
 	say(ifOff, s.etcd())
 	for _, node := range s.Stopped {

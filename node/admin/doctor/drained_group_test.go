@@ -51,7 +51,7 @@ func TestThePreviewOfAGroupDrainNamesTheQuorum(t *testing.T) {
 	members := linked("uuu")
 	facts := StopFacts{Stopped: []string{"a"}, Nodes: twoNodes(), Map: twoBranches().Map, Members: members, Beside: members[:2], Mailboxes: map[string]int{"a": 2}}
 	want := []string{
-		"during the drain: Mail for the 2 mailboxes of the routing group would be queued at other sites.",
+		"during the drain: Mail for 2 mailboxes in the routing group would be queued at other sites.",
 		"if the hosts go off: Without this host, etcd has 1 of 3 votes and cannot accept changes.",
 	}
 	if got := facts.GroupPreview(true); !slices.Equal(got, want) {

@@ -55,9 +55,7 @@ func TestSiteMaintenanceLosesNoMail(t *testing.T) {
 	harness.Must(t, atOslo("topology", "whatif", "--down", "paris").Says(0, "CUT OFF: group paris", "SMTP:partner.test"))
 	harness.Must(t, atOslo("topology", "whatif", "--down", "paris-1,RoutingGroup/oslo").Says(0, "CUT OFF: group oslo"))
 	harness.Must(t, atOslo("topology", "whatif", "--down", "lyon").Says(2, "nor is a server or routing group"))
-	preview := atOslo("group", "drain", "paris", "--dry-run")
-	t.Log(preview.Stdout, preview.Stderr)
-	harness.Must(t, preview.Says(0, noPartner, "1 mailbox of the routing group"))
+	harness.Must(t, atOslo("group", "drain", "paris", "--dry-run").Says(0, noPartner, "1 mailbox in the routing group"))
 
 	c.Change("node", "drain", "paris-2", "--soft").OK(t)
 	c.Ctl("node", "outbound", "disable", "paris-2", "--reason", "backlog", "--yes").OK(t)
@@ -68,7 +66,7 @@ func TestSiteMaintenanceLosesNoMail(t *testing.T) {
 	if err := c.Send("paris-1", "a@outside.test", "refused@sites.test", "hello", "alice@example.test"); err == nil || !strings.Contains(err.Error(), "421") {
 		t.Fatalf("a drained node answers %v", err)
 	}
-	c.Ctl("node", "outbound", "enable", "paris-2").OK(t)
+	c.Ctl("node", "outbound", "enable", "paris-2", "--yes").OK(t)
 	harness.Must(t, atOslo("group", "drain", "paris", "--wait", "--timeout", "1m").Says(0, "paris is empty"))
 	partner.Wait("pat@partner.test", sent[0]) // through the drained bridgehead
 	const undrain = "postroadctl group undrain paris"
