@@ -28,6 +28,10 @@ func (w *world) edit(c *command) bool {
 		}
 	case c.has("delete connector"):
 		*w.connectorOf(c) = connector{}
+	case c.has("drain the office"):
+		w.officeDrain = drainField
+	case c.has("undrain the office"):
+		w.officeDrain = ""
 	case c.has("drain"):
 		w.connectorOf(c).fields += drainField
 	case c.has("undrain"):
@@ -98,6 +102,7 @@ func find(objects []*directoryv1.Object, like *directoryv1.Object) *directoryv1.
 // publish gives all running nodes the present settings.
 func (w *world) publish() {
 	before := w.stored
+	w.published++
 	w.objects()
 	if w.reviews {
 		w.review(changesBetween(before, w.stored))

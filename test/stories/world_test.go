@@ -42,16 +42,18 @@ type world struct {
 	organization  string // more fields
 	virtualServer string
 	secondCopy    string // the fields for the first routing group. By default it has none, so that stories can predict the mail of each node alone.
+	officeDrain   string // the field that drains the first routing group
 	moreObjects   string // entries of a YAML list
 	truePorts     bool   // nodes see at which port a client has connected, without which they cannot replay its sessions
 
 	emptied, removed string // the node at that step of `node remove`
 	handsOver        bool   // nodes keep the record of removed hosts
 
-	stored   []*directoryv1.Object // the last result of objects
-	created  uint64
-	revision int64
-	reviews  bool // each change is reviewed first
+	stored    []*directoryv1.Object // the last result of objects
+	created   uint64
+	revision  int64
+	published int64 // the number of changes since the start
+	reviews   bool  // each change is reviewed first
 
 	lan       standin.Network // between nodes
 	devices   standin.Network // without delay, so that submitting takes no time
@@ -126,7 +128,7 @@ func (w *world) wait(d time.Duration) {
 func (w *world) objects() []*directoryv1.Object {
 	text := `
 - {kind: Organization, name: example, spec: {}}
-- {kind: RoutingGroup, name: office, spec: {secondCopy: {` + cmp.Or(w.secondCopy, "mode: off") + `}}}
+- {kind: RoutingGroup, name: office, spec: {secondCopy: {` + cmp.Or(w.secondCopy, "mode: off") + `}` + w.officeDrain + `}}
 `
 	for i, name := range w.nodes {
 		drain := ""
