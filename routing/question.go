@@ -86,7 +86,12 @@ func (q *question) returns(group int32) bool {
 // revisits says whether the path to a group enters one that the message has
 // visited.
 func (q *question) revisits(s *spf, group int32) bool {
-	if s.dist[group] == noPath {
+	// A group on the path is reached by the same first step. That spares most messages a walk along the whole path.
+	liesAhead := func(visited GUID) bool {
+		i, known := q.t.groupAt.get(visited)
+		return known && s.first[i] == s.first[group]
+	}
+	if s.dist[group] == noPath || !slices.ContainsFunc(q.m.Visited, liesAhead) {
 		return false
 	}
 	for group != s.source {

@@ -18,6 +18,7 @@ type Table struct {
 	conns       []conn          // parallel to top.Connectors
 	sides       map[int32]*side // of the connectors of the own group
 	graph       graph
+	anyEdge     edgeTraits
 
 	spaces   map[string]*spaceIndex // by address type, upper case
 	anywhere bool                   // a connector in scope serves SMTP:*
@@ -102,6 +103,7 @@ func build(top Topology) *Table {
 	}
 	t.judgeConnectors()
 	t.graph = newGraph(t)
+	t.anyEdge = t.edgeTraits()
 	t.indexSpaces()
 	t.limits = t.sizeLimits()
 	t.classes = newClasses(t)

@@ -1,33 +1,31 @@
 package routing
 
-import "sync/atomic"
+import (
+	"slices"
+	"sync/atomic"
+)
 
-// seenBy gives the table of another server of the same map. t must be the table
-// of nobody (a zero Self). It shares with t what does not depend on who asks, and
-// so takes a fraction of the time of [Build].
+// Tables returns a function that gives the table of any server of a map. Self is ignored. The tables share what does not depend
+// on who asks, so each takes a fraction of the time and memory of [Build].
+func Tables(top Topology) func(server GUID) *Table {
+	top.Self = GUID{}
+	return Build(top).seenBy
+}
+
+// seenBy gives the table of another server of the same map. t must be the table of nobody (a zero Self).
 func (t *Table) seenBy(server GUID) *Table {
 	home, ok := t.serverAt.get(server)
 	if !ok {
 		return t
 	}
-	top := t.top.asSeenBy(server)
-	if s := &t.top.Servers[home]; !s.Up || s.Unheard || s.Refusal != "" || s.spared() {
-		// Only to itself such a server is up, and so may be what it carries.
-		return Build(top)
-	}
-	for i := range top.Connectors {
-		if c := &top.Connectors[i]; c.Drain == DrainHard && !c.StrictDrain && t.conns[i].group == t.groupIndex(t.top.Servers[home].Group) {
-			// Its own bridgeheads alone still have it on their map.
-			return Build(top)
-		}
-	}
 	v := *t
-	v.top = top
+	v.top = t.top.asSeenBy(server)
 	v.group = t.groupIndex(t.top.Servers[home].Group)
+	v.rejudgeOwn(!t.top.Servers[home].takesMail())
 	v.sides = make(map[int32]*side)
 	for i := range v.conns {
 		if v.group >= 0 && v.conns[i].group == v.group {
-			v.takeSide(&top.Connectors[i], int32(i))
+			v.takeSide(&v.top.Connectors[i], int32(i))
 		}
 	}
 	v.anywhere = v.serveAnywhere()
@@ -43,4 +41,34 @@ func (t *Table) seenBy(server GUID) *Table {
 		v.soundForHigh = t.soundForHigh.seenBy(server)
 	}
 	return &v
+}
+
+// rejudgeOwn corrects, in a copy of the table of nobody, the connectors that are in another state for this server alone.
+// unfit says that no other server counts on this one. See [Table.fit] and [Table.off].
+func (t *Table) rejudgeOwn(unfit bool) {
+	shared, dearer := true, false
+	for i, was := range t.conns {
+		c := &t.top.Connectors[i]
+		mayDiffer := was.off == barDrained || unfit && c.endsAt(t.top.Self)
+		if !mayDiffer {
+			continue
+		}
+		n := was
+		n.off = t.off(c)
+		if n.state, n.drain = t.stateOf(c, n.off); n == was {
+			continue
+		}
+		if shared {
+			t.conns, shared = slices.Clone(t.conns), false
+		}
+		t.conns[i], dearer = n, dearer || n.drain != was.drain
+	}
+	if dearer {
+		t.graph = newGraph(t)
+	}
+}
+
+// endsAt reports whether a server is a bridgehead at either end.
+func (c *Connector) endsAt(server GUID) bool {
+	return slices.Contains(c.Remote, server) || slices.ContainsFunc(c.Bridgeheads, func(b Bridgehead) bool { return b.Server == server })
 }

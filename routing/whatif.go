@@ -25,7 +25,7 @@ type Move struct {
 	Servers []GUID
 }
 
-// Way is a path between groups. Cost is -1 and Path empty where there is none.
+// Way is a path between groups. Cost is -1 and Path empty where there is none. Several ways may share the memory of their lists.
 type Way struct {
 	Cost int
 	Path []GUID
@@ -73,15 +73,15 @@ func WhatIfSenders(before, after Topology, m *Message, senders []SenderSet) Effe
 	c := newComparison(before, after)
 	var e Effects
 	reach := newReach(len(groups))
-	serverless := make(map[GUID]bool)
-	for _, g := range after.Groups {
-		serverless[g.GUID] = len(c.wouldHave[g.GUID]) == 0
+	serverless := make([]bool, len(groups))
+	for i, g := range groups {
+		serverless[i] = c.would.groupIndex(g) >= 0 && len(c.wouldHave[g]) == 0
 	}
 	for i, from := range groups {
 		parties := c.parties(from)
-		x, y := make([]groupWays, len(parties)), make([]groupWays, len(parties))
+		ways, book := make([]pairing, len(parties)), wayBook{}
 		for k, p := range parties {
-			x[k], y[k] = p.was.waysFrom(from, m), p.would.waysFrom(from, m)
+			ways[k] = pairing{was: p.was.waysFrom(from, m), would: p.would.waysFrom(from, m)}
 		}
 		shifts := make([]shift[branch], len(parties))
 		had, has := make([]bool, len(parties)), make([]bool, len(parties)) // a way to any other group
@@ -89,17 +89,22 @@ func WhatIfSenders(before, after Topology, m *Message, senders []SenderSet) Effe
 			if i == j {
 				continue
 			}
-			for k, p := range parties {
+			stays := true
+			for k := range parties {
 				s := &shifts[k]
-				s.before, s.after = x[k].to(to), y[k].to(to)
-				if !p.idle && !serverless[from] && !serverless[to] {
+				s.before, s.after = ways[k].was.to(to), ways[k].would.to(to)
+				stays = stays && ways[k].equal(s.before, s.after)
+				if !parties[k].idle && !serverless[i] && !serverless[j] {
 					was, would := s.before.open(), s.after.open()
 					had[k], has[k] = had[k] || was, has[k] || would
 					reach.note(i, j, was, would)
 				}
 			}
+			if stays {
+				continue
+			}
 			for _, s := range changes(parties, shifts) {
-				e.Ways = append(e.Ways, Move{From: from, To: to, Before: s.before.way(), After: s.after.way(), Servers: s.servers})
+				e.Ways = append(e.Ways, Move{From: from, To: to, Before: book.way(s.before), After: book.way(s.after), Servers: s.servers})
 			}
 		}
 		for k, p := range parties {
@@ -264,22 +269,29 @@ func (b branch) equal(c branch) bool {
 	if b.to < 0 || c.to < 0 {
 		return b.to == c.to
 	}
-	if b.s.dist[b.to].cost() != c.s.dist[c.to].cost() || b.t.heldOn(b.s, b.to) != c.t.heldOn(c.s, c.to) {
+	if !b.sameCostAndHold(c) {
 		return false
 	}
-	i := b.to
-	j := c.to
-	for i != b.s.source && j != c.s.source {
-		e := &b.t.graph.edges[b.s.parent[i]]
-		f := &c.t.graph.edges[c.s.parent[j]]
-		i = e.from
-		j = f.from
-		if b.t.top.Groups[i].GUID != c.t.top.Groups[j].GUID || b.t.top.Connectors[e.conn].GUID != c.t.top.Connectors[f.conn].GUID {
+	for b.to != b.s.source && c.to != c.s.source {
+		if !b.sameLastStep(c) {
 			return false
 		}
+		b.to, c.to = b.last().from, c.last().from
 	}
-	return i == b.s.source && j == c.s.source
+	return b.to == b.s.source && c.to == c.s.source
 }
+
+func (b branch) sameCostAndHold(c branch) bool {
+	return b.s.dist[b.to].cost() == c.s.dist[c.to].cost() && b.t.heldOn(b.s, b.to) == c.t.heldOn(c.s, c.to)
+}
+
+func (b branch) sameLastStep(c branch) bool {
+	e, f := b.last(), c.last()
+	return b.t.top.Groups[e.from].GUID == c.t.top.Groups[f.from].GUID && b.t.top.Connectors[e.conn].GUID == c.t.top.Connectors[f.conn].GUID
+}
+
+// last is the edge with which the path ends.
+func (b branch) last() *edge { return &b.t.graph.edges[b.s.parent[b.to]] }
 
 func (b branch) way() Way {
 	if b.to < 0 {
@@ -311,7 +323,7 @@ func (t *Table) groupPath(s *spf, to int32) []GUID {
 // heldOn is the first connector on a path that holds its mail.
 func (t *Table) heldOn(s *spf, to int32) GUID {
 	var held GUID
-	for to != s.source {
+	for t.anyEdge.held && to != s.source {
 		e := &t.graph.edges[s.parent[to]]
 		if t.conns[e.conn].state == stateHeld {
 			held = t.top.Connectors[e.conn].GUID

@@ -41,7 +41,8 @@ func TestTheSMTPHostDecidesTheTokenURLAndTheScope(t *testing.T) {
 		conf := testnode.Configuration(t, fmt.Sprintf(objects, c.host, login,
 			`routingGroup: office, addressSpaces: ["*"]`, "method: ETRN, domains: [example.com]"))
 		self, _ := conf.Server("relay")
-		s := &snapshot{config: conf, self: self, outbound: outboundByConnector(conf, self.Name), table: routing.Build(routing.Topology{})}
+		s := &snapshot{common: common{config: conf}, self: self, outbound: outboundByConnector(conf, self.Name, conf.NamingVirtualServers()),
+			table: routing.Build(routing.Topology{})}
 		r := new(Route)
 		r.current.Store(s)
 		hops := map[string]mail.Hop{"virtual server": s.sampleHop(mail.GUID{})}

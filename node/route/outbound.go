@@ -32,11 +32,11 @@ type outboundSettings struct {
 
 // outboundByConnector returns the settings of a server for each connector that names a virtual server for it. The zero
 // GUID has the server's default settings, which apply to all other mail.
-func outboundByConnector(config *directory.Configuration, serverName string) map[mail.GUID]*outboundSettings {
+func outboundByConnector(config *directory.Configuration, serverName string, connectors []directory.GUID) map[mail.GUID]*outboundSettings {
 	server, _ := config.Server(serverName)
 	defaultVirtualServer, _ := config.SendsAs(serverName)
 	all := map[mail.GUID]*outboundSettings{{}: newOutboundSettings(defaultVirtualServer, server)}
-	for _, connector := range connectorGUIDs(config) {
+	for _, connector := range connectors {
 		if virtualServer, named := config.SendsOver(connector, serverName); named {
 			settings := newOutboundSettings(virtualServer, server)
 			settings.namedByConnector = true

@@ -28,29 +28,21 @@ type Route struct {
 // another routing group or out of the organisation), with their states according to link state, which is the nodes'
 // shared knowledge of what works.
 type snapshot struct {
+	common
 	topology routing.Topology
 	table    *routing.Table
-	config   *directory.Configuration
 	self     directory.Server // This is the server on which the process runs. Its Spec is never nil.
 
 	// outbound has the settings with which this server sends, for each connector that names a virtual server for it.
 	// The zero GUID has the settings for all other mail.
 	outbound map[mail.GUID]*outboundSettings
-	// gates has the schedules of the connectors that are not always open.
-	gates map[mail.GUID]gate
-	// requirements is the result of [Route.Requirements].
-	requirements mailrule.Requirements
 	// relayOnly says that this server lacks a route without a connector only because it is an inside relay.
 	relayOnly bool
 	// sizeLimits is the result of [Route.SizeLimits].
 	sizeLimits []int64
 
-	// downReasons has an entry for each server that is down. The reason may be empty.
-	downReasons map[routing.GUID]string
 	// obstacles says why mail cannot go to a server or over a connector from here, apart from a server being down.
 	obstacles map[routing.GUID]string
-	// unheard has the servers that count as up although they have not been heard of yet, or take no connections from here.
-	unheard map[routing.GUID]bool
 	// withExitsUp returns the result of tableWithExitsUp, which is built when mail first needs it.
 	withExitsUp func() *routing.Table
 	// tablesAt caches the results of tableAt by server.
@@ -60,11 +52,55 @@ type snapshot struct {
 	outlookCache
 }
 
+// common is the part of a snapshot that is the same for all servers of a topology.
+type common struct {
+	config *directory.Configuration
+	// gates has the schedules of the connectors that are not always open.
+	gates map[mail.GUID]gate
+	// requirements is the result of [Route.Requirements].
+	requirements mailrule.Requirements
+	// naming has the connectors that name a virtual server for one of their bridgeheads.
+	naming []directory.GUID
+	// downReasons has an entry for each server that is down. The reason may be empty.
+	downReasons map[routing.GUID]string
+	// unheard has the servers that count as up although they have not been heard of yet, or take no connections from here.
+	unheard map[routing.GUID]bool
+}
+
+func commonOf(topology routing.Topology, config *directory.Configuration) common {
+	c := common{config: config, gates: gatesOf(config), requirements: mailrule.RequirementsOf(config), naming: config.NamingVirtualServers(),
+		downReasons: make(map[routing.GUID]string), unheard: make(map[routing.GUID]bool)}
+	for i := range topology.Servers {
+		if server := &topology.Servers[i]; !server.Up {
+			c.downReasons[server.GUID] = server.Reason
+		} else if server.Unheard {
+			c.unheard[server.GUID] = true
+		}
+	}
+	return c
+}
+
+// OfServers returns a function that gives the Route of any server of a topology. The routes share most of their memory, so that a
+// simulation can have one for each server.
+func OfServers(topology routing.Topology, config *directory.Configuration) func(server mail.GUID) *Route {
+	shared, tableOf := commonOf(topology, config), routing.Tables(topology)
+	return func(server mail.GUID) *Route {
+		own := topology
+		own.Self = routing.GUID(server)
+		if direct, known := own.DirectOf[own.Self]; known {
+			own.Direct = direct
+		}
+		return routeOf(shared.snapshot(own, tableOf(own.Self)))
+	}
+}
+
 // New returns a Route with an empty table, so all mail for other hosts waits until the first Update.
-func New() *Route {
+func New() *Route { return routeOf(newSnapshot(routing.Topology{}, new(directory.Configuration))) }
+
+func routeOf(s *snapshot) *Route {
 	r := new(Route)
 	r.holds.Store(new(Holds))
-	r.current.Store(newSnapshot(routing.Topology{}, new(directory.Configuration)))
+	r.current.Store(s)
 	return r
 }
 
@@ -87,14 +123,16 @@ func (r *Route) notifySubscribers() {
 
 // newSnapshot builds the routing table, and precomputes the data that lookups need.
 func newSnapshot(topology routing.Topology, config *directory.Configuration) *snapshot {
+	return commonOf(topology, config).snapshot(topology, routing.Build(topology))
+}
+
+func (c common) snapshot(topology routing.Topology, table *routing.Table) *snapshot {
+	config := c.config
 	s := &snapshot{
+		common:      c,
 		topology:    topology,
-		table:       routing.Build(topology),
-		config:      config,
-		gates:       gatesOf(config),
-		downReasons: make(map[routing.GUID]string),
+		table:       table,
 		obstacles:   obstaclesIn(&topology),
-		unheard:     make(map[routing.GUID]bool),
 		withExitsUp: sync.OnceValue(func() *routing.Table { return tableWithExitsUp(topology) }),
 	}
 	s.withSoftDrains = sync.OnceValue(func() *snapshot { return newSnapshot(softenDrains(topology), config) })
@@ -103,18 +141,10 @@ func newSnapshot(topology routing.Topology, config *directory.Configuration) *sn
 	if s.self.Spec == nil { // The configuration does not have this server.
 		s.self.Spec = new(directoryv1.Server)
 	}
-	s.outbound = outboundByConnector(config, s.self.Name)
-	s.requirements = mailrule.RequirementsOf(config)
+	s.outbound = outboundByConnector(config, s.self.Name, c.naming)
 	sender, _ := config.SendsAs(s.self.Name)
 	s.relayOnly = !directory.SendsWithoutConnector(sender.Spec) && !sender.Spec.GetConnectorsOnly()
 	s.sizeLimits = mergeSizeLimits(s.table.Limits(), s.gates)
-	for i := range topology.Servers {
-		if server := &topology.Servers[i]; !server.Up {
-			s.downReasons[server.GUID] = server.Reason
-		} else if server.Unheard {
-			s.unheard[server.GUID] = true
-		}
-	}
 	return s
 }
 
@@ -138,7 +168,7 @@ func obstaclesIn(topology *routing.Topology) map[routing.GUID]string {
 			bridgehead := &connector.Bridgeheads[j]
 			// A link that flaps is damped. It counts as down too, but remains the last resort and is no obstacle.
 			linkIsDown := !bridgehead.Up && !bridgehead.Damped
-			if bridgehead.Server == topology.Self && linkIsDown {
+			if linkIsDown && bridgehead.Server == topology.Self {
 				obstacles[connector.GUID] = "connector " + connector.Name + " is down: " + cmp.Or(bridgehead.Reason, "no reason given")
 			}
 		}
@@ -185,6 +215,11 @@ func (r *Route) Gone(hop mail.Hop) string {
 
 // Down reports whether link state considers a server down.
 func (r *Route) Down(server mail.GUID) bool { return r.current.Load().isDown(routing.GUID(server)) }
+
+// ProspectOf says what the routing table tells about the whole path of plain mail to a server.
+func (r *Route) ProspectOf(server mail.GUID) routing.Prospect {
+	return r.current.Load().table.ProspectOf(routing.GUID(server))
+}
 
 // Subscribe has notify called after each Update, and after each SetHolds that changes something. notify runs in the
 // goroutine of that call, and must not block.

@@ -34,9 +34,9 @@ func NewSending(config *directory.Configuration) *Sending {
 func (s *Sending) By(server directory.Server) func(connector mail.GUID) []document.Setting {
 	// This snapshot has just enough to build hops as that server would.
 	asServer := &snapshot{
-		config:   s.config,
+		common:   common{config: s.config},
 		self:     server,
-		outbound: outboundByConnector(s.config, server.Name),
+		outbound: outboundByConnector(s.config, server.Name, s.config.NamingVirtualServers()),
 		table:    routing.Build(routing.Topology{}),
 	}
 	settingsByVirtualServer := make(map[mail.GUID][]document.Setting)

@@ -16,6 +16,7 @@ import (
 	"github.com/postroad/postroad/node/pipeline/precheck"
 	"github.com/postroad/postroad/node/route"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/routing"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -44,6 +45,8 @@ type Cluster struct {
 	conf    *directory.Configuration
 	options Options
 	servers map[directory.GUID]*Server
+	// routeOf is nil until a server is needed.
+	routeOf func(server mail.GUID) *route.Route
 	// doubts are those of the recorded session under way, or nil.
 	doubts *[]vserver.Doubt
 }
@@ -80,21 +83,26 @@ func (c *Cluster) Server(guid directory.GUID) *Server {
 	if s := c.servers[guid]; s != nil {
 		return s
 	}
-	s := &Server{cluster: c, category: categorize.New(c.dir, guid), Routes: route.New()}
+	if c.routeOf == nil {
+		c.routeOf = route.OfServers(c.topology(), c.conf)
+	}
+	s := &Server{cluster: c, category: categorize.New(c.dir, guid), Routes: c.routeOf(guid)}
 	s.Server, _ = c.conf.ServerByGUID(guid)
 	group, _ := c.conf.Group(s.Spec.GetRoutingGroup())
 	s.group = group.GUID
-	if c.options.Undrained {
-		s.Routes.Update(topo.AsConfigured(c.conf, guid), c.conf)
-	} else {
-		s.Routes.Update(topo.Build(c.conf, c.options.Links, guid, 1), c.conf)
-	}
 	s.all = mailrule.ReadAll(c.conf, s.Routes.Self)
 	s.Rules = slices.DeleteFunc(slices.Clone(s.all), func(r mailrule.Rule) bool {
 		return !r.On(s.Name) || r.Effect == mailrule.Journal || r.Over(time.Now())
 	})
 	c.servers[guid] = s
 	return s
+}
+
+func (c *Cluster) topology() routing.Topology {
+	if c.options.Undrained {
+		return topo.AsConfigured(c.conf, mail.GUID{})
+	}
+	return topo.Build(c.conf, c.options.Links, mail.GUID{}, 1)
 }
 
 // Entrances returns the virtual servers. They are built at the first use, because most servers only pass mail on.

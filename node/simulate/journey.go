@@ -104,8 +104,8 @@ func (s *Server) resolve(list []Outcome, j journey) []Outcome {
 	return list
 }
 
-// maxServers ends a journey that goes round in a circle.
-const maxServers = 64
+// MaxServers ends a journey that goes round in a circle.
+const MaxServers = 64
 
 // route appends the outcome of one target, which may be decided by a later server.
 func (s *Server) route(list []Outcome, j journey, t mail.Target) []Outcome {
@@ -163,7 +163,7 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 		o = stopped(fates[rule.Effect], ReasonRule, "rule "+rule.Name)
 	case hop.Kind == mail.HopLMTP && hop.ByHand && !j.env.Scanned && s.localScanner() != 0:
 		return s.pastProgram(list, j, t, hop.Hosts[0])
-	case hop.Kind == mail.HopNode && j.servers < maxServers:
+	case hop.Kind == mail.HopNode && j.servers < MaxServers:
 		next := s.cluster.Server(hop.Server)
 		j = j.withVisited(append(hop.Marked(j.env.Visited), mail.Chosen()))
 		if j.stored {

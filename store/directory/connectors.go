@@ -427,6 +427,16 @@ func (c *Configuration) SendsOver(connector GUID, server string) (v VirtualServe
 	return v, false
 }
 
+// NamingVirtualServers lists the connectors that name a virtual server for any of their bridgeheads.
+func (c *Configuration) NamingVirtualServers() (connectors []GUID) {
+	for _, e := range c.connectors.list {
+		if len(e.Spec.GetBridgeheadVirtualServers()) > 0 {
+			connectors = append(connectors, e.GUID)
+		}
+	}
+	return connectors
+}
+
 // NamedBy lists the connectors over which a virtual server sends because they name it.
 func (c *Configuration) NamedBy(v VirtualServer) []string {
 	var names []string
