@@ -63,9 +63,10 @@ func alike(tables ...*Table) [][]GUID {
 type viewpoints struct {
 	t *Table
 	// apart are the servers that can use a connector which the others cannot. See [Table.fit] and [Table.off].
-	apart map[GUID]bool
-	exits [][]int32           // the connectors that may tie for an address
-	ties  map[int32][][]rival // by group; filled on demand
+	apart   map[GUID]bool
+	servers map[GUID]int        // counted by group
+	exits   [][]int32           // the connectors that may tie for an address
+	ties    map[int32][][]rival // by group; filled on demand
 }
 
 // rival is a connector that may tie with others. Each server breaks the tie in its own way; see [Table.ahead].
@@ -75,9 +76,11 @@ type rival struct {
 }
 
 func (t *Table) viewpoints() viewpoints {
-	v := viewpoints{t: t, apart: make(map[GUID]bool), exits: t.tiedExits(), ties: make(map[int32][][]rival)}
+	v := viewpoints{t: t, apart: make(map[GUID]bool), servers: make(map[GUID]int), exits: t.tiedExits(), ties: make(map[int32][][]rival)}
 	for i := range t.top.Servers {
-		if s := &t.top.Servers[i]; !s.takesMail() {
+		s := &t.top.Servers[i]
+		v.servers[s.Group]++
+		if !s.takesMail() {
 			v.apart[s.GUID] = true
 		}
 	}
@@ -107,6 +110,9 @@ func (v viewpoints) appendKey(key []byte, server GUID) []byte {
 	}
 	group := v.t.top.Servers[i].Group
 	key = append(key, group[:]...)
+	if v.servers[group] == 1 {
+		return key
+	}
 	type lot struct {
 		conn  int32
 		score uint64

@@ -1,6 +1,6 @@
 package routing
 
-// Prospect is what a table tells at little cost about the whole path of a plain message to a server.
+// Prospect is what a table tells at little cost about the whole path of a message to a server.
 type Prospect struct {
 	// Hops is the number of connectors on the path, or -1 if there is no path now.
 	Hops int
@@ -9,8 +9,9 @@ type Prospect struct {
 	Uncertain bool
 }
 
-// ProspectOf answers for the message that [Table.ToServer] takes for nil. It says nothing about the state of the server itself.
-func (t *Table) ProspectOf(server GUID) Prospect {
+// ProspectOf answers for a message that has visited no group. m may be nil, as for [Table.ToServer]. The state of the server
+// itself plays no part.
+func (t *Table) ProspectOf(server GUID, m *Message) Prospect {
 	group := int32(-1)
 	if s := t.server(server); s != nil {
 		group = t.groupIndex(s.Group)
@@ -19,17 +20,24 @@ func (t *Table) ProspectOf(server GUID) Prospect {
 		return Prospect{Hops: -1, Uncertain: true}
 	}
 	var plain Message
-	dist := t.pathsFor(&plain).dist[group]
-	if dist == noPath {
-		return Prospect{Hops: -1, Uncertain: t.anyEdge.barsPlain}
+	mayBounce := m != nil || t.anyEdge.barsPlain
+	if m == nil {
+		m = &plain
 	}
-	if t.sound != nil {
-		if around := t.sound.pathsFor(&plain).dist[group]; around != noPath {
+	dist := t.pathsFor(m).dist[group]
+	if dist == noPath {
+		return Prospect{Hops: -1, Uncertain: mayBounce}
+	}
+	if sound := t.soundFor(m); sound != nil {
+		if around := sound.pathsFor(m).dist[group]; around != noPath {
 			dist = around
 		}
 	}
 	return Prospect{Hops: dist.hops(), Uncertain: t.anyEdge.held || t.anyEdge.outside}
 }
+
+// Arrives reports whether the path alone shows that the message gets to the server's group.
+func (p Prospect) Arrives() bool { return p.Hops >= 0 && !p.Uncertain }
 
 // edgeTraits says what is true of at least one edge. A server that counts only on itself sees no more held edges than the others.
 type edgeTraits struct{ held, outside, barsPlain bool }

@@ -26,6 +26,9 @@ type outage struct {
 
 func (o outage) exists() bool { return o.links != nil }
 
+// concerns reports whether there is an outage, and a server runs during it.
+func (o outage) concerns(server directory.GUID) bool { return o.exists() && !o.stopped[server] }
+
 // outageIn reads link state for the configuration under which it was taken.
 func outageIn(conf *directory.Configuration, links *linkstate.Table) outage {
 	var records []*linkstate.Record

@@ -5,6 +5,7 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/simulate"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -27,12 +28,17 @@ func (c *comparison) changesProbes(servers []directory.Server, differs func(was,
 	for _, limit := range c.after.cluster.Server(servers[0].GUID).Routes.SizeLimits() {
 		envelopes = append(envelopes, mail.Envelope{Size: limit + 1})
 	}
+	withoutRules := !slices.ContainsFunc(c.before.objects, mayDivertInsideMail) && !slices.ContainsFunc(c.after.objects, mayDivertInsideMail)
 	for _, s := range everyNth(servers, maxRouteProbes/(len(targets)*len(senders)*len(envelopes))) {
 		before, after := c.before.cluster.Server(s.GUID), c.after.cluster.Server(s.GUID)
 		for _, from := range senders {
 			was, is := from.in(c.before), from.in(c.after)
 			for _, to := range targets {
 				if slices.ContainsFunc(envelopes, func(env mail.Envelope) bool {
+					home, isInside := to.Destination.Server, to.Destination.Place == mail.PlaceServer
+					if withoutRules && isInside && before.Reaches(env, was, home) && after.Reaches(env, is, home) {
+						return false
+					}
 					env.From = mail.Address{Local: unknownLocalPart, Domain: anyDomain}
 					return differs(before.Route(env, was, to.Target), after.Route(env, is, to.Target))
 				}) {
@@ -42,6 +48,11 @@ func (c *comparison) changesProbes(servers []directory.Server, differs func(was,
 		}
 	}
 	return false
+}
+
+// mayDivertInsideMail reports whether an object is a rule that can keep mail from its mailbox.
+func mayDivertInsideMail(o *directory.Object) bool {
+	return stopsMail(o) && !directory.Requires(o.GetMailRule()) && o.GetMailRule().GetAction() != directoryv1.MailRuleAction_MAIL_RULE_ACTION_JOURNAL
 }
 
 func losesRoute(was, is []simulate.Outcome) bool { return hasNoRoute(is) && !hasNoRoute(was) }

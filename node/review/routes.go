@@ -19,7 +19,7 @@ import (
 const (
 	// maxRouteProbes and maxRoutingTables bound the work for a large organisation.
 	maxRouteProbes   = 50_000
-	maxRoutingTables = 256
+	maxRoutingTables = 4096
 	// maxRouteClauses keeps a warning to one readable line.
 	maxRouteClauses = 3
 )
@@ -45,7 +45,12 @@ func (c *comparison) routes(context.Context) {
 	})
 	outside, inside, senders := c.outsideTargets(), groupTargets(servers), c.probeSenders()
 	classes := c.routingAlike(servers)
-	tried := everyNth(classes, min(maxRoutingTables, maxRouteProbes/(len(outside)*len(senders)+len(inside))))
+	tried, risky, probes := everyNth(classes, maxRoutingTables), map[directory.GUID][]*probeTarget{}, 0
+	for _, class := range tried {
+		risky[class[0].GUID] = c.atRisk(class[0].GUID, inside)
+		probes += len(outside)*len(senders) + len(risky[class[0].GUID])
+	}
+	tried = everyNth(tried, len(tried)*maxRouteProbes/max(probes, maxRouteProbes))
 	var losses []*routeLoss
 	probe := func(class []directory.Server, effect func(directory.GUID, probeSender, mail.Target) routeEffect) {
 		for _, to := range outside {
@@ -58,13 +63,13 @@ func (c *comparison) routes(context.Context) {
 				}
 			}
 		}
-		for _, to := range inside {
-			losses = withLoss(losses, effect(class[0].GUID, probeSender{}, to.Target), class, to)
+		for _, to := range risky[class[0].GUID] {
+			losses = withLoss(losses, effect(class[0].GUID, probeSender{}, to.Target), class, *to)
 		}
 	}
 	for _, class := range tried {
 		probe(class, c.lastingEffect)
-		if c.outage.exists() && !c.outage.stopped[class[0].GUID] {
+		if c.outage.concerns(class[0].GUID) {
 			probe(class, c.outageEffect)
 		}
 	}
@@ -199,19 +204,6 @@ func (c *comparison) losesConnector(server directory.GUID, from probeSender, to 
 		return false
 	}
 	return !slices.ContainsFunc(c.changes, func(ch directory.Change) bool { return isConnector(ch) && ch.Key().Name == is.ConnectorName })
-}
-
-// groupTargets has a mailbox in each routing group.
-func groupTargets(servers []directory.Server) (targets []probeTarget) {
-	seen := map[string]bool{}
-	for _, s := range servers {
-		if group := s.Spec.GetRoutingGroup(); !seen[group] {
-			seen[group] = true
-			to := mail.Target{Address: mail.Address{Local: unknownLocalPart, Domain: anyDomain}, Destination: mail.Destination{Place: mail.PlaceServer, Server: s.GUID}}
-			targets = append(targets, probeTarget{to, "the routing group " + group})
-		}
-	}
-	return targets
 }
 
 // everyNth returns at most n entries, but at least one, spread over the list.

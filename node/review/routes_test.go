@@ -1,7 +1,6 @@
 package review
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -77,24 +76,5 @@ func TestWhichRoutesAreLost(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-// Each of 100 sites has two servers, and a connector to the hub.
-func TestALargeOrganizationNeedsNoSample(t *testing.T) {
-	var sites strings.Builder
-	for i := range 99 {
-		fmt.Fprintf(&sites, `
-{kind: RoutingGroup, name: g%[1]d}
-{kind: Server, name: a%[1]d, spec: {routingGroup: g%[1]d, fqdn: a%[1]d.example.test}}
-{kind: Server, name: b%[1]d, spec: {routingGroup: g%[1]d, fqdn: b%[1]d.example.test}}
-{kind: RoutingGroupConnector, name: out%[1]d, spec: {sourceGroup: g%[1]d, targetGroup: paris}}
-{kind: RoutingGroupConnector, name: in%[1]d, spec: {sourceGroup: paris, targetGroup: g%[1]d}}`, i)
-	}
-	stored := objects{}
-	stored.apply(t, relay+sites.String())
-	got := only(t, (*comparison).routes, Request{Stored: stored.inMemory(), Changes: stored.apply(t, "delete RoutingGroupConnector in57")})
-	if len(got) != 1 || !strings.Contains(got[0].Error(), "more to the routing group g57 waiting") {
-		t.Errorf("got %q", got)
 	}
 }

@@ -76,11 +76,14 @@ func (s *snapshot) ownExit(decision routing.Decision, dest mail.Destination, cla
 // tableWithExitsUp returns the routing table in which no exit is down, or nil if none is.
 func tableWithExitsUp(top routing.Topology) *routing.Table {
 	changed := false
-	top.Connectors = slices.Clone(top.Connectors)
 	for i := range top.Connectors {
 		c := &top.Connectors[i]
-		if len(c.Targets) > 0 || slices.ContainsFunc(c.Bridgeheads, func(b routing.Bridgehead) bool { return b.Up }) {
+		if len(c.Targets) > 0 || len(c.Bridgeheads) == 0 || slices.ContainsFunc(c.Bridgeheads, func(b routing.Bridgehead) bool { return b.Up }) {
 			continue
+		}
+		if !changed {
+			top.Connectors = slices.Clone(top.Connectors)
+			c = &top.Connectors[i]
 		}
 		c.Bridgeheads = slices.Clone(c.Bridgeheads)
 		for j, b := range c.Bridgeheads {

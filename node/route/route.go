@@ -216,9 +216,9 @@ func (r *Route) Gone(hop mail.Hop) string {
 // Down reports whether link state considers a server down.
 func (r *Route) Down(server mail.GUID) bool { return r.current.Load().isDown(routing.GUID(server)) }
 
-// ProspectOf says what the routing table tells about the whole path of plain mail to a server.
-func (r *Route) ProspectOf(server mail.GUID) routing.Prospect {
-	return r.current.Load().table.ProspectOf(routing.GUID(server))
+// ProspectOf says what the routing table tells about the whole path of a message to a server. m is nil, or comes from [Plain].
+func (r *Route) ProspectOf(server mail.GUID, m *routing.Message) routing.Prospect {
+	return r.current.Load().table.ProspectOf(routing.GUID(server), m)
 }
 
 // Subscribe has notify called after each Update, and after each SetHolds that changes something. notify runs in the

@@ -10,6 +10,7 @@ import (
 	"github.com/postroad/postroad/node/border/scanticket"
 	"github.com/postroad/postroad/node/categorize"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/route"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -53,6 +54,12 @@ func (s *Server) Route(env mail.Envelope, sender mail.Sender, t mail.Target) []O
 // Exit follows a small message of normal priority by routing alone, without mail rules.
 func (s *Server) Exit(sender mail.Sender, t mail.Target) Outcome {
 	return worst(s.route(nil, journey{env: new(mail.Envelope), sender: sender, withoutRules: true}.at(s), t))
+}
+
+// Reaches reports whether routing alone certainly takes a message to the routing group of a server. It is much cheaper than Route.
+func (s *Server) Reaches(env mail.Envelope, sender mail.Sender, server mail.GUID) bool {
+	class := s.classOf(journey{env: &env, sender: sender, withoutRules: true}, mail.Target{})
+	return s.Routes.ProspectOf(server, route.Plain(class)).Arrives()
 }
 
 // journey is a message for one recipient on its way through the organisation.
