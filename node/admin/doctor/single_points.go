@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/node/admin/verify"
@@ -101,25 +100,24 @@ func (c ClusterFacts) singlePoints() (found []Finding) {
 		if hub.Partly {
 			text = "This host alone joins routing groups for mail that the other routes do not take. While it is down, that mail is queued %s."
 		}
-		f.Text = fmt.Sprintf(text, describeCuts(hub.Cuts))
+		f.Text = fmt.Sprintf(text, describeCuts(hub))
 		f.Cure, f.Paste = l.wayRound(hub)
 		found = append(found, f)
 	}
 	return found
 }
 
-func describeCuts(cuts []verify.GroupPair) string {
-	const most = 4
+func describeCuts(hub verify.SingleHub) string {
 	var words []string
-	for _, w := range cuts {
-		if _, bothWays := slices.BinarySearchFunc(cuts, w.Back(), verify.GroupPair.Compare); !bothWays {
-			words = append(words, "from "+w.From+" to "+w.To)
-		} else if w.From < w.To {
-			words = append(words, "between "+w.From+" and "+w.To)
+	for _, c := range hub.Cuts {
+		if c.BothWays {
+			words = append(words, "between "+c.From+" and "+c.To)
+		} else {
+			words = append(words, "from "+c.From+" to "+c.To)
 		}
 	}
-	if len(words) > most {
-		words = append(words[:most:most], fmt.Sprintf("and on %d more routes", len(words)-most))
+	if hub.MoreCuts > 0 {
+		words = append(words, fmt.Sprintf("and on %d more routes", hub.MoreCuts))
 	}
 	return strings.Join(words, ", ")
 }

@@ -202,7 +202,7 @@ func TestASinglePointForSomeMailSaysSo(t *testing.T) {
 		false: {"sends the Internet mail of g.", "While it is down, mail is queued between g and h, from g to i."},
 		true:  {"sends some Internet mail of g,", "While it is down, that mail is queued between g and h, from g to i."},
 	} {
-		cuts := []verify.GroupPair{{From: "g", To: "h"}, {From: "g", To: "i"}, {From: "h", To: "g"}}
+		cuts := []verify.Cut{{GroupPair: verify.GroupPair{From: "g", To: "h"}, BothWays: true}, {GroupPair: verify.GroupPair{From: "g", To: "i"}}}
 		found := ClusterFacts{Map: &topologyv1.ShowResponse{Groups: []*topologyv1.Group{g}}, SinglePoints: verify.SinglePoints{
 			Exits: []verify.SingleExit{{Host: "a", Groups: []string{"g"}, Partly: partly}},
 			Hubs:  []verify.SingleHub{{Host: "a", Cuts: cuts, Partly: partly}}}}.singlePoints()

@@ -31,7 +31,7 @@ func (tp *topology) SinglePoints() verify.SinglePoints {
 	return found
 }
 
-// foundIn keeps the single points of a configuration, because each `status` asks, and the search grows with the cube of the sites.
+// foundIn keeps the single points of a configuration, because each `status` asks, and the search grows with the square of the sites.
 type foundIn struct {
 	conf  *directory.Configuration
 	found verify.SinglePoints

@@ -221,7 +221,10 @@ func effects(e routing.Effects, n names, load offered, limit int) *topologyv1.Wh
 	out := &topologyv1.WhatIfResponse{MovedWays: int32(len(e.Ways)), MovedSpaces: int32(len(e.Spaces))}
 	lostFirst(e, limit)
 	for _, m := range e.Ways {
-		w := load.move(between{n[m.From], n[m.To], ""}, m.Servers != nil, n.of(m.Before.Over), n.of(m.After.Over))
+		var w weight
+		if route := (between{n[m.From], n[m.To], ""}); load.mail[route] != w { // Few of a million routes have mail.
+			w = load.move(route, m.Servers != nil, n.of(m.Before.Over), n.of(m.After.Over))
+		}
 		if len(out.Ways) < limit {
 			out.Ways = append(out.Ways, &topologyv1.WayChange{
 				From: n[m.From], To: n[m.To], Before: n.way(m.Before), After: n.way(m.After), Messages: w.messages, Bytes: w.bytes,

@@ -24,13 +24,17 @@ func isEnd(g *topologyv1.Group, k *topologyv1.Connector) bool {
 // along connectors, so its silence says nothing about these servers.
 func Apart(m *topologyv1.ShowResponse) (servers []string) {
 	groups := m.GetGroups()
-	place := func(name string) int {
-		return slices.IndexFunc(groups, func(g *topologyv1.Group) bool { return g.GetName() == name && len(g.GetServers()) > 0 })
+	places := make(map[string]int, len(groups))
+	for i, g := range groups {
+		if len(g.GetServers()) > 0 {
+			places[g.GetName()] = i
+		}
 	}
 	own := slices.IndexFunc(groups, func(g *topologyv1.Group) bool { return slices.Contains(ServerNames(g), m.GetNode()) })
 	parts := newParts(len(groups))
 	for _, k := range m.GetConnectors() {
-		if from, to := place(k.GetSourceGroup()), place(k.GetTargetGroup()); from >= 0 && to >= 0 {
+		from, hasSource := places[k.GetSourceGroup()]
+		if to, hasTarget := places[k.GetTargetGroup()]; hasSource && hasTarget {
 			parts.join(from, to)
 		}
 	}

@@ -81,12 +81,12 @@ func TestRestrictionsCountForASingleHub(t *testing.T) {
 		toHub, direct func(*routing.Connector)
 		want          string
 	}{
-		"no other route":          {unchanged, nil, "cuts [{a b} {b a}], partly false, bypass [{a b}]"},
+		"no other route":          {unchanged, nil, "cuts [{{a b} true}], partly false, bypass [{a b}]"},
 		"another route":           {unchanged, unchanged, ""},
-		"a route for small mail":  {unchanged, small, "cuts [{a b} {b a}], partly true, bypass []"},
+		"a route for small mail":  {unchanged, small, "cuts [{{a b} true}], partly true, bypass []"},
 		"all have the same limit": {small, small, ""},
-		"a route for bounces":     {unchanged, func(c *routing.Connector) { c.NoUser = true }, "cuts [{a b} {b a}], partly false, bypass []"},
-		"a bypass would be idle":  {holds, nil, "cuts [{a b} {b a}], partly false, bypass []"},
+		"a route for bounces":     {unchanged, func(c *routing.Connector) { c.NoUser = true }, "cuts [{{a b} true}], partly false, bypass []"},
+		"a bypass would be idle":  {holds, nil, "cuts [{{a b} true}], partly false, bypass []"},
 	} {
 		var s sites
 		s.group("a", 1)
