@@ -37,9 +37,9 @@ type CommandDialer struct {
 	direct transport.DialFunc
 	saved  []forward.Neighbour
 
-	mu         sync.Mutex
-	conf       *directory.Configuration
-	neighbours map[string][]string
+	mu    sync.Mutex
+	conf  *directory.Configuration
+	graph forward.Graph
 	// worked has the entry that last led to an address.
 	worked map[string]forward.Neighbour
 	// silent are the entries that have accepted no connection, and alive the names of those that showed signs of a node.
@@ -60,7 +60,7 @@ func NewCommandDialer(data string, id *trust.Identity, conf *directory.Configura
 func (d *CommandDialer) Use(conf *directory.Configuration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.conf, d.neighbours = conf, map[string][]string{}
+	d.conf, d.graph = conf, forward.GraphOf(conf)
 }
 
 // DialAdmin connects to the admin port of a Server. If all paths fail, it returns the error of the direct one.
@@ -95,7 +95,7 @@ func (d *CommandDialer) Hidden(silent, running []string) []string {
 	sees := func(name string) bool {
 		return name == d.id.Name.Name || slices.Contains(running, name) && !d.exposed(name)
 	}
-	return slices.DeleteFunc(slices.Clone(silent), func(name string) bool { return slices.ContainsFunc(d.neighboursOf(name), sees) })
+	return slices.DeleteFunc(slices.Clone(silent), func(name string) bool { return slices.ContainsFunc(d.graph.Neighbours(name), sees) })
 }
 
 func entryOf(s directory.Server) forward.Neighbour {
@@ -113,11 +113,12 @@ func (d *CommandDialer) entriesTowards(server string) []forward.Neighbour {
 		list = append(list, entryOf(s))
 	}
 	list = slices.DeleteFunc(list, func(n forward.Neighbour) bool { return d.exposed(n.Name) })
+	neighbours := d.graph.Neighbours(self)
 	class := func(n forward.Neighbour) int {
 		switch {
 		case n.Name == self:
 			return 0
-		case slices.Contains(d.saved, n), slices.Contains(d.neighboursOf(self), n.Name):
+		case slices.Contains(d.saved, n), slices.Contains(neighbours, n.Name):
 			return 1
 		}
 		return 2
@@ -133,7 +134,7 @@ func (d *CommandDialer) entriesTowards(server string) []forward.Neighbour {
 func (d *CommandDialer) nearness(server string) map[string]int {
 	near := map[string]int{server: len(d.conf.Servers()) + 1}
 	for queue := []string{server}; len(queue) > 0; queue = queue[1:] {
-		for _, name := range d.neighboursOf(queue[0]) {
+		for _, name := range d.graph.Neighbours(queue[0]) {
 			if near[name] == 0 && name != d.id.Name.Name && !d.exposed(name) {
 				near[name] = near[queue[0]] - 1
 				queue = append(queue, name)
@@ -141,14 +142,6 @@ func (d *CommandDialer) nearness(server string) map[string]int {
 		}
 	}
 	return near
-}
-
-// neighboursOf is called with mu held.
-func (d *CommandDialer) neighboursOf(server string) []string {
-	if _, known := d.neighbours[server]; !known {
-		d.neighbours[server] = forward.Neighbours(d.conf, server)
-	}
-	return d.neighbours[server]
 }
 
 // exposed is called with mu held.

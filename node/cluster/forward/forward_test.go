@@ -160,6 +160,16 @@ func TestPaths(t *testing.T) {
 	}
 }
 
+func TestTheGraphIsBuiltOnceForEachConfiguration(t *testing.T) {
+	f, conf := New(Config{}), configuration(t)
+	if n := testing.AllocsPerRun(2, func() { f.graphOf(conf) }); n > 0 {
+		t.Errorf("%.0f allocations for the same configuration", n)
+	}
+	if got := f.graphOf(new(directory.Configuration)).Neighbours("hub"); len(got) > 0 {
+		t.Errorf("an empty configuration has the neighbours %v", got)
+	}
+}
+
 func TestCredentialsAreChecked(t *testing.T) {
 	n := newNetwork(t, allowAll)
 	toIssuer, token := &forwardv1.Open{Service: issuer}, []byte("good")

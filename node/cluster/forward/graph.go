@@ -18,9 +18,9 @@ func neighbourOf(s directory.Server) Neighbour {
 	return Neighbour{s.Name, directory.GossipAddress(s.Spec), directory.SMTPAddress(s.Spec)}
 }
 
-// Neighbours returns the sorted names of the servers with which a server exchanges link state.
+// Neighbours returns the sorted names of the servers with which a server exchanges link state. To ask for many servers, keep a [Graph].
 func Neighbours(conf *directory.Configuration, server string) []string {
-	return graphOf(conf).neighbours(server)
+	return GraphOf(conf).Neighbours(server)
 }
 
 // Forwarders returns a server's neighbours outside the perimeter, whether or not forwarding is on.
@@ -34,13 +34,24 @@ func Forwarders(conf *directory.Configuration, server string) (list []Neighbour)
 	return list
 }
 
-// graph has the edges of link state. Drains, schedules and size limits concern only mail, and play no part.
-type graph []edges
+// Graph has the edges of link state. Drains, schedules and size limits concern only mail, and play no part.
+type Graph struct {
+	conf *directory.Configuration
+	// circles has the lists of servers that each server has an edge to. Single edges would grow with the square of a routing group.
+	circles map[string][]*circle
+}
 
-// edges join each server of from to each server of to. Single edges would grow with the square of a routing group.
-type edges struct{ from, to []string }
+// circle is a routing group, or the bridgeheads at one end of a connector.
+type circle []string
 
-func graphOf(conf *directory.Configuration) (g graph) {
+// GraphOf builds the graph of a configuration.
+func GraphOf(conf *directory.Configuration) Graph {
+	g := Graph{conf, map[string][]*circle{}}
+	join := func(from, to circle) {
+		for _, name := range from {
+			g.circles[name] = append(g.circles[name], &to)
+		}
+	}
 	names := func(servers ...linkstate.GUID) (list []string) {
 		for _, guid := range servers {
 			s, _ := conf.ServerByGUID(mail.GUID(guid))
@@ -54,42 +65,53 @@ func graphOf(conf *directory.Configuration) (g graph) {
 		groups[m.Group] = append(groups[m.Group], names(m.Server)...)
 	}
 	for _, servers := range groups {
-		g = append(g, edges{servers, servers})
+		join(servers, servers)
 	}
 	for _, c := range members.Connectors {
 		local, remote := names(c.Local...), names(c.Remote...)
-		g = append(g, edges{local, remote}, edges{remote, local})
+		join(local, remote)
+		join(remote, local)
 	}
 	return g
 }
 
-func (g graph) neighbours(server string) (names []string) {
-	for _, e := range g {
-		if slices.Contains(e.from, server) {
-			names = append(names, e.to...)
-		}
+// Neighbours returns the sorted names of the servers with which a server exchanges link state.
+func (g Graph) Neighbours(server string) (names []string) {
+	for _, c := range g.circles[server] {
+		names = append(names, *c...)
 	}
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == server })
 }
 
 // distances returns the number of hops to a server, from each server that can reach it through usable ones.
-func (g graph) distances(to string, usable func(server string) bool) map[string]int {
-	distance := map[string]int{to: 0}
-	for hops, known := 0, 0; hops < maxHops && len(distance) > known; hops++ {
-		known = len(distance)
-		for _, e := range g {
-			if !slices.ContainsFunc(e.from, func(name string) bool { d, found := distance[name]; return found && d == hops }) {
+func (g Graph) distances(to string, usable func(server string) bool) map[string]int {
+	distance, entered := map[string]int{to: 0}, map[*circle]bool{}
+	for queue := []string{to}; len(queue) > 0 && distance[queue[0]] < maxHops; queue = queue[1:] {
+		for _, c := range g.circles[queue[0]] {
+			if entered[c] {
 				continue
 			}
-			for _, name := range e.to {
+			if len(*c) > 2 { // A short list is read again in less time than it takes to note it.
+				entered[c] = true
+			}
+			for _, name := range *c {
 				if _, found := distance[name]; !found && usable(name) {
-					distance[name] = hops + 1
+					distance[name] = distance[queue[0]] + 1
+					queue = append(queue, name)
 				}
 			}
 		}
 	}
 	return distance
+}
+
+// graphOf keeps the graph of the latest configuration, because a command may dial every node. mu is held.
+func (f *Forwarder) graphOf(conf *directory.Configuration) Graph {
+	if f.graph.conf != conf {
+		f.graph = GraphOf(conf)
+	}
+	return f.graph
 }
 
 // serverAt returns the server on the host of a "host:port", or "".

@@ -30,8 +30,8 @@ type candidate struct {
 // candidates returns the neighbours to ask, the best first. mu is held.
 func (f *Forwarder) candidates(open *forwardv1.Open) []candidate {
 	conf := f.cfg.Configuration()
-	g := graphOf(conf)
-	neighbours := g.neighbours(f.cfg.Self)
+	g := f.graphOf(conf)
+	neighbours := g.Neighbours(f.cfg.Self)
 	// The table of a node without any contact, for example with an expired certificate, says nothing about the others.
 	informed := slices.ContainsFunc(neighbours, func(name string) bool { return f.connected(conf, name) })
 	usable := func(name string) bool {

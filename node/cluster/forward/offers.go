@@ -21,7 +21,7 @@ func (f *Forwarder) reviewOffers(conf *directory.Configuration, now time.Time) {
 	var astray []string
 	helps := conf.Forwards() && internal(conf, f.cfg.Self) && f.links != nil && f.etcd != nil && f.etcd.Connected()
 	if helps {
-		astray = slices.DeleteFunc(f.neighbours.of(conf, f.cfg.Self), func(name string) bool {
+		astray = slices.DeleteFunc(f.graphOf(conf).Neighbours(f.cfg.Self), func(name string) bool {
 			return f.connected(conf, name) && f.offers(conf, name) && !f.peer(name).lacksEtcd
 		})
 	}
@@ -46,17 +46,4 @@ func (f *Forwarder) setOffering(name string, wanted bool) {
 		p.stopOffering()
 		p.stopOffering = nil
 	}
-}
-
-// neighbourCache spares an idle node from building the graph again and again.
-type neighbourCache struct {
-	conf  *directory.Configuration
-	names []string
-}
-
-func (c *neighbourCache) of(conf *directory.Configuration, self string) []string {
-	if c.conf != conf {
-		c.conf, c.names = conf, Neighbours(conf, self)
-	}
-	return slices.Clone(c.names)
 }
