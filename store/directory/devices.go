@@ -94,6 +94,40 @@ func (x deviceIndex) at(ip netip.Addr) *deviceRange {
 	return r
 }
 
+// DevicesPassingAddresses names the changed devices that give an address to another one, or take it. Written one without the
+// other, two devices would have the address.
+func DevicesPassingAddresses(changes []Change) map[string]bool {
+	var versions []Device
+	for _, ch := range changes {
+		for _, o := range []*Object{ch.Before, ch.After} {
+			if o.GetDevice() != nil {
+				versions = append(versions, entry(GUID{}, o, o.GetDevice()))
+			}
+		}
+	}
+	passing := map[string]bool{}
+	for a, b := range newDeviceIndex(versions).overlaps {
+		if a.device.Name != b.device.Name {
+			passing[a.device.Name], passing[b.device.Name] = true, true
+		}
+	}
+	return passing
+}
+
+// overlaps gives each range that begins within an earlier one, after the earlier one that ends last.
+func (x deviceIndex) overlaps(yield func(earlier, r *deviceRange) bool) {
+	var widest *deviceRange
+	for i := range x {
+		r := &x[i]
+		if widest != nil && widest.Contains(r.First) && !yield(widest, r) {
+			return
+		}
+		if widest == nil || widest.Last.Less(r.Last) {
+			widest = r
+		}
+	}
+}
+
 // DeviceSet has the devices that may relay at one virtual server. A nil set is empty.
 type DeviceSet struct {
 	index         deviceIndex

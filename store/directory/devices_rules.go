@@ -43,15 +43,10 @@ func (c *checker) devicesOf(virtualServer string) *DeviceSet {
 
 func (c *checker) devices() {
 	each(c, KindDevice, (*Object).GetDevice, c.device)
-	var widest *deviceRange // of the ranges so far, this one ends last
-	for i := range c.deviceIndex {
-		r := &c.deviceIndex[i]
-		if widest != nil && widest.Contains(r.First) && widest.device != r.device {
+	for earlier, r := range c.deviceIndex.overlaps {
+		if earlier.device != r.device {
 			c.at = Key{KindDevice, r.device.Name}
-			c.failf("addresses", "%s belongs to Device/%s too; take it out of one of the two", r.First, widest.device.Name)
-		}
-		if widest == nil || widest.Last.Less(r.Last) {
-			widest = r
+			c.failf("addresses", "%s belongs to Device/%s too; take it out of one of the two", r.First, earlier.device.Name)
 		}
 	}
 	c.devicesExposure()

@@ -33,7 +33,7 @@ const changesAtOnce = 500
 // and applying it again is safe.
 //
 // More objects than etcd takes in one transaction (--max-txn-ops,
-// --max-request-bytes) are applied in several only if mailboxes and contacts that
+// --max-request-bytes) are applied in several only if mailboxes, contacts and devices that
 // have nothing to do with each other make up the excess: configuration first, then
 // these, then the rest, each step valid by itself. An error in between leaves the steps before
 // it done; applying the same again completes it.
@@ -205,10 +205,15 @@ func (d *Directory) run(ctx context.Context, t *transaction) (int64, error) {
 // commitSplit orders the changes so that what is named is there in time, and an address changes
 // hands within one transaction.
 func (d *Directory) commitSplit(ctx context.Context, p *plan) (revision int64, err error) {
-	var config, alone, rest, referring, gone, goneReferring, goneConfig []int
+	var config, devices, alone, rest, referring, gone, goneReferring, goneConfig []int
+	isBulkDevice := p.bulkDevices()
 	for i, ch := range p.changes {
 		step := &rest
 		switch recipient := ch.Key().Kind == directory.KindRecipient; {
+		case isBulkDevice(ch):
+			step = &devices
+		case ch.Key().Kind == directory.KindDevice:
+			step = &config // A deleted one may give its address to another.
 		case !recipient && ch.After != nil:
 			step = &config
 		case !recipient:
@@ -238,7 +243,8 @@ func (d *Directory) commitSplit(ctx context.Context, p *plan) (revision int64, e
 		indexes []int
 	}
 	for _, s := range []step{
-		{d.atOnce, config}, {d.inSteps, alone}, {moves, rest}, {d.inSteps, slices.Concat(referring, goneReferring, gone)}, {d.atOnce, goneConfig},
+		{d.atOnce, config}, {d.inSteps, devices}, {d.inSteps, alone}, {moves, rest},
+		{d.inSteps, slices.Concat(referring, goneReferring, gone)}, {d.atOnce, goneConfig},
 	} {
 		r, err := s.commit(ctx, p, s.indexes)
 		if err != nil {
@@ -247,6 +253,22 @@ func (d *Directory) commitSplit(ctx context.Context, p *plan) (revision int64, e
 		revision = max(revision, r)
 	}
 	return revision, nil
+}
+
+// bulkDevices returns the test for the devices that are written in steps of their own. A few devices stay with the rest of the
+// configuration, and so do those that pass an address among each other.
+func (p *plan) bulkDevices() func(directory.Change) bool {
+	changed := 0
+	for _, ch := range p.changes {
+		if ch.Key().Kind == directory.KindDevice && ch.Action != directoryv1.Action_ACTION_UNCHANGED {
+			changed++
+		}
+	}
+	passing := directory.DevicesPassingAddresses(p.changes)
+	return func(ch directory.Change) bool {
+		isExcess := changed > changesAtOnce || ch.Action == directoryv1.Action_ACTION_UNCHANGED
+		return ch.Key().Kind == directory.KindDevice && isExcess && !passing[ch.Key().Name]
+	}
 }
 
 // sortByName sorts indexes of changes by the names of their objects.

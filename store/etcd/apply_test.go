@@ -431,3 +431,37 @@ func TestApplyInSteps(t *testing.T) {
 		t.Error("a part of the change was made")
 	}
 }
+
+func TestManyDevicesAreAppliedInSteps(t *testing.T) {
+	const number = changesAtOnce + 100
+	d := limitedDirectory(t, 400)
+	device := func(i, address int) *directoryv1.Object {
+		return &directoryv1.Object{Metadata: &directoryv1.Metadata{Name: fmt.Sprintf("d%03d", i)},
+			Spec: &directoryv1.Object_Device{Device: &directoryv1.Device{Addresses: []string{fmt.Sprintf("10.0.%d.%d", address/200, address%200+1)}}}}
+	}
+	devices := func(address func(int) int) (list []*directoryv1.Object) {
+		for i := range number {
+			list = append(list, device(i, address(i)))
+		}
+		return list
+	}
+	revision := func(i int) int64 {
+		return get(t, d, directory.KindDevice, fmt.Sprintf("d%03d", i)).GetMetadata().GetRevision()
+	}
+	apply(t, d, append(devices(func(i int) int { return i }), loadThreeSites(t)...)...)
+	if stored, _, err := d.List(t.Context(), directory.KindDevice); err != nil || len(stored) != number {
+		t.Fatalf("%d devices are stored; %v", len(stored), err)
+	}
+
+	// All get new addresses, but the first takes that of the last.
+	apply(t, d, devices(func(i int) int { return number - 1 + i })...)
+	if first, second, last := revision(0), revision(1), revision(number-1); first != last || second == last {
+		t.Errorf("the revisions are %d, %d and %d, but only the first and the last device belong together", first, second, last)
+	}
+
+	before := revision(1)
+	requireIs(t, applyError(t, d, devices(func(i int) int { return number - 1 + (i+1)%number })...), protocol.ErrTooLarge)
+	if revision(1) != before {
+		t.Error("a part of the devices has passed its address on")
+	}
+}
