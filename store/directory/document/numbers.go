@@ -2,9 +2,11 @@ package document
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -89,11 +91,11 @@ func mayLoseDigits(text []byte) bool {
 func withDigits(v any, n *yamlv3.Node) any {
 	switch v := v.(type) {
 	case map[string]any:
-		var nodes map[string]yamlv3.Node
-		_ = n.Decode(&nodes) // version 2 has reported the mistakes
+		nodes := make(map[string]*yamlv3.Node, len(v))
+		addFields(nodes, n)
 		for key, node := range nodes {
 			if v[key] != nil {
-				v[key] = withDigits(v[key], &node)
+				v[key] = withDigits(v[key], node)
 			}
 		}
 	case []any:
@@ -109,4 +111,28 @@ func withDigits(v any, n *yamlv3.Node) any {
 		}
 	}
 	return v
+}
+
+// addFields adds the values of a mapping, and then those that it merges, unless their key is taken. The library's own decoder
+// compares each key with all others. Version 2 has reported the mistakes, and [aliasBudget] any alias that contains itself.
+func addFields(nodes map[string]*yamlv3.Node, n *yamlv3.Node) {
+	var merged []*yamlv3.Node
+	switch n.Kind {
+	case yamlv3.AliasNode:
+		merged = append(merged, n.Alias)
+	case yamlv3.SequenceNode:
+		merged = n.Content
+	case yamlv3.MappingNode:
+		for pair := range slices.Chunk(n.Content, 2) {
+			key := cmp.Or(pair[0].Alias, pair[0])
+			if key.Tag == "!!merge" {
+				merged = append(merged, pair[1])
+			} else if nodes[key.Value] == nil {
+				nodes[key.Value] = pair[1]
+			}
+		}
+	}
+	for _, m := range merged {
+		addFields(nodes, m)
+	}
 }
