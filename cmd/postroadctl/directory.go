@@ -18,6 +18,7 @@ import (
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
+	"github.com/postroad/postroad/node/observe/pressure"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -49,8 +50,8 @@ file. If the file would undo such a change, the command names the field, who cha
 At a terminal it then asks. In a script it refuses if the Organization has 'protectChanges: true'
 or the object in the file has a revision, and otherwise only warns. --overwrite undoes the change.
 
-Thousands of mailboxes and contacts are written in several transactions. If one of them fails,
-apply the file again.
+Thousands of mailboxes, contacts or devices are written in several transactions, after the other
+objects. If one of them fails, apply the file again.
 
 With --label NAME --prune, objects that were applied with that label and are no longer in the
 files are deleted. Objects without the label and imported recipients are never deleted this way.
@@ -60,7 +61,7 @@ after five minutes unless you run 'postroadctl directory confirm' first. It does
 change has cut off your own access.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: c.run(func(_ context.Context, more []string) error {
-			req, err := c.applyRequest(append(files, more...))
+			req, err := c.applyRequest(append(files, more...), applyLimit(pressure.MemoryLimit()))
 			if err != nil {
 				return withRefusals(c, err, label)
 			}
@@ -114,8 +115,8 @@ change has cut off your own access.`,
 }
 
 // applyRequest reads the files of a change, and refuses new ranges that are folded over two lines.
-func (c *cli) applyRequest(paths []string) (*directoryv1.ApplyRequest, error) {
-	req, folds, err := document.ApplyRequest(paths, c.cmd.InOrStdin())
+func (c *cli) applyRequest(paths []string, limit document.Limit) (*directoryv1.ApplyRequest, error) {
+	req, folds, err := document.ApplyRequest(paths, c.cmd.InOrStdin(), limit)
 	if err != nil {
 		return nil, err
 	}
@@ -295,7 +296,7 @@ form as the output of 'topology whatif -o json', or is null if no change concern
 			if !replays && c.cmd.Flags().Changed("since") {
 				return &failure{errors.New("--since counts only with --replay"), exitUsage}
 			}
-			req, err := c.applyRequest(append(files, more...))
+			req, err := c.applyRequest(append(files, more...), compareLimit(pressure.MemoryLimit()))
 			if err != nil {
 				return &failure{withRefusals(c, err, label), exitUsage}
 			}

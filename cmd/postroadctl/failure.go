@@ -64,7 +64,7 @@ func failed(err error) error {
 	case codes.ResourceExhausted:
 		if phrase.MessageTooLarge.In(text) && !strings.Contains(text, "etcd") { // etcd has a limit of its own, with another fix
 			text = "this is more than 64 MiB, which is the most that a node takes for a question; " +
-				"ask with fewer objects at a time (`postroadctl apply` has no such limit)"
+				"ask with fewer objects at a time"
 		}
 	case codes.Unimplemented:
 		text = "this node is of an older version, which cannot do that; ask a newer one with --endpoint"

@@ -78,7 +78,7 @@ func TestExitCodes(t *testing.T) {
 		{status.Error(codes.Aborted, "changed"), exitConflict, "changed"},
 		{status.Error(codes.PermissionDenied, "no"), exitFailed, "no"},
 		{status.Error(codes.ResourceExhausted, "grpc: received message larger than max (67108865 vs. 67108864)"), exitFailed,
-			"this is more than 64 MiB, which is the most that a node takes for a question; ask with fewer objects at a time (`postroadctl apply` has no such limit)"},
+			"this is more than 64 MiB, which is the most that a node takes for a question; ask with fewer objects at a time"},
 		{status.Error(codes.Unavailable, `connection error: desc = "transport: Error while dialing: dial tcp 127.0.0.1:1: connect: connection refused"`),
 			exitUnavailable, "the node cannot be reached: dial tcp 127.0.0.1:1: connect: connection refused"},
 		{(&printer{stderr: &strings.Builder{}}).missing(map[string]string{"a": "x"}), exitPartial, "1 node did not answer"},

@@ -13,6 +13,7 @@ import (
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
+	"github.com/postroad/postroad/node/observe/pressure"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -66,9 +67,11 @@ Use --size, --priority, --system and --sender to ask about other mail. The amoun
 				return &failure{err, exitUsage}
 			}
 			if len(files) > 0 {
-				if req.Objects, _, err = document.DecodeFiles(files, c.cmd.InOrStdin()); err != nil {
+				read, _, err := document.ApplyRequest(files, c.cmd.InOrStdin(), compareLimit(pressure.MemoryLimit()))
+				if err != nil {
 					return &failure{err, exitUsage}
 				}
+				req.Objects = read.GetObjects()
 			}
 			if len(down)+len(degraded)+len(costs)+len(drains)+len(files) == 0 {
 				return &failure{fmt.Errorf("nothing is supposed: give --down, --degraded, --cost, --drain or --apply"), exitUsage}

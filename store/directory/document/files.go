@@ -1,6 +1,7 @@
 package document
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -21,25 +22,30 @@ var inFolder = lazyregexp.New(`(?i)\.(ya?ml|json|jsonl|ndjson)(\.txt)?$`)
 // DecodeFiles reads all objects of files, of all files with YAML or JSON below folders, and of
 // in for [Stdin]. Origin is that of a backup, which is read alone. The error has the mistakes of all files.
 func DecodeFiles(paths []string, in io.Reader) (objs []*directoryv1.Object, origin *directoryv1.BackupOrigin, err error) {
-	return decodeFiles(paths, in, func(string, int, Folds) {})
+	return decodeFiles(paths, in, Limit{}, func(string, int, Folds) {})
 }
 
 // ReadFiles is [DecodeFiles] for a change, whose caller must review the folds.
 func ReadFiles(paths []string, in io.Reader) (objs []*directoryv1.Object, folds Folds, err error) {
-	objs, _, err = decodeFiles(paths, in, func(_ string, _ int, more Folds) { folds = append(folds, more...) })
+	objs, _, err = decodeFiles(paths, in, Limit{}, func(_ string, _ int, more Folds) { folds = append(folds, more...) })
 	return objs, folds, err
 }
 
 // decodeFiles tells read how many objects each file has, and its folds.
-func decodeFiles(paths []string, in io.Reader, read func(string, int, Folds)) (objs []*directoryv1.Object, origin *directoryv1.BackupOrigin, err error) {
+func decodeFiles(paths []string, in io.Reader, limit Limit, read func(string, int, Folds),
+) (objs []*directoryv1.Object, origin *directoryv1.BackupOrigin, err error) {
 	files, err := filesOf(paths)
+	if err != nil {
+		return nil, nil, err
+	}
+	piped, err := limit.measure(files, in)
 	if err != nil {
 		return nil, nil, err
 	}
 	var errs []error
 	allGuessed := true
-	for _, file := range files {
-		more, marks, err := decodeFile(file, in)
+	for i, file := range files {
+		more, marks, err := decodeFile(file, piped[i], in)
 		if err != nil {
 			errs = append(errs, err)
 			if m, ok := err.(*Mistakes); ok {
@@ -62,9 +68,17 @@ func decodeFiles(paths []string, in io.Reader, read func(string, int, Folds)) (o
 	return objs, origin, nil
 }
 
-func decodeFile(file string, in io.Reader) ([]*directoryv1.Object, fileMarks, error) {
+func nameOf(file string) string {
 	if file == Stdin {
-		return readWhole(in, "standard input")
+		return "standard input"
+	}
+	return file
+}
+
+// decodeFile reads content instead of the file, unless that is nil.
+func decodeFile(file string, content, stdin io.Reader) ([]*directoryv1.Object, fileMarks, error) {
+	if content != nil || file == Stdin {
+		return readWhole(cmp.Or(content, stdin), nameOf(file))
 	}
 	f, err := os.Open(file)
 	if err != nil {

@@ -55,10 +55,10 @@ func checkedOut(root string) *directoryv1.File {
 
 // ApplyRequest is [ReadFiles] for an apply: it also says which objects come from which file.
 // [ReadSecret] completes the objects that name a file with their secret.
-func ApplyRequest(paths []string, in io.Reader) (req *directoryv1.ApplyRequest, folds Folds, err error) {
+func ApplyRequest(paths []string, in io.Reader, limit Limit) (req *directoryv1.ApplyRequest, folds Folds, err error) {
 	req = &directoryv1.ApplyRequest{FilesId: FilesID(paths)}
 	known := checkouts{}
-	req.Objects, _, err = decodeFiles(paths, in, func(path string, objects int, more Folds) {
+	req.Objects, _, err = decodeFiles(paths, in, limit, func(path string, objects int, more Folds) {
 		req.Files = append(req.Files, known.describe(path, objects))
 		folds = append(folds, more...)
 	})

@@ -22,7 +22,7 @@ func TestApplyRequestNamesItsFiles(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		req, _, err := ApplyRequest([]string{Stdin, root}, strings.NewReader(group))
+		req, _, err := ApplyRequest([]string{Stdin, root}, strings.NewReader(group), Limit{})
 		if err != nil || len(req.GetFiles()) != 2 || req.GetFiles()[0].GetName() != directory.Piped {
 			t.Fatalf("%v, %v", req, err)
 		}
