@@ -21,7 +21,7 @@ func (t *Table) seenBy(server GUID) *Table {
 	v := *t
 	v.top = t.top.asSeenBy(server)
 	v.group = t.groupIndex(t.top.Servers[home].Group)
-	v.rejudgeOwn(!t.top.Servers[home].takesMail())
+	v.rejudgeOwn(&t.top.Servers[home])
 	v.sides = make(map[int32]*side)
 	for i := range v.conns {
 		if v.group >= 0 && v.conns[i].group == v.group {
@@ -44,12 +44,12 @@ func (t *Table) seenBy(server GUID) *Table {
 }
 
 // rejudgeOwn corrects, in a copy of the table of nobody, the connectors that are in another state for this server alone.
-// unfit says that no other server counts on this one. See [Table.fit] and [Table.off].
-func (t *Table) rejudgeOwn(unfit bool) {
+// See [Table.fit] and [Table.off].
+func (t *Table) rejudgeOwn(self *Server) {
 	shared, dearer := true, false
 	for i, was := range t.conns {
 		c := &t.top.Connectors[i]
-		mayDiffer := was.off == barDrained || unfit && c.endsAt(t.top.Self)
+		mayDiffer := was.off == barDrained || !self.takesMail() && c.endsAt(self)
 		if !mayDiffer {
 			continue
 		}
@@ -68,7 +68,8 @@ func (t *Table) rejudgeOwn(unfit bool) {
 	}
 }
 
-// endsAt reports whether a server is a bridgehead at either end.
-func (c *Connector) endsAt(server GUID) bool {
-	return slices.Contains(c.Remote, server) || slices.ContainsFunc(c.Bridgeheads, func(b Bridgehead) bool { return b.Server == server })
+// endsAt reports whether a server or its group is at either end.
+func (c *Connector) endsAt(s *Server) bool {
+	inGroup := c.Group == s.Group || slices.ContainsFunc(c.Targets, func(e Edge) bool { return e.Group == s.Group })
+	return inGroup || slices.Contains(c.Remote, s.GUID) || slices.ContainsFunc(c.Bridgeheads, func(b Bridgehead) bool { return b.Server == s.GUID })
 }

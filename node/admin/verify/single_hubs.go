@@ -167,8 +167,8 @@ func (l loss) bypass() (links []GroupPair) {
 	after, lost := l.after(), newGroupSet(len(l.top.Groups))
 	for from := range l.top.Groups {
 		l.cuts(lost, after, outward, from)
-		for to := range l.top.Groups {
-			if !lost.has(to) || l.joined[[2]int{from, to}] {
+		for to := range lost.all() {
+			if !lost.has(to) || l.joined[[2]int{from, to}] { // The last link may have helped this group too.
 				continue
 			}
 			links = append(links, l.pair(from, to))
