@@ -55,7 +55,8 @@ func (t *Table) rejudgeOwn(self *Server) {
 		}
 		n := was
 		n.off = t.off(c)
-		if n.state, n.drain = t.stateOf(c, n.off); n == was {
+		n.state, n.drain = t.stateOf(c, n.off)
+		if n == was {
 			continue
 		}
 		if shared {

@@ -141,7 +141,8 @@ func (l loss) describe() (hub SingleHub) {
 	out, in := newGroupSet(groups), newGroupSet(groups)
 	directions, mutual := 0, 0
 	for from := range groups {
-		if l.cuts(out, after, outward, from); out.common(out) == 0 {
+		l.cuts(out, after, outward, from)
+		if out.common(out) == 0 {
 			continue
 		}
 		l.cuts(in, after, inward, from)
@@ -176,13 +177,15 @@ func (l loss) bypass() (links []GroupPair) {
 				l.networks[i] = n.with(from, to)
 			}
 			after = l.after()
-			if l.cuts(lost, after, outward, from); lost.has(to) {
+			l.cuts(lost, after, outward, from)
+			if lost.has(to) {
 				return nil
 			}
 		}
 	}
 	for from := range l.top.Groups {
-		if l.cuts(lost, after, outward, from); lost.common(lost) > 0 {
+		l.cuts(lost, after, outward, from)
+		if lost.common(lost) > 0 {
 			return nil
 		}
 	}

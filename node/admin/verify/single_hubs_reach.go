@@ -104,7 +104,8 @@ func (n network) reach(lost routing.GUID) reach {
 		return sync.OnceValue(func() []groupSet {
 			g := newDigraph(len(n.top.Groups), len(n.steps)+len(n.added))
 			for s := range n.each {
-				if ends := [2]int{s.from, s.to}; s.worksWithout(lost) {
+				ends := [2]int{s.from, s.to}
+				if s.worksWithout(lost) {
 					g.add(ends[way], ends[1-way])
 				}
 			}
