@@ -10,6 +10,7 @@ import (
 	"github.com/postroad/postroad/node/border/scanticket"
 	"github.com/postroad/postroad/node/categorize"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/route"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -53,6 +54,12 @@ func (s *Server) Route(env mail.Envelope, sender mail.Sender, t mail.Target) []O
 // Exit follows a small message of normal priority by routing alone, without mail rules.
 func (s *Server) Exit(sender mail.Sender, t mail.Target) Outcome {
 	return worst(s.route(nil, journey{env: new(mail.Envelope), sender: sender, withoutRules: true}.at(s), t))
+}
+
+// Reaches reports whether routing alone certainly takes a message to the routing group of a server. It is much cheaper than Route.
+func (s *Server) Reaches(env mail.Envelope, sender mail.Sender, server mail.GUID) bool {
+	class := s.classOf(journey{env: &env, sender: sender, withoutRules: true}, mail.Target{})
+	return s.Routes.ProspectOf(server, route.Plain(class)).Arrives()
 }
 
 // journey is a message for one recipient on its way through the organisation.
@@ -104,8 +111,8 @@ func (s *Server) resolve(list []Outcome, j journey) []Outcome {
 	return list
 }
 
-// maxServers ends a journey that goes round in a circle.
-const maxServers = 64
+// MaxServers ends a journey that goes round in a circle.
+const MaxServers = 64
 
 // route appends the outcome of one target, which may be decided by a later server.
 func (s *Server) route(list []Outcome, j journey, t mail.Target) []Outcome {
@@ -163,7 +170,7 @@ func (s *Server) follow(list []Outcome, j journey, t mail.Target, hop mail.Hop, 
 		o = stopped(fates[rule.Effect], ReasonRule, "rule "+rule.Name)
 	case hop.Kind == mail.HopLMTP && hop.ByHand && !j.env.Scanned && s.localScanner() != 0:
 		return s.pastProgram(list, j, t, hop.Hosts[0])
-	case hop.Kind == mail.HopNode && j.servers < maxServers:
+	case hop.Kind == mail.HopNode && j.servers < MaxServers:
 		next := s.cluster.Server(hop.Server)
 		j = j.withVisited(append(hop.Marked(j.env.Visited), mail.Chosen()))
 		if j.stored {
