@@ -185,7 +185,7 @@ var rules = []rule{
 	{pkg: "node/admin/examine", imports: []string{"internal/container", "filter", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 	{pkg: "node/review", imports: []string{"linkstate", "node/inbound/smtpd", "node/observe/devices", "filter", "node/admin/verify", "node/categorize", "node/cluster/topo", "node/inbound/vserver", "node/mail/", "node/route", "node/simulate", "proto/", "routing", "store/directory", "store/directory/vocabulary", "internal/syntax"}},
 	{pkg: "node/admin/manual", imports: []string{"internal/syntax"}, not: impure},
-	{pkg: "node/admin/draw", imports: []string{"node/admin/connector", "proto/", "internal/syntax"}, not: impure},
+	{pkg: "node/admin/draw", imports: []string{"node/admin/connector", "proto/", "store/directory", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/operator", imports: []string{"filter", "linkstate", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 	{pkg: "node/admin/overview", imports: []string{"node/admin/client", "node/admin/doctor", "node/admin/view", "proto/"}},
 	{pkg: "node/admin/verify", imports: []string{"node/border/mtasts", "node/cluster/topo", "node/mail", "proto/", "routing", "internal/syntax"}, not: impure},

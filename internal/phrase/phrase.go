@@ -31,17 +31,19 @@ const (
 
 // Phrases in the answers of nodes, in tracking events and in messages.
 const (
-	ByMX            Phrase = " (MX)"                        // ends the name of a next hop that DNS names
-	RedirectedTo    Phrase = "redirected to "               // begins the name of a next hop that a redirect has chosen
-	HeldBy          Phrase = "held by "                     // begins the reason of a route whose mail waits for a connector
-	TakenOver       Phrase = "taken over from "             // in a message that was sent from its second copy
-	PathMTU         Phrase = "MTU of the path"              // in the error of a transfer that stalls
-	HandshakeStalls Phrase = "TLS handshake with it stalls" // in the reason why a probe waits
-	ChangesWait     Phrase = "changes wait"                 // begins the error of an import that only an administrator may store
-	Unsigned        Phrase = "no administrator has signed"  // in the refusal of a call or a write
-	LocalUser       Phrase = "uid "                         // begins the peer of a tracking event for mail from a local program
-	RefusedByCheck  Phrase = "; refused by "                // precedes a check's name at the end of a refusal in message tracking
-	UnableToRelay   Phrase = "Unable to relay for "         // precedes the recipient in the SMTP reply to a client that may not relay
+	ByMX            Phrase = " (MX)"                         // ends the name of a next hop that DNS names
+	RedirectedTo    Phrase = "redirected to "                // begins the name of a next hop that a redirect has chosen
+	HeldBy          Phrase = "held by "                      // begins the reason of a route whose mail waits for a connector
+	TakenOver       Phrase = "taken over from "              // in a message that was sent from its second copy
+	PathMTU         Phrase = "MTU of the path"               // in the error of a transfer that stalls
+	HandshakeStalls Phrase = "TLS handshake with it stalls"  // in the reason why a probe waits
+	ChangesWait     Phrase = "changes wait"                  // begins the error of an import that only an administrator may store
+	Unsigned        Phrase = "no administrator has signed"   // in the refusal of a call or a write
+	LocalUser       Phrase = "uid "                          // begins the peer of a tracking event for mail from a local program
+	RefusedByCheck  Phrase = "; refused by "                 // precedes a check's name at the end of a refusal in message tracking
+	UnableToRelay   Phrase = "Unable to relay for "          // precedes the recipient in the SMTP reply to a client that may not relay
+	LessSpecific    Phrase = "less specific than "           // precedes the winner in the reason why a connector was not chosen
+	NewRevision     Phrase = "directory revision %d, was %d" // the format of the trigger of a routing table whose configuration has changed
 	// ManualOnHost and ManualInImage precede the name of a page in a finding. The console links to that page.
 	ManualOnHost  Phrase = "/usr/share/doc/postroad/"
 	ManualInImage Phrase = "the manual's page "

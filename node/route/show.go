@@ -108,7 +108,33 @@ func (s *snapshot) describeConnector(connector *routing.Connector) *topologyv1.C
 		described.SmartHosts = slices.Clone(smtp.Spec.GetSmartHosts())
 		described.Senders = slices.Clone(smtp.Spec.GetSenders())
 	}
+	if len(described.SmartHosts) == 0 && len(described.AddressSpaces) > 0 {
+		described.NextHops = s.nextHops(connector)
+	}
 	return described
+}
+
+// nextHops names the places to which a connector without smart hosts sends. Each bridgehead follows its own virtual server.
+func (s *snapshot) nextHops(connector *routing.Connector) (hops []string) {
+	if foreign, ok := s.config.ForeignConnectorByGUID(directory.GUID(connector.GUID)); ok {
+		if lmtp := foreign.Spec.GetLmtp(); lmtp != nil {
+			return []string{"LMTP " + lmtp.GetAddress()}
+		}
+		return []string{"folder " + foreign.Spec.GetDropDirectory()}
+	}
+	for _, bridgehead := range connector.Bridgeheads {
+		sender, _ := s.config.SendsOver(directory.GUID(connector.GUID), s.serverName(bridgehead.Server))
+		hosts := directory.SmartHosts(sender.Spec.GetSmartHost())
+		if len(hosts) == 0 || sender.Spec.GetOutbound().GetDirectFirst() {
+			hosts = slices.Insert(hosts, 0, "MX hosts")
+		}
+		for _, host := range hosts {
+			if !slices.Contains(hops, host) {
+				hops = append(hops, host)
+			}
+		}
+	}
+	return hops
 }
 
 // describeBridgehead converts a bridgehead, which is a server that sends over a connector, into the form of the API. The

@@ -2,9 +2,11 @@ package route
 
 import (
 	"cmp"
+	"fmt"
 	"reflect"
 	"strconv"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/routing"
 )
 
@@ -15,7 +17,7 @@ import (
 func triggers(before, after *snapshot) []string {
 	var out boundedLines
 	if was, is := before.config.Revision(), after.config.Revision(); was != is {
-		out.add("directory revision " + strconv.FormatInt(is, 10) + ", was " + strconv.FormatInt(was, 10))
+		out.add(fmt.Sprintf(string(phrase.NewRevision), is, was))
 	}
 	ignoreChange := func(_, _ *routing.Group) string { return "" }
 	addDifferences(&out, "group", before.topology.Groups, after.topology.Groups, identifyGroup, ignoreChange)

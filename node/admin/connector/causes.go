@@ -43,8 +43,8 @@ type rule struct {
 func rules() []rule {
 	return []rule{
 		{Disabled, "", func(e evidence) bool { return e.GetDisabled() }},
-		{Pending, "", func(e evidence) bool { return verify.AwaitsHost(e.links, e.Connector) }},
-		{NoServer, "", func(e evidence) bool { return verify.EmptyEnd(e.links, e.Connector) != "" }},
+		{Pending, "", func(e evidence) bool { return verify.AwaitsHost(e.ends, e.Connector) }},
+		{NoServer, "", func(e evidence) bool { return verify.EmptyEnd(e.ends, e.Connector) != "" }},
 		{Unknown, "", func(e evidence) bool { return e.GetBeyondPartition() }},
 		{Drained, "", func(e evidence) bool { return e.GetDrain() != "" || !e.GetUp() && e.hasDrainedEnd() }},
 		{Down, Unreachable, func(e evidence) bool { return !e.GetUp() }},
@@ -89,7 +89,8 @@ func CauseOf(f *doctorv1.Finding) (name string, cause Cause) {
 // evidence is all that is known of one connector.
 type evidence struct {
 	*topologyv1.Connector
-	links    *topologyv1.ShowResponse
+	ends     *topologyv1.ShowResponse // has only the routing groups at its ends
+	servers  map[string]*topologyv1.Server
 	findings map[Cause][]*doctorv1.Finding
 	// defers says that the next host defers all mail, by the queues or by the mail that has tried it as a backup.
 	defers bool
@@ -126,7 +127,7 @@ func (e evidence) isDegradedSomewhere() bool {
 // hasDrainedEnd reports whether all bridgeheads at one end are drained, so that a connector is down by intent.
 func (e evidence) hasDrainedEnd() bool {
 	inService := func(name string) bool {
-		s := e.server(name)
+		s := e.servers[name]
 		return s.GetDrain() == "" || s.GetState() != "up" || s.GetRefusal() != ""
 	}
 	drained := func(servers []string) bool { return len(servers) > 0 && !slices.ContainsFunc(servers, inService) }
@@ -137,14 +138,29 @@ func (e evidence) hasDrainedEnd() bool {
 	return drained(local) || drained(e.GetRemoteBridgeheads())
 }
 
-// server returns nil for a name that the map lacks.
-func (e evidence) server(name string) *topologyv1.Server {
-	for _, g := range e.links.GetGroups() {
+// sites finds the routing groups and servers of a map by name, so that judging a connector costs the same in an organisation of any size.
+type sites struct {
+	groups  map[string]*topologyv1.Group
+	servers map[string]*topologyv1.Server
+}
+
+func indexSites(m *topologyv1.ShowResponse) sites {
+	index := sites{map[string]*topologyv1.Group{}, map[string]*topologyv1.Server{}}
+	for _, g := range m.GetGroups() {
+		index.groups[g.GetName()] = g
 		for _, s := range g.GetServers() {
-			if s.GetName() == name {
-				return s
-			}
+			index.servers[s.GetName()] = s
 		}
 	}
-	return nil
+	return index
+}
+
+func (index sites) endsOf(k *topologyv1.Connector) *topologyv1.ShowResponse {
+	ends := &topologyv1.ShowResponse{}
+	for _, name := range []string{k.GetSourceGroup(), k.GetTargetGroup()} {
+		if g := index.groups[name]; g != nil {
+			ends.Groups = append(ends.Groups, g)
+		}
+	}
+	return ends
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -65,8 +66,9 @@ func faultsIn(findings []*doctorv1.Finding) []*doctorv1.Finding {
 }
 
 func (s Flows) connectorOf(object string) *topologyv1.Connector {
+	kind, name, _ := strings.Cut(object, "/")
 	all := s.Map.GetConnectors()
-	if i := slices.IndexFunc(all, func(k *topologyv1.Connector) bool { return objectOf(k) == object }); i >= 0 {
+	if i := slices.IndexFunc(all, func(k *topologyv1.Connector) bool { return k.GetName() == name && k.GetKind() == kind }); i >= 0 {
 		return all[i]
 	}
 	return nil

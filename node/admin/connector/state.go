@@ -75,13 +75,8 @@ type State struct {
 // IsOutbound reports whether the connector is an exit for some domains.
 func (s State) IsOutbound() bool { return len(s.GetAddressSpaces()) > 0 && !s.GetDisabled() }
 
-// LinkOf returns the status of a connector by link state alone.
-func LinkOf(m *topologyv1.ShowResponse, k *topologyv1.Connector) Status {
-	return decide(evidence{Connector: k, links: m}).status
-}
-
-func decide(e evidence) rule {
-	for _, r := range rules() {
+func decide(table []rule, e evidence) rule {
+	for _, r := range table {
 		if r.holds(e) {
 			return r
 		}
@@ -109,13 +104,16 @@ func States(facts Facts) []State {
 			findings[name][cause] = append(findings[name][cause], f)
 		}
 	}
-	var all []State
+	table, sites := rules(), indexSites(facts.Map)
+	all := make([]State, 0, len(facts.Map.GetConnectors()))
 	for _, k := range facts.Map.GetConnectors() {
 		lastError, failing := facts.Failing[k.GetName()]
-		e := evidence{Connector: k, links: facts.Map, findings: findings[k.GetName()], defers: failing || failedBackups[k.GetName()]}
-		r := decide(e)
-		s := State{Connector: k, Link: LinkOf(facts.Map, k), Status: r.status, Cause: r.cause, Finding: e.worst(r.cause), Route: routes[objectOf(k)]}
-		s.Faulty = r.cause != "" || slices.ContainsFunc(rules(), func(r rule) bool { return r.cause != "" && r.status != Down && r.holds(e) })
+		link := evidence{Connector: k, ends: sites.endsOf(k), servers: sites.servers}
+		e := link
+		e.findings, e.defers = findings[k.GetName()], failing || failedBackups[k.GetName()]
+		r := decide(table, e)
+		s := State{Connector: k, Link: decide(table, link).status, Status: r.status, Cause: r.cause, Finding: e.worst(r.cause), Route: routes[objectOf(k)]}
+		s.Faulty = r.cause != "" || slices.ContainsFunc(table, func(r rule) bool { return r.cause != "" && r.status != Down && r.holds(e) })
 		s.OnTrial = s.Link == Up && slices.ContainsFunc(k.GetBridgeheads(), isOnTrial)
 		s.LastError, s.Fate = s.lastError(e, lastError), s.fate(facts.Queues)
 		all = append(all, s)
@@ -133,7 +131,7 @@ func (s State) lastError(e evidence, ofQueue string) (text string) {
 	}
 	text = cmp.Or(text, ofQueue)
 	for _, b := range s.GetBridgeheads() {
-		if !b.GetUp() && s.Faulty && s.IsOutbound() && e.server(b.GetServer()).GetState() != "down" {
+		if !b.GetUp() && s.Faulty && s.IsOutbound() && e.servers[b.GetServer()].GetState() != "down" {
 			text = cmp.Or(text, b.GetReason())
 		}
 	}

@@ -65,8 +65,8 @@ func linksKey(m *topologyv1.ShowResponse) string {
 			fmt.Fprintln(&key, s.GetName(), word)
 		}
 	}
-	for _, k := range m.GetConnectors() {
-		fmt.Fprintln(&key, k.GetName(), connector.LinkOf(m, k))
+	for _, k := range connector.States(connector.Facts{Map: m}) {
+		fmt.Fprintln(&key, k.GetName(), k.Link)
 		for _, b := range k.GetBridgeheads() {
 			fmt.Fprintln(&key, verify.IsDegraded(b.GetDegraded()))
 		}

@@ -167,6 +167,15 @@ func (p *picture) site(name string) *siteBox {
 	return nil
 }
 
+// exit returns the place outside to which a lane leads, or nil.
+func (p *picture) exit(l *lane) *exitBox {
+	i, ok := slices.BinarySearchFunc(p.Exits, l.Connector, func(e *exitBox, name string) int { return cmp.Compare(e.Connector, name) })
+	if ok && l.To == "" {
+		return p.Exits[i]
+	}
+	return nil
+}
+
 // stress gives a lane and the boxes at its ends an emphasis, unless they have a stronger one.
 func (p *picture) stress(l *lane, emphasis string) {
 	if l.Emphasis = stronger(l.Emphasis, emphasis); l.Emphasis == lit {
@@ -177,9 +186,7 @@ func (p *picture) stress(l *lane, emphasis string) {
 			s.Emphasis = stronger(s.Emphasis, emphasis)
 		}
 	}
-	for _, e := range p.Exits {
-		if l.To == "" && e.Connector == l.Connector {
-			e.Emphasis = l.Emphasis
-		}
+	if e := p.exit(l); e != nil {
+		e.Emphasis = l.Emphasis
 	}
 }

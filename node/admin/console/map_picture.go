@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
 
@@ -25,7 +24,7 @@ import (
 type picture struct {
 	*draw.Plan
 	Sites []*siteBox // by name
-	Exits []*exitBox
+	Exits []*exitBox // by connector
 	Lines []*line
 	// Dimmed lets everything without an emphasis recede.
 	Dimmed  bool
@@ -63,7 +62,6 @@ type exitBox struct {
 
 // line is a link with its label.
 type line struct {
-	X, Y       int
 	Lanes      []*lane
 	Link, Hint string
 }
@@ -164,7 +162,7 @@ func (p *picture) addLines() {
 		thin, thick = 1, 4
 	}
 	for _, l := range p.Links {
-		drawn := &line{X: l.X, Y: l.Y, Link: link("/map", "out", "link/"+l.Lanes[0].Connector)}
+		drawn := &line{Link: link("/map", "out", "link/"+l.Lanes[0].Connector)}
 		for _, way := range l.Lanes {
 			k := connectors[[2]string{way.Connector, way.To}]
 			width := thin + (thick-thin)*math.Sqrt(float64(k.GetMessages())/busiest)
@@ -201,78 +199,13 @@ func (p *picture) lanes(yield func(*lane) bool) {
 // TipSize is the scale of a lane's arrowhead.
 func (l *lane) TipSize() string { return strconv.FormatFloat(0.5+l.Width/11, 'f', 2, 64) }
 
-// tag is a label in the picture, which is drawn around its middle.
-type tag struct {
-	Text, Level, Emphasis string
-	Below                 string // a second line
-	Plain                 bool   // it only gives a cost
-}
-
-// Half is half the width of a tag.
-func (t tag) Half() int { return max(utf8.RuneCountInString(t.Text), len(t.Below))*7/2 + 8 }
-
-func (t tag) Width() int { return 2 * t.Half() }
-
-// backlog is the number of waiting messages from which a link that is up shows a warning. A busy link
-// always has a few.
-const backlog = 100
-
-// Tag says the most important things about a link: its state, its waiting mail, and else its cost.
-func (l *line) Tag() tag {
-	var t tag
-	var costs, words []string
-	var waiting, gain int64
-	worst := l.Lanes[0]
-	for _, way := range l.Lanes {
-		if way.To != "" {
-			costs = append(costs, strconv.Itoa(int(way.facts.GetCost())))
-		}
-		if gravity(way.State) > gravity(worst.State) {
-			worst = way
-		}
-		waiting = waiting + way.facts.GetQueued()
-		gain = gain + way.gain
-		t.Emphasis = stronger(t.Emphasis, way.Emphasis)
-	}
-	if worst.State.Level != good {
-		words = append(words, worst.State.Word)
-		t.Level = worst.State.Level
-	}
-	if t.Level == "" && gain == 0 && waiting >= backlog {
-		t.Level = warning
-	}
-	if gain != 0 && t.Level == "" {
-		words = append(words, fmt.Sprintf("%+d a day", gain))
-	} else if waiting > 0 {
-		words = append(words, roundCount(waiting)+" queued")
-	}
-	if len(words) == 0 {
-		t.Text = strings.Join(slices.Compact(costs), " / ")
-		t.Plain = true
-	} else {
-		t.Text = words[0]
-		t.Below = strings.Join(words[1:], " ")
-	}
-	return t
-}
-
-// roundCount keeps a number short enough for a tag. The table has the exact number.
-func roundCount(n int64) string {
-	switch {
-	case n >= 1_000_000:
-		return fmt.Sprintf("%.1fM", float64(n)/1e6)
-	case n >= 10_000:
-		return fmt.Sprintf("%dk", n/1000)
-	}
-	return strconv.FormatInt(n, 10)
-}
-
-// Tag names the state of a site whose box has no room for it.
-func (s *siteBox) Tag() tag { return tag{Text: s.State.Word, Level: s.State.Level} }
+func strength(emphasis string) int { return slices.Index([]string{"", kept, lost, lit}, emphasis) }
 
 func stronger(a, b string) string {
-	order := []string{"", kept, lost, lit}
-	return order[max(slices.Index(order, a), slices.Index(order, b))]
+	if strength(a) > strength(b) {
+		return a
+	}
+	return b
 }
 
 // gravity orders states from good to bad.

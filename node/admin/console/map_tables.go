@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/postroad/postroad/node/admin/draw"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -45,14 +46,21 @@ type connectorFacts struct {
 	cause string
 }
 
-// To names the routing group or the address spaces to which the connector leads.
+// To names the routing group, or the address spaces and hosts, to which the connector leads.
 func (k connectorFacts) To() string {
-	to := cmp.Or(k.GetTargetGroup(), view.Some(k.GetAddressSpaces(), " "))
+	to := k.GetTargetGroup()
+	if to == "" {
+		spaces, _ := draw.Spaces(k.Connector)
+		to = view.Some(spaces, ", ") + " via " + view.Some(draw.Hosts(k.Connector), ", ")
+	}
 	if len(k.GetSenders()) > 0 {
 		to += ", for " + view.Few(k.GetSenders())
 	}
 	return to
 }
+
+// Costs is the cost of the connector, or the range of its address spaces' costs.
+func (k connectorFacts) Costs() string { return draw.Cost(k.Connector, k.GetTargetGroup()) }
 
 // Load is the mail of the last day.
 func (k connectorFacts) Load() string { return view.Load(k.GetMessages(), k.GetBytes()) }

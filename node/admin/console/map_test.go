@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/node/authority/trust"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
@@ -75,7 +77,8 @@ func TestMapShowsStatesAndKeepsItsPlaces(t *testing.T) {
 		return regexp.MustCompile(`viewBox="[^"]*" width|<g transform="translate\(\d+ \d+\)"><title>|d="M[\d.,]+ Q[^"]*"`).FindAllString(p.body, -1)
 	}
 	well := newRig(t, mapFake(threeSiteMap())).get(trust.RoleViewer, "/map").is(200).
-		has("All servers and connectors are up", laneOf("good ", "paris-berlin"), `stroke-width="6.5"`, `stroke-width="1.5"`, "Internet", "<text>50</text>")
+		has("All servers and connectors are up", laneOf("good ", "paris-berlin"), `stroke-width="6.5"`, `stroke-width="1.5"`,
+			">internet</text>", ">MX hosts<", ">for *<", "<text>50</text>").lacks("SMTP:")
 
 	m := threeSiteMap()
 	slices.Reverse(m.Groups)
@@ -184,12 +187,41 @@ func TestMapGoesBackInTime(t *testing.T) {
 	}
 }
 
+func TestMapHistoryNamesAuthorsAndDoesNotWaitForEtcd(t *testing.T) {
+	f := mapFake(threeSiteMap()).set(topologyv1.TopologyService_History_FullMethodName, &topologyv1.HistoryResponse{Changes: []*topologyv1.TableChange{
+		{TableVersion: 9, DirectoryRevision: 31, Triggers: []string{"directory revision 31, was 30"}, Objects: []string{"RoutingGroup/paris"}}}})
+	etcd := make(chan struct{})
+	respond(f, directoryv1.DirectoryService_Log_FullMethodName, func(*directoryv1.LogRequest) (*directoryv1.LogResponse, error) {
+		<-etcd
+		return &directoryv1.LogResponse{Entries: []*directoryv1.LogEntry{
+			{Revision: 31, Who: "alice", Command: "drain", Reason: hostile, Changed: 1, Objects: []string{"RoutingGroup/paris"}}}}, nil
+	})
+	r := newRig(t, f)
+	r.get(trust.RoleViewer, "/map").is(200).has("RoutingGroup/paris changed, author unknown", "come from etcd").lacks("directory revision")
+	close(etcd)
+	r.await(trust.RoleViewer, "/map", "RoutingGroup/paris changed by alice (drain)").has(`href="/configuration/history/31"`).lacks("come from etcd").isInert()
+}
+
+func TestThePhoneMapBeginsWithTroubleAndIsBounded(t *testing.T) {
+	m := threeSiteMap()
+	for i := range 40 {
+		m.site(fmt.Sprint("shop", i), 1)
+		m.link("paris", fmt.Sprint("shop", i), 10, 0)
+	}
+	m.connector("paris-shop9").Up = false
+	_, narrow, _ := strings.Cut(newRig(t, mapFake(m)).get(trust.RoleViewer, "/map").is(200).has("and 30 more", "and 18 more").body, `class="narrow"`)
+	if first := regexp.MustCompile(`<b>(.*?)</b>`).FindAllString(narrow, 2); !slices.Equal(first, []string{"<b>paris</b>", "<b>shop9</b>"}) {
+		t.Errorf("the map begins with %q", first)
+	}
+}
+
 func TestMapKeepsStrangersTextAsText(t *testing.T) {
 	m := threeSiteMap()
 	text := []string{hostile}
 	m.site(hostile, 9)
 	m.link(hostile, "oslo", 1, 1)
 	m.exit(hostile, "oslo", hostile)
+	m.connector(hostile).SmartHosts = text
 	m.connector("paris-oslo").Reason = hostile
 	m.Groups[0].Servers[0].Refusal = hostile
 	r := newRig(t, mapFake(m).

@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/draw"
 	"github.com/postroad/postroad/node/admin/manual"
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/authority/trust"
@@ -24,7 +25,7 @@ type templates struct {
 
 func loadTemplates(files fs.FS, a assets, m manual.Manual) (t templates, err error) {
 	functions := template.FuncMap{"asset": a.address, "link": link, "state": newState, "heading": heading, "table": plainTable,
-		"manual": m.Linked, "explanation": manual.CheckAddress}
+		"manual": m.Linked, "explanation": manual.CheckAddress, "pattern": draw.Pattern, "candidateReason": view.CandidateReason}
 	const parts = "templates/parts/*.html"
 	if t.frame, err = template.New("").Funcs(functions).ParseFS(files, parts); err != nil {
 		return t, err

@@ -107,9 +107,11 @@ func causes(all []*doctorv1.Finding) map[*doctorv1.Finding]*doctorv1.Finding {
 		}
 		return f != nil
 	}
+	suspects := suspectsAmong(all)
 	for _, effect := range all {
 		check, _ := Lookup(effect.GetCode())
-		for _, cause := range all {
+		for _, i := range suspects(effect) {
+			cause := all[i]
 			if effect.GetResult() < Warn || cause.GetResult() < effect.GetResult() {
 				break
 			}
@@ -121,6 +123,34 @@ func causes(all []*doctorv1.Finding) map[*doctorv1.Finding]*doctorv1.Finding {
 		}
 	}
 	return causeOf
+}
+
+// suspectsAmong returns a function that gives, in order, the places of the findings that can be [related] to an effect.
+// Comparing all pairs would take seconds when a thousand connectors fail.
+func suspectsAmong(all []*doctorv1.Finding) func(effect *doctorv1.Finding) []int {
+	byObject := make(map[string][]int)
+	wide := make(map[string][]int) // by code
+	for i, f := range all {
+		if f.GetResult() < Warn {
+			continue
+		}
+		byObject[f.GetObject()] = append(byObject[f.GetObject()], i)
+		if check, _ := Lookup(f.GetCode()); check.NodeWide {
+			wide[f.GetCode()] = append(wide[f.GetCode()], i)
+		}
+	}
+	return func(effect *doctorv1.Finding) []int {
+		places := slices.Clone(byObject[effect.GetObject()])
+		for _, object := range effect.GetDependsOn() {
+			places = append(places, byObject[object]...)
+		}
+		check, _ := Lookup(effect.GetCode())
+		for _, code := range check.Causes {
+			places = append(places, wide[code]...)
+		}
+		slices.Sort(places)
+		return places
+	}
 }
 
 // locksOut reports whether a finding says that a smart host accepts no mail of our account. Only such holds have an outcome.

@@ -38,18 +38,19 @@ func newChart(m *topologyv1.ShowResponse) *chart {
 		c.nodes = append(c.nodes, node{group: g})
 	}
 	outside := make(map[string]bool) // connectors whose outside is drawn
-	for _, k := range m.GetConnectors() {
+	for _, s := range connector.States(connector.Facts{Map: m}) {
+		k := s.Connector
 		from, ok := at[k.GetSourceGroup()]
 		if !ok {
 			continue
 		}
 		if to, ok := at[k.GetTargetGroup()]; ok {
-			c.edges = append(c.edges, edge{from, to, k, connector.LinkOf(m, k)})
+			c.edges = append(c.edges, edge{from, to, k, s.Link})
 		}
 		// One that leads to groups stands in the map once for each of them.
 		if outgoing(k) && !outside[k.GetName()] {
 			outside[k.GetName()] = true
-			c.edges = append(c.edges, edge{from, len(c.nodes), k, connector.LinkOf(m, k)})
+			c.edges = append(c.edges, edge{from, len(c.nodes), k, s.Link})
 			c.nodes = append(c.nodes, node{connector: k})
 		}
 	}
@@ -87,10 +88,7 @@ func (c *chart) inside(e *edge) bool { return c.nodes[e.to].group != nil }
 // label is what stands at an edge: cost with state if that is not up, and what
 // waits; at most two lines.
 func (c *chart) label(e *edge) []string {
-	var first string
-	if c.inside(e) {
-		first = strconv.Itoa(int(e.connector.GetCost()))
-	}
+	first := Cost(e.connector, c.nodes[e.to].group.GetName())
 	if s := e.stateWords(); s != "" {
 		first = strings.TrimSpace(first + " " + s)
 	}
@@ -118,19 +116,16 @@ func (e *edge) stateWords() string {
 // spacesListed bounds the address spaces that a place outside shows.
 const spacesListed = 4
 
-// lines are the texts in a place outside.
+// lines are the texts in a place outside: its connector, its host, and the address spaces.
 func (n *node) lines() []string {
-	spaces := n.connector.GetAddressSpaces()
-	var out []string
+	name, host := exitName(n.connector)
+	out := []string{name, host}
+	spaces, _ := Spaces(n.connector)
 	for i, s := range spaces {
 		if i == spacesListed {
-			out = append(out, "and "+strconv.Itoa(len(spaces)-i)+" more")
-			break
+			return append(out, "and "+strconv.Itoa(len(spaces)-i)+" more")
 		}
-		out = append(out, s)
-	}
-	if hosts := n.connector.GetSmartHosts(); len(hosts) > 0 {
-		out = append(out, "by "+hosts[0])
+		out = append(out, "for "+s)
 	}
 	return out
 }

@@ -7,6 +7,15 @@ func (k curve) at(t float64) point {
 	return between(between(k.a, k.b, t), between(k.b, k.c, t), t)
 }
 
+// ahead is the direction of the curve at a place, with the length 1.
+func (k curve) ahead(t float64) point {
+	d := between(k.b, k.c, t).minus(between(k.a, k.b, t))
+	return d.times(1 / max(d.length(), 1e-9))
+}
+
+// right is the direction to the right of this one. y grows downwards.
+func (p point) right() point { return point{-p.y, p.x} }
+
 // cut is the piece from t to u.
 func (k curve) cut(t, u float64) curve {
 	// The part after t, then its part up to u (de Casteljau).
@@ -25,8 +34,7 @@ func bent(a, c point, bend float64) curve {
 	if l := d.length(); l > longArrow {
 		bend *= longArrow / l
 	}
-	right := point{-d.y, d.x} // y grows downwards
-	return curve{a, between(a, c, 0.5).plus(right.times(2 * bend)), c}
+	return curve{a, between(a, c, 0.5).plus(d.right().times(2 * bend)), c}
 }
 
 // samples is how finely curves are tried against boxes.
@@ -68,12 +76,13 @@ func (k curve) edge(r rect, in, out float64) float64 {
 // nearer to them than clear.
 func (k curve) hits(boxes []rect, from, to int, clear float64) int {
 	n := 0
-	for i := range boxes {
-		if i == from || i == to {
+	low, high := bounds([]point{k.a, k.b, k.c})
+	hull := rect{between(low, high, 0.5), (high.x - low.x) / 2, (high.y - low.y) / 2}
+	for i, wide := range boxes {
+		wide.w, wide.h = wide.w+clear, wide.h+clear
+		if x, y := wide.overlap(hull); x <= 0 || y <= 0 || i == from || i == to {
 			continue
 		}
-		wide := boxes[i]
-		wide.w, wide.h = wide.w+clear, wide.h+clear
 		for s := range samples + 1 {
 			if wide.holds(k.at(float64(s) / samples)) {
 				n++

@@ -14,5 +14,6 @@
 // positions rounded to a grid. Two directions of a link that say the same are one
 // line with two heads, straight where it can be. Other arrows bend to the right of
 // their direction, so that the two do not cover each other, and further where a
-// box is in the way; labels stand where on the arrow they hide least.
+// box is in the way. A label stands on or beside its arrow, and never hides a box, an
+// arrowhead or another label. A map of hundreds of boxes is only laid out in rows.
 package draw

@@ -22,7 +22,7 @@ func Dot(w io.Writer, m *topologyv1.ShowResponse) error {
 	}
 	for i := range c.edges {
 		e := &c.edges[i]
-		label := strings.Join(append([]string{e.connector.GetName()}, c.label(e)...), "\n")
+		label := strings.Join(append([]string{plain(e.connector.GetName())}, c.label(e)...), "\n")
 		fmt.Fprintf(&b, "  n%d -> n%d [label=%s, tooltip=%s%s];\n", e.from, e.to, dotQuote(label), dotQuote(c.story(e.connector)), dotStyle(e.state()))
 	}
 	b.WriteString("}\n")

@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/postroad/postroad/internal/requestlimit/limittest"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
@@ -276,7 +276,7 @@ func TestBothWaysAreOneLine(t *testing.T) {
 		"dearer":    {pair(func(a, _ *topologyv1.Connector) { a.Cost = 11 }), 2},
 		"fuller":    {pair(func(a, _ *topologyv1.Connector) { a.Queued = 1 }), 2},
 		"doubled":   {pair(none, second), 3},
-		"an exit":   {pair(none, exit("internet", "oslo", "SMTP:*")), 1},
+		"an exit":   {pair(none, exit("internet", "oslo", "SMTP:*")), 2},
 	} {
 		p := newPicture(newChart(k.m))
 		labels := 0
@@ -303,25 +303,26 @@ func TestBothWaysAreOneLine(t *testing.T) {
 	}
 }
 
-// TestLarge: a large organisation is drawn in seconds, not minutes; nobody expects
-// to read it at a glance.
-func TestLarge(t *testing.T) {
-	m := &topologyv1.ShowResponse{Node: "g0-1"}
-	r := rand.New(rand.NewPCG(5, 6))
-	for g := range 400 {
-		name := fmt.Sprintf("g%d", g)
-		m.Groups = append(m.Groups, group(name, name+"-1"))
-		for range 5 {
-			m.Connectors = append(m.Connectors, both(fmt.Sprintf("g%d", r.IntN(g+1)), name, 10)...)
+// A search compares all pairs of boxes in each step, and keeps their distances.
+func TestTheWorkOfALayoutIsBounded(t *testing.T) {
+	for nodes := range tiledFrom + 1 {
+		if tries, rounds := searchSize(nodes); rounds < 40 || tries*rounds*nodes*nodes > searchPairs {
+			t.Errorf("%d nodes get %d starts of %d steps", nodes, tries, rounds)
 		}
 	}
-	start := time.Now()
-	if err := SVG(io.Discard, m); err != nil {
-		t.Fatal(err)
+	allocated := func(sites int) float64 {
+		m := randomSites(rand.New(rand.NewPCG(5, 6)), sites)
+		return float64(limittest.Allocated(func() {
+			NewPlan(m)
+			if err := SVG(io.Discard, m); err != nil {
+				t.Fatal(err)
+			}
+		}))
 	}
-	if took := time.Since(start); took > 30*time.Second {
-		t.Errorf("drawn in %v", took)
+	if small, large := allocated(500), allocated(2000); large > 6*small {
+		t.Errorf("500 sites allocate %.0f bytes, and four times as many %.0f", small, large)
 	}
+	readableBoxes(t, newPicture(newChart(randomSites(rand.New(rand.NewPCG(5, 6)), 500))))
 }
 
 // TestSameAgain: equal maps give equal pictures.

@@ -15,25 +15,28 @@ func (p point) times(f float64) point     { return point{p.x * f, p.y * f} }
 func (p point) length() float64           { return math.Hypot(p.x, p.y) }
 func between(a, b point, f float64) point { return a.plus(b.minus(a).times(f)) }
 
-// Sizes of the search: starts from different circles, and steps from each. With
-// more than manyNodes one start has to do; for manyEdges see crowded.
+// Sizes of the search: starts from different circles, and steps from each. A step compares all
+// pairs of nodes, so a larger map gets fewer starts and then fewer steps, which keeps the comparisons
+// below searchPairs. Beyond tiledFrom nodes there is no search; for manyEdges see crowded.
 const (
-	starts    = 12
-	steps     = 200
-	manyNodes = 150
-	fewSteps  = 40
-	manyEdges = 600
+	starts      = 12
+	steps       = 200
+	searchPairs = 8_000_000
+	tiledFrom   = 400
+	manyEdges   = 600
 )
+
+// searchSize returns the starts, and the steps of each, for a number of nodes.
+func searchSize(nodes int) (tries, rounds int) {
+	affordable := searchPairs / max(nodes*nodes, 1)
+	return max(1, min(starts, affordable/steps)), min(steps, affordable)
+}
 
 // arrange gives each node a place, in units of one edge, the middle at zero.
 func (c *chart) arrange() []point {
 	n := len(c.nodes)
 	want := c.distances()
-	tries, rounds := starts, steps
-	if n > manyNodes {
-		tries = 1
-		rounds = fewSteps
-	}
+	tries, rounds := searchSize(n)
 	var best []point
 	bestCrossings := 0
 	bestStress := 0.0
@@ -77,14 +80,48 @@ func (c *chart) distances() [][]float64 {
 
 func (c *chart) neighbours() [][]int {
 	near := make([][]int, len(c.nodes))
+	joined := make(map[[2]int]bool)
 	for i := range c.edges {
 		e := &c.edges[i]
-		if !slices.Contains(near[e.from], e.to) {
+		if ends := [2]int{min(e.from, e.to), max(e.from, e.to)}; !joined[ends] {
+			joined[ends] = true
 			near[e.from] = append(near[e.from], e.to)
 			near[e.to] = append(near[e.to], e.from)
 		}
 	}
 	return near
+}
+
+// tile lays out a map that is too large for a search. The boxes fill rows, to and fro, and each is
+// followed by the boxes that hang on it, so that most arrows stay short.
+func (p *picture) tile() {
+	var cell point
+	for _, b := range p.boxes {
+		cell = point{max(cell.x, 2*b.w+gapX), max(cell.y, 2*b.h+gapY)}
+	}
+	columns := int(math.Sqrt(2*float64(len(p.boxes))*cell.y/cell.x)) + 1
+	near := p.neighbours()
+	seen := make([]bool, len(p.boxes))
+	placed := 0
+	var visit func(i int)
+	visit = func(i int) {
+		if seen[i] {
+			return
+		}
+		seen[i] = true
+		row, column := placed/columns, placed%columns
+		if row%2 == 1 {
+			column = columns - 1 - column
+		}
+		p.boxes[i].mid = point{float64(column) * cell.x, float64(row) * cell.y}
+		placed++
+		for _, next := range near[i] {
+			visit(next)
+		}
+	}
+	for i := range p.boxes {
+		visit(i)
+	}
 }
 
 // fewNeighbours fit around a node at the distance of one unit.
@@ -172,7 +209,7 @@ func stress(at []point, want [][]float64) float64 {
 // crossings counts the pairs of straight edges that cross; not for maps where
 // nobody would count them.
 func (c *chart) crossings(at []point) int {
-	if len(c.nodes) > manyNodes {
+	if len(c.edges) > manyEdges {
 		return 0
 	}
 	n := 0

@@ -23,7 +23,7 @@ func Mermaid(w io.Writer, m *topologyv1.ShowResponse) error {
 	var styles strings.Builder
 	for i := range c.edges {
 		e := &c.edges[i]
-		label := strings.Join(append([]string{e.connector.GetName()}, c.label(e)...), " ")
+		label := strings.Join(append([]string{plain(e.connector.GetName())}, c.label(e)...), " ")
 		arrow := "-->"
 		switch e.state() {
 		case "down":

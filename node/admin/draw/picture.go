@@ -16,23 +16,16 @@ const (
 	charWidth = 7.4 // of one letter, on the safe side for any sans-serif font
 	lineSkip  = 18
 	labelSkip = 15
-	margin    = 12 // within boxes, and between arrows and foreign boxes
-	gap       = 44 // between boxes
-	gapX      = 96 // between boxes that an arrow joins: it has a label
-	gapY      = 64
+	margin    = 12  // within boxes, and between arrows and foreign boxes
+	gap       = 44  // between boxes
+	gapX      = 150 // between boxes that an arrow joins: it has two heads and a label
+	gapY      = 90
 	unitX     = 240
 	unitY     = 175
 	grid      = 10
 	border    = 30 // around everything
 	header    = 50 // for the title
 	footer    = 34 // for the legend
-)
-
-// A label stands up to labelReach from the middle of its arrow, as a part of the
-// length, at one of labelSteps places on each side.
-const (
-	labelReach = 0.4
-	labelSteps = 16
 )
 
 // serversListed bounds the servers that a group's box shows.
@@ -51,12 +44,14 @@ type picture struct {
 
 func newPicture(c *chart) *picture {
 	p := &picture{chart: c, boxes: make([]rect, len(c.nodes))}
-	at := c.arrange()
 	for i := range c.nodes {
 		p.boxes[i] = c.nodes[i].size()
-		p.boxes[i].mid = point{at[i].x * unitX, at[i].y * unitY}
 	}
-	spread(p.boxes, p.space())
+	if len(c.nodes) > tiledFrom {
+		p.tile()
+	} else {
+		p.settle(c.arrange(), point{unitX, unitY}, point{gap, gap}, point{gapX, gapY})
+	}
 	p.place()
 	p.join()
 	p.connect()
@@ -75,6 +70,7 @@ func (n *node) size() rect {
 		for _, l := range n.lines() {
 			add(l)
 		}
+		longest += 2 // the first line is bold
 	} else {
 		add(n.group.GetName() + " ")
 		for _, l := range n.serverLines() {
@@ -118,19 +114,22 @@ func (n *node) serverLines() []serverLine {
 	return out
 }
 
-// space gives the gaps to keep between boxes.
-func (p *picture) space() func(i, j int) (x, y float64) {
+// settle puts the boxes at their places, which are in units of one edge, and pushes them apart. Boxes that an arrow joins keep a wider gap.
+func (p *picture) settle(at []point, unit, usual, atArrow point) {
+	for i := range p.boxes {
+		p.boxes[i].mid = point{at[i].x * unit.x, at[i].y * unit.y}
+	}
 	joined := make(map[[2]int]bool)
 	for i := range p.edges {
 		e := &p.edges[i]
 		joined[[2]int{e.from, e.to}], joined[[2]int{e.to, e.from}] = true, true
 	}
-	return func(i, j int) (x, y float64) {
+	spread(p.boxes, func(i, j int) (x, y float64) {
 		if joined[[2]int{i, j}] {
-			return gapX, gapY
+			return atArrow.x, atArrow.y
 		}
-		return gap, gap
-	}
+		return usual.x, usual.y
+	})
 }
 
 // place moves everything to the grid.
@@ -190,12 +189,11 @@ func (p *picture) join() {
 // second says whether an edge shares the line, and the label, of the one before.
 func (p *picture) second(i int) bool { return p.pair[i] >= 0 && p.pair[i] < i }
 
-// crowded says that the map is too large to be read at a glance: then arrows and
-// labels do not look for places, which would take minutes.
+// crowded says that the map is too large to be read at a glance: then arrows do not
+// look for a way round boxes, which would take minutes.
 func (p *picture) crowded() bool { return len(p.edges) > manyEdges }
 
-// caption puts each label where on its arrow it hides the least, the large ones
-// first: they have the fewest places.
+// caption places the labels, the large ones first: they tell of trouble, and have the fewest places.
 func (p *picture) caption() {
 	p.labels = make([]rect, len(p.edges))
 	sizes := make([]rect, len(p.edges))
@@ -212,61 +210,18 @@ func (p *picture) caption() {
 		order = append(order, i)
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(sizes[b].w*sizes[b].h, sizes[a].w*sizes[a].h) })
-	// Twice: in the second round a label makes way for those that came later.
-	for range 2 {
-		for _, i := range order {
-			p.labels[i] = rect{}
-			p.labels[i] = p.spot(sizes[i], i)
-		}
-	}
-}
-
-// spot is where a label hides the least: from the middle of its arrow outwards, to
-// both sides in turn, and a little beside the line before it hides anything.
-func (p *picture) spot(r rect, of int) rect {
-	k := p.arrows[of]
-	if p.crowded() {
-		r.mid = k.at(0.5)
-		return r
-	}
-	best := r
-	least := math.Inf(1)
-	for step := range 2*labelSteps + 1 {
-		t := 0.5 + float64((step+1)/2)*(1-2*float64(step%2))*labelReach/labelSteps
-		ahead := k.at(t + 0.01).minus(k.at(t - 0.01))
-		aside := point{-ahead.y, ahead.x}.times(1 / max(ahead.length(), 1e-9))
-		for _, off := range [...]float64{0, 0.5, -0.5, 1, -1} {
-			r.mid = k.at(t).plus(aside.times(off * min(r.h, r.w)))
-			if c := p.cover(r, of) + math.Abs(off); c < least {
-				best, least = r, c
-			}
-		}
-	}
-	return best
-}
-
-// cover says how much a label would hide: other labels and boxes count by their
-// area, other arrows by the piece that is hidden.
-func (p *picture) cover(r rect, of int) float64 {
-	sum := 0.0
-	for _, list := range [][]rect{p.boxes, p.labels} {
-		for _, b := range list {
-			if x, y := r.overlap(b); b.w > 0 && x > 0 && y > 0 {
-				sum += x * y
-			}
-		}
-	}
+	var heads []point
+	lines := slices.Clone(p.arrows)
 	for i, k := range p.arrows {
-		if i == of || !p.drawn[i] || p.second(i) {
-			continue
-		}
-		for s := range samples + 1 {
-			if r.holds(k.at(float64(s) / samples)) {
-				sum += 20
-			}
+		heads = append(heads, k.c.minus(k.ahead(1).times(5)))
+		if p.second(i) {
+			lines[i] = curve{k.c, k.c, k.c} // the line belongs to the other direction
 		}
 	}
-	return sum
+	b := newBoard(p.boxes, heads, lines)
+	for _, i := range order {
+		p.labels[i], _ = b.place(sizes[i], i, p.arrows[i], rect{w: math.Inf(1), h: math.Inf(1)})
+	}
 }
 
 // fit moves everything into a frame that begins at zero.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"unicode/utf8"
 
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -19,19 +18,21 @@ type Plan struct {
 	Compact bool
 	Boxes   []Box
 	Links   []Link
+	heads   []point // the middles of all arrowheads
 }
 
 // Box is a routing group, or the place outside to which a connector leads.
 type Box struct {
 	Group, Connector string // one of them is set
-	Title, Detail    string // shortened to fit
+	Title            string // shortened to fit, like the next two
+	Host, Spaces     string // of a place outside
 	X, Y, W, H       int
 }
 
 // Link is a connector together with the connector that leads back, if there is one.
 type Link struct {
 	Lanes []Lane
-	X, Y  int // the middle of its label
+	line  curve // between its lanes
 }
 
 // Lane is one direction of a link.
@@ -50,15 +51,10 @@ const (
 	compactFrom = 13 // boxes
 	nameLength  = 24
 	titleWidth  = 9 // of one bold letter
+	wordWidth   = 7 // of one small letter
+	// compactHeight has room for two lines.
+	compactHeight = 40
 )
-
-// Shorten cuts a name to the length for which a box has room.
-func Shorten(name string) string {
-	if letters := []rune(name); len(letters) > nameLength {
-		return string(letters[:nameLength-1]) + "…"
-	}
-	return name
-}
 
 // Outline returns the parts of a map that decide its plan, in a fixed order.
 func Outline(m *topologyv1.ShowResponse) *topologyv1.ShowResponse {
@@ -71,10 +67,10 @@ func Outline(m *topologyv1.ShowResponse) *topologyv1.ShowResponse {
 		o.Groups = append(o.Groups, group)
 	}
 	for _, k := range m.GetConnectors() {
-		c := &topologyv1.Connector{Name: k.GetName(), SourceGroup: k.GetSourceGroup(), TargetGroup: k.GetTargetGroup()}
+		c := &topologyv1.Connector{Name: k.GetName(), Kind: k.GetKind(), SourceGroup: k.GetSourceGroup(), TargetGroup: k.GetTargetGroup(),
+			SmartHosts: k.GetSmartHosts(), NextHops: k.GetNextHops()}
 		for _, space := range k.GetAddressSpaces() {
-			space, _, _ = strings.Cut(space, ";") // the cost
-			c.AddressSpaces = append(c.AddressSpaces, space)
+			c.AddressSpaces = append(c.AddressSpaces, Pattern(space))
 		}
 		o.Connectors = append(o.Connectors, c)
 	}
@@ -93,28 +89,12 @@ func NewPlan(m *topologyv1.ShowResponse) *Plan {
 		return plan
 	}
 	p := &picture{chart: c}
-	at := c.arrange()
-	for i := range c.edges {
-		if e := &c.edges[i]; !c.inside(e) && !plan.Compact {
-			at[e.to] = between(at[e.from], at[e.to], 0.65) // a place outside has a small box and no cost
-		}
-	}
-	at = level(at)
-	unit := point{420, 265}
-	space := p.space()
-	if len(c.nodes) > 5 {
-		unit = point{320, 205}
-	}
-	if plan.Compact {
-		unit = stretch(at)
-		space = func(int, int) (x, y float64) { return 26, 30 }
-	}
 	for i := range c.nodes {
 		b := c.nodes[i].box(plan.Compact)
 		plan.Boxes = append(plan.Boxes, b)
-		p.boxes = append(p.boxes, rect{point{at[i].x * unit.x, at[i].y * unit.y}, float64(b.W) / 2, float64(b.H) / 2})
+		p.boxes = append(p.boxes, rect{w: float64(b.W) / 2, h: float64(b.H) / 2})
 	}
-	spread(p.boxes, space)
+	p.layOut(plan.Compact)
 	links := p.links(plan.Compact)
 	size := p.frame()
 	plan.Width, plan.Height = int(size.x), int(size.y)
@@ -122,50 +102,90 @@ func NewPlan(m *topologyv1.ShowResponse) *Plan {
 		plan.Boxes[i].X, plan.Boxes[i].Y = int(r.mid.x-r.w), int(r.mid.y-r.h)
 	}
 	for _, edges := range links {
-		plan.Links = append(plan.Links, p.link(edges, plan.Compact))
+		plan.addLink(p, edges)
 	}
 	return plan
 }
 
-// box names a node and gives it its size. A server's row has room for the longest state.
+// layOut gives the boxes of a plan their places.
+func (p *picture) layOut(compact bool) {
+	if len(p.nodes) > tiledFrom {
+		p.tile()
+		return
+	}
+	at := p.arrange()
+	if compact {
+		at = level(at)
+		p.settle(at, stretch(at), point{26, 30}, point{84, 66})
+		return
+	}
+	for i := range p.edges {
+		if e := &p.edges[i]; !p.inside(e) {
+			at[e.to] = between(at[e.from], at[e.to], 0.65) // a place outside has a small box
+		}
+	}
+	unit := point{420, 265}
+	if len(p.nodes) > 5 {
+		unit = point{320, 205}
+	}
+	p.settle(level(at), unit, point{gap, gap}, point{gapX, gapY})
+}
+
+// Badge is a label on a link. X and Y are its middle.
+type Badge struct {
+	Link, W, H int
+	X, Y       int
+	Placed     bool
+}
+
+// Place gives the badges their places, in their order. Their sizes depend on the state, so they are no part of the plan.
+// A badge is not placed if it would hide a box, an arrowhead or an earlier badge wherever it stood.
+func (plan *Plan) Place(badges []Badge) {
+	area := func(x, y, w, h int) rect {
+		half := point{float64(w) / 2, float64(h) / 2}
+		return rect{half.plus(point{float64(x), float64(y)}), half.x, half.y}
+	}
+	var boxes []rect
+	for _, b := range plan.Boxes {
+		boxes = append(boxes, area(b.X, b.Y, b.W, b.H))
+	}
+	var lines []curve
+	for _, l := range plan.Links {
+		lines = append(lines, l.line)
+	}
+	b := newBoard(boxes, plan.heads, lines)
+	for i := range badges {
+		badge := &badges[i]
+		r, placed := b.place(area(0, 0, badge.W, badge.H), badge.Link, lines[badge.Link], area(1, 1, plan.Width-2, plan.Height-2))
+		badge.X, badge.Y, badge.Placed = int(math.Round(r.mid.x)), int(math.Round(r.mid.y)), placed
+	}
+}
+
+// box names a node and gives it its size. A server's row, and the second line of a compact box, have room for the longest state.
 func (n *node) box(compact bool) Box {
 	width := func(s string, letter float64) int { return int(float64(utf8.RuneCountInString(s)) * letter) }
 	if n.group == nil {
-		b := Box{Connector: n.connector.GetName(), Title: Shorten(destination(n.connector)), H: 30}
-		b.W = width(b.Title, charWidth) + 46
-		if !compact {
-			b.Detail = Shorten(b.Connector)
-			b.W = max(width(b.Title, titleWidth), width(b.Detail, charWidth)) + 66
-			b.H = 52
+		name, host := exitName(n.connector)
+		spaces, _ := Spaces(n.connector)
+		b := Box{Connector: n.connector.GetName(), Title: Shorten(name), Host: host, Spaces: "for " + firstOf(spaces), H: 66}
+		b.W = max(width(b.Title, titleWidth), width(b.Host, wordWidth), width(b.Spaces, wordWidth)) + 40
+		if compact {
+			b.W, b.H = max(width(b.Title, charWidth+0.8), width(b.Host, wordWidth))+32, compactHeight
 		}
 		return b
 	}
-	b := Box{Group: n.group.GetName(), Title: Shorten(n.group.GetName()), H: 30}
+	b := Box{Group: n.group.GetName(), Title: Shorten(n.group.GetName()), H: compactHeight}
 	if compact {
-		b.W = width(b.Title, charWidth+0.8) + 40
+		b.W = max(width(b.Title, charWidth+0.8), 76) + 36
 		return b
 	}
 	servers := n.group.GetServers()
-	b.W = max(172, width(b.Title, titleWidth)+90)
+	b.W = max(172, width(b.Title, titleWidth)+100)
 	b.H = BoxHead + min(max(len(servers), 1), BoxRows)*BoxRow + 12
 	for _, s := range servers {
 		b.W = max(b.W, width(Shorten(s.GetName()), charWidth)+110)
 	}
 	return b
-}
-
-// destination names the place outside to which a connector leads.
-func destination(k *topologyv1.Connector) string {
-	spaces := k.GetAddressSpaces()
-	switch {
-	case len(spaces) == 0:
-		return "outside"
-	case slices.Contains(spaces, "SMTP:*"):
-		return "Internet"
-	case len(spaces) > 1:
-		return fmt.Sprintf("%s +%d", strings.TrimPrefix(spaces[0], "SMTP:"), len(spaces)-1)
-	}
-	return strings.TrimPrefix(spaces[0], "SMTP:")
 }
 
 // level turns a layout so that its longest extent is horizontal.
@@ -194,7 +214,7 @@ func stretch(at []point) point {
 	low, high := bounds(at)
 	size := high.minus(low)
 	room := math.Sqrt(float64(len(at)))
-	return point{min(178*room/max(size.x, 1), 300), min(98*room/max(size.y, 1), 200)}
+	return point{min(250*room/max(size.x, 1), 320), min(135*room/max(size.y, 1), 200)}
 }
 
 func bounds(at []point) (low, high point) {
@@ -259,30 +279,14 @@ func (p *picture) frame() point {
 	return high.plus(shift).plus(point{border, border})
 }
 
-// link draws the lanes of a link side by side, and puts its label where that hides the least.
-func (p *picture) link(edges []int, compact bool) Link {
+// addLink draws the lanes of a link side by side.
+func (plan *Plan) addLink(p *picture, edges []int) {
 	k := p.arrows[edges[0]]
-	label := rect{w: 36, h: 11}
-	apart := 6.5
-	tip := 12.0
-	if compact {
-		label = rect{w: 12, h: 8}
-		apart = 2.8
-		tip = 6
+	apart, tip := 6.5, 12.0
+	if plan.Compact {
+		apart, tip = 3.5, 7
 	}
-	label.mid = k.at(0.5)
-	if !p.crowded() {
-		least := math.Inf(1)
-		try := label
-		for _, t := range [...]float64{0.5, 0.42, 0.58, 0.33, 0.67} {
-			try.mid = k.at(t)
-			if hidden := p.cover(try, edges[0]); hidden < least {
-				label, least = try, hidden
-			}
-		}
-		p.labels = append(p.labels, label)
-	}
-	l := Link{X: int(label.mid.x), Y: int(label.mid.y)}
+	l := Link{line: k}
 	for _, i := range edges {
 		e := p.edges[i]
 		lane := k
@@ -291,7 +295,8 @@ func (p *picture) link(edges []int, compact bool) Link {
 			lane = k.beside(apart)
 		}
 		lane = lane.cut(min(tip/3/length, 0.2), max(1-tip/length, 0.6))
-		ahead := lane.c.minus(lane.b)
+		ahead := lane.ahead(1)
+		plan.heads = append(plan.heads, lane.c.plus(ahead.times(2.5)))
 		l.Lanes = append(l.Lanes, Lane{
 			Connector: e.connector.GetName(), From: p.nodes[e.from].group.GetName(), To: p.nodes[e.to].group.GetName(),
 			Path: fmt.Sprintf("M%.1f,%.1f Q%.1f,%.1f %.1f,%.1f", lane.a.x, lane.a.y, lane.b.x, lane.b.y, lane.c.x, lane.c.y),
@@ -299,13 +304,12 @@ func (p *picture) link(edges []int, compact bool) Link {
 		})
 		k = k.reversed()
 	}
-	return l
+	plan.Links = append(plan.Links, l)
 }
 
 // beside is the curve that runs at a distance to the right of this one.
 func (k curve) beside(distance float64) curve {
-	right := func(d point) point { return point{-d.y, d.x}.times(1 / max(d.length(), 1e-9)) }
-	first, last := right(k.b.minus(k.a)), right(k.c.minus(k.b))
+	first, last := k.ahead(0).right(), k.ahead(1).right()
 	corner := first.plus(last).times(1 / max(1+first.x*last.x+first.y*last.y, 0.5))
 	return curve{k.a.plus(first.times(distance)), k.b.plus(corner.times(distance)), k.c.plus(last.times(distance))}
 }

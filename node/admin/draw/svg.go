@@ -111,7 +111,11 @@ func (p *picture) box(b *strings.Builder, i int) {
 	if n.group == nil {
 		fmt.Fprintf(b, `<rect %s rx="%s" fill="#fafafa" stroke="#9e9e9e" stroke-dasharray="4 3"/>`+"\n", place, pixels(min(r.h, 16)))
 		for j, l := range n.lines() {
-			text(b, r.mid.x, line+float64(j)*lineSkip, `text-anchor="middle" fill="#424242"`, l)
+			style := `fill="#424242"`
+			if j == 0 {
+				style = `font-weight="bold"`
+			}
+			text(b, r.mid.x, line+float64(j)*lineSkip, `text-anchor="middle" `+style, l)
 		}
 		return
 	}

@@ -20,19 +20,21 @@ func Text(w io.Writer, m *topologyv1.ShowResponse) error {
 	boxes(w, m.GetGroups())
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fates := fatesOf(m)
-	for _, k := range m.GetConnectors() {
-		to := cmp.Or(k.GetTargetGroup(), spacesText(k.GetAddressSpaces()))
+	for _, s := range connector.States(connector.Facts{Map: m}) {
+		k := s.Connector
+		spaces, _ := Spaces(k)
+		to := cmp.Or(k.GetTargetGroup(), spacesText(spaces))
 		if senders := k.GetSenders(); len(senders) == 1 {
 			to += " for " + senders[0]
 		} else if len(senders) > 1 {
 			to += fmt.Sprintf(" for %s +%d", senders[0], len(senders)-1)
 		}
-		e := edge{connector: k, link: connector.LinkOf(m, k)}
+		e := edge{connector: k, link: s.Link}
 		state := cmp.Or(e.stateWords(), "UP")
 		if n := k.GetQueued(); n > 0 {
 			state += fmt.Sprintf(" %d queued", n)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", k.GetSourceGroup(), arrow(k), to, state, carried(k), k.GetName(), fates.carriers(k))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", k.GetSourceGroup(), arrow(k), to, state, carried(k), plain(k.GetName()), fates.carriers(k))
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -50,9 +52,9 @@ func Text(w io.Writer, m *topologyv1.ShowResponse) error {
 func spacesText(list []string) string {
 	const few = 2
 	if len(list) <= few+1 {
-		return strings.Join(list, " ")
+		return strings.Join(list, ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(list[:few], " "), len(list)-few)
+	return fmt.Sprintf("%s and %d more", strings.Join(list[:few], ", "), len(list)-few)
 }
 
 // carried is the load of the last 24 hours.
@@ -63,16 +65,13 @@ func carried(k *topologyv1.Connector) string {
 	return "-"
 }
 
-// arrow carries the cost, unless each address space has its own.
+// arrow carries the cost.
 func arrow(k *topologyv1.Connector) string {
 	dash := "─"
 	if !k.GetUp() || k.GetBeyondPartition() {
 		dash = "╌"
 	}
-	if k.GetTargetGroup() == "" {
-		return strings.Repeat(dash, 9) + "▶"
-	}
-	return fmt.Sprintf("%s%4d %s▶", dash+dash, k.GetCost(), dash+dash)
+	return fmt.Sprintf("%s%4s %s▶", dash+dash, Cost(k, k.GetTargetGroup()), dash+dash)
 }
 
 // fates has a word for each server that is down or beyond a partition.
@@ -124,24 +123,13 @@ func (d fates) carriers(k *topologyv1.Connector) string {
 		to = append(to, s+d[s])
 	}
 	if len(to) == 0 {
-		to = k.GetSmartHosts()
-	}
-	if len(to) == 0 {
-		to = []string{beyond(k)}
+		to = Hosts(k)
 	}
 	s := strings.Join(from, ", ") + " → " + strings.Join(to, ", ")
 	if k.GetReason() != "" && !k.GetBeyondPartition() && !slices.ContainsFunc(k.GetBridgeheads(), func(b *topologyv1.Bridgehead) bool { return !b.GetUp() }) {
 		s += ": " + k.GetReason()
 	}
 	return s
-}
-
-// beyond is where a connector leads that names no server and no host.
-func beyond(k *topologyv1.Connector) string {
-	if k.GetKind() == "SMTPConnector" {
-		return "by DNS"
-	}
-	return "gateway"
 }
 
 // boxes draws the groups side by side, as many in a row as 100 columns hold.

@@ -30,7 +30,7 @@ func troubles(m *topologyv1.ShowResponse) []string {
 	queued := int64(0)
 	waited := 0
 	seen := make(map[string]bool)
-	for _, k := range m.GetConnectors() {
+	for _, k := range connector.States(connector.Facts{Map: m}) {
 		if seen[k.GetName()] {
 			continue // one that leads to several groups
 		}
@@ -39,7 +39,7 @@ func troubles(m *topologyv1.ShowResponse) []string {
 			queued = queued + n
 			waited = waited + 1
 		}
-		e := edge{connector: k, link: connector.LinkOf(m, k)}
+		e := edge{connector: k.Connector, link: k.Link}
 		if words := e.stateWords(); words != "" {
 			connectors = append(connectors, k.GetName()+" "+words)
 		}

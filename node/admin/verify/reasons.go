@@ -36,14 +36,30 @@ func FullReason(c *linkstatev1.ConnectorEntry) string {
 	return short
 }
 
-// CompleteMap completes the reasons of connectors and their bridgeheads.
+// CompleteMap completes the reasons of connectors and their bridgeheads. Each connector's texts are searched only for the
+// reasons of its own links, because thousands of links may be down.
 func (r Reasons) CompleteMap(m *topologyv1.ShowResponse) {
+	of := r.byConnector()
 	for _, k := range m.GetConnectors() {
-		r.complete(&k.Reason, k.GetName())
+		own := of[k.GetName()]
+		own.complete(&k.Reason, k.GetName())
 		for _, b := range k.GetBridgeheads() {
-			r.complete(&b.Reason, k.GetName(), b.GetServer())
+			own.complete(&b.Reason, k.GetName(), b.GetServer())
 		}
 	}
+}
+
+func (r Reasons) byConnector() map[string]Reasons {
+	of := map[string]Reasons{}
+	for short, links := range r {
+		for _, l := range links {
+			if of[l.connector] == nil {
+				of[l.connector] = Reasons{}
+			}
+			of[l.connector][short] = append(of[l.connector][short], l)
+		}
+	}
+	return of
 }
 
 // CompleteRoutes completes the reasons that routing has quoted in its explanations.

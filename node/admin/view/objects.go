@@ -120,17 +120,26 @@ func addressSpaces(as []*directoryv1.AddressSpace) string {
 func DirectoryLog(entries []*directoryv1.LogEntry, allNames bool) Table {
 	t := NewTable("REVISION", "TIME", "WHO", "COMMAND", "OBJECTS", "REASON")
 	for _, e := range entries {
-		names := loggedObjects(e)
-		if !allNames {
-			names = names[:min(2, len(names))]
-		}
-		objects := strings.Join(names, ", ")
-		if more := int(e.GetCreated()+e.GetChanged()+e.GetDeleted()) - len(names); more > 0 {
-			objects += fmt.Sprintf(" and %d more", more)
-		}
-		t.Add(fmt.Sprint(e.GetRevision()), localTime(e.GetTime()), e.GetWho(), e.GetCommand(), Dash(objects), Dash(e.GetReason()))
+		t.Add(fmt.Sprint(e.GetRevision()), localTime(e.GetTime()), e.GetWho(), e.GetCommand(),
+			Dash(someObjects(loggedObjects(e), loggedCount(e), allNames)), Dash(e.GetReason()))
 	}
 	return t
+}
+
+func loggedCount(e *directoryv1.LogEntry) int {
+	return int(e.GetCreated() + e.GetChanged() + e.GetDeleted())
+}
+
+// someObjects lists two names of a change, or with allNames all that are known, and counts the rest of its objects.
+func someObjects(names []string, total int, allNames bool) string {
+	if !allNames {
+		names = names[:min(2, len(names))]
+	}
+	objects := strings.Join(names, ", ")
+	if more := total - len(names); more > 0 {
+		objects += fmt.Sprintf(" and %d more", more)
+	}
+	return objects
 }
 
 // loggedObjects names the objects of an entry. Those with a changed secret come first, so that others cannot hide them.

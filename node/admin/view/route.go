@@ -8,6 +8,7 @@ import (
 
 	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/draw"
 	"github.com/postroad/postroad/node/admin/verify"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
@@ -137,7 +138,7 @@ func NextHop(r *topologyv1.Route) string {
 func candidate(k *topologyv1.Candidate) string {
 	var parts []string
 	if k.GetAddressSpace() != "" {
-		parts = append(parts, k.GetAddressSpace())
+		parts = append(parts, "for "+draw.Pattern(k.GetAddressSpace()))
 	}
 	if k.GetCost() >= 0 {
 		parts = append(parts, fmt.Sprintf("cost %d", k.GetCost()))
@@ -145,7 +146,15 @@ func candidate(k *topologyv1.Candidate) string {
 	if len(k.GetPath()) > 0 {
 		parts = append(parts, strings.Join(k.GetPath(), " → "))
 	}
-	return strings.Join(append(parts, k.GetReason()), "; ")
+	return strings.Join(append(parts, CandidateReason(k)), "; ")
+}
+
+// CandidateReason says why a connector has won or lost. Routing quotes an address space in its written form.
+func CandidateReason(k *topologyv1.Candidate) string {
+	if space, ok := strings.CutPrefix(k.GetReason(), string(phrase.LessSpecific)); ok {
+		return string(phrase.LessSpecific) + draw.Pattern(space)
+	}
+	return k.GetReason()
 }
 
 func chosen(yes bool) string {
@@ -160,35 +169,6 @@ func upDown(up bool) string {
 		return "UP"
 	}
 	return "DOWN"
-}
-
-// RouteLog lists the changes of a routing table. Further triggers of a change, and with examples
-// some of the destinations that moved, continue its row.
-func RouteLog(list []*topologyv1.TableChange, examples bool) Table {
-	t := NewTable("TABLE", "TIME", "BUILT IN", "MOVED", "TRIGGER").Wide("REVISION")
-	for _, k := range list {
-		more := slices.Clone(k.GetTriggers())
-		if examples {
-			for _, e := range k.GetExamples() {
-				more = append(more, "  "+e)
-			}
-		}
-		first := ""
-		if len(more) > 0 {
-			first, more = more[0], more[1:]
-		}
-		moved := "-"
-		if k.GetDestinations() > 0 {
-			moved = fmt.Sprintf("%d of %d", k.GetMoved(), k.GetDestinations())
-		}
-		took := time.Duration(k.GetBuildUs()) * time.Microsecond
-		t.Add(fmt.Sprint(k.GetTableVersion()), time.UnixMilli(k.GetTimeUnixMs()).Format("2006-01-02 15:04:05.000"),
-			took.String(), moved, first, fmt.Sprint(k.GetDirectoryRevision()))
-		for _, l := range more {
-			t.Add("", "", "", "", strings.TrimRight(l, " "))
-		}
-	}
-	return t
 }
 
 // Resolved lists the mail hosts of a domain in the order in which a node tries them, and the

@@ -46,13 +46,13 @@ func TestRouteLog(t *testing.T) {
 ||||connector b: up at c
 ||||  server d: x → y
 1||0s|-|first table of this process|0`
-	if got := lines(RouteLog(list, false), 5); got != plain {
+	if got := lines(RouteLog(list, nil, false), 5); got != plain {
 		t.Errorf("table:\n%s", got)
 	}
-	if got := lines(RouteLog(list, true), 6); got != wide {
+	if got := lines(RouteLog(list, nil, true), 6); got != wide {
 		t.Errorf("wide:\n%s", got)
 	}
-	if got := lines(RouteLog(list, false).MainRows(), 1); strings.Count(got, "\n") != 1 {
+	if got := lines(RouteLog(list, nil, false).MainRows(), 1); strings.Count(got, "\n") != 1 {
 		t.Errorf("name:\n%s", got)
 	}
 }

@@ -56,6 +56,9 @@ type step struct {
 	put    state
 	gone   []key
 	size   int
+	// named has the first objects among put and gone, and unnamed counts the others.
+	named   []string
+	unnamed int
 }
 
 func (s state) apply(t *step) {
@@ -126,6 +129,7 @@ func (l *Log) Note(change *topologyv1.TableChange, made Made) error {
 // push takes a step in and lets the oldest go.
 func (l *Log) push(t *step) {
 	l.taken = max(l.taken, t.change.GetTableVersion())
+	t.nameObjects()
 	l.steps = append(l.steps, t)
 	l.size = l.size + t.size
 	l.last.apply(t)
@@ -137,8 +141,7 @@ func (l *Log) push(t *step) {
 	}
 }
 
-// List gives the last changes, newest first; at most limit, all for 0. They are
-// shared: read only.
+// List gives the last changes, newest first, each with the objects that it changed; at most limit, all for 0.
 func (l *Log) List(limit int) []*topologyv1.TableChange {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -148,9 +151,27 @@ func (l *Log) List(limit int) []*topologyv1.TableChange {
 	}
 	out := make([]*topologyv1.TableChange, 0, len(list))
 	for _, t := range slices.Backward(list) {
-		out = append(out, t.change)
+		change := proto.CloneOf(t.change)
+		change.Objects, change.MoreObjects = slices.Clone(t.named), int32(t.unnamed)
+		out = append(out, change)
 	}
 	return out
+}
+
+// objectsNamed bounds the objects that a listed change names.
+const objectsNamed = 10
+
+// nameObjects notes which objects a step changes. The names are not stored twice, so the steps of earlier releases get them too.
+func (t *step) nameObjects() {
+	var names []string
+	for _, k := range slices.AppendSeq(slices.Clone(t.gone), maps.Keys(t.put)) {
+		if !k.record {
+			names = append(names, k.name)
+		}
+	}
+	slices.Sort(names)
+	t.named = slices.Clone(names[:min(len(names), objectsNamed)])
+	t.unnamed = len(names) - len(t.named)
 }
 
 // ahead is how many numbers are reserved at once: what a killed process may leave out.

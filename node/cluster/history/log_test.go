@@ -408,3 +408,26 @@ func TestNoSigningSecretsAreKept(t *testing.T) {
 		t.Error("the history has secrets")
 	}
 }
+
+// The names are not in the file, so the second start reads a file of an earlier release.
+func TestAChangeNamesItsObjects(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "history")
+	l := open(t, path)
+	var objs []*directoryv1.Object
+	for i := range 12 {
+		objs = append(objs, object(fmt.Sprintf("k%02d", i), 1))
+	}
+	next := append([]*directoryv1.Object{object("k01", 2)}, objs[2:]...)
+	for i, made := range []Made{all(objs), all(next, record(1, 1)), all(next, record(1, 2))} {
+		if err := l.Note(change(uint64(i+1)), made); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, l := range []*Log{l, open(t, path)} {
+		list := l.List(0)
+		got := fmt.Sprint(list[0].GetObjects(), list[1].GetObjects(), len(list[2].GetObjects()), list[2].GetMoreObjects())
+		if want := "[] [RoutingGroupConnector/k00 RoutingGroupConnector/k01] 10 2"; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
