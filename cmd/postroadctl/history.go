@@ -35,7 +35,7 @@ these earlier tables routed an address.`,
 			if done, err := c.message(c.out, m); done {
 				return err
 			}
-			return c.answerTables(m, view.RouteLog(m.GetChanges(), c.authors(ctx), c.format == "wide"))
+			return c.printTables(c.out, view.RouteLog(m.GetChanges(), c.authors(ctx), c.format == "wide"))
 		}),
 	}
 	f := cmd.Flags()

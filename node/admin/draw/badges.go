@@ -66,7 +66,7 @@ func (b *board) place(badge rect, arrow int, k curve, frame rect) (rect, bool) {
 // placesAt gives the places for the middle of a badge, the best first: on the line from its middle outwards, and then beside it.
 func placesAt(k curve, badge rect) iter.Seq[point] {
 	return func(yield func(point) bool) {
-		for _, off := range [...]float64{0, 0.7, -0.7, 1.1, -1.1, 1.6, -1.6} {
+		for _, off := range [...]float64{0, 0.7, -0.7, 1.1, -1.1, 1.6, -1.6, 2.2, -2.2} {
 			for step := range 2*badgeSteps + 1 {
 				t := 0.5 + float64((step+1)/2)*(1-2*float64(step%2))*badgeReach/badgeSteps
 				aside := k.ahead(t).right()

@@ -116,7 +116,7 @@ func (p *picture) layOut(compact bool) {
 	at := p.arrange()
 	if compact {
 		at = level(at)
-		p.settle(at, stretch(at), point{26, 30}, point{84, 66})
+		p.settle(at, stretch(at), point{26, 30}, point{104, 76})
 		return
 	}
 	for i := range p.edges {

@@ -79,7 +79,7 @@ func exitName(k *topologyv1.Connector) (connector, host string) {
 }
 
 // detailLength is the room for a host or a pattern in a box.
-const detailLength = 34
+const detailLength = 40
 
 // firstOf names the first of a list, and counts the others.
 func firstOf(list []string) string {
