@@ -7,6 +7,7 @@
 //   - where mail goes from each server (routes.go, takeaway.go);
 //   - what becomes of the mail that is queued now (queued.go);
 //   - both of these during an outage, and after it (outage.go);
+//   - which routing groups get a smaller part of a provider's limits (limits.go);
 //   - which require rules become weaker (require.go);
 //   - which rewrite rules miss the mail that has passed a scanner (scanners.go).
 //

@@ -65,6 +65,7 @@ func checks() []check {
 		{run: (*comparison).forwarding},
 		{run: (*comparison).access},
 		{run: (*comparison).scannedMail},
+		{run: (*comparison).shrunkParts},
 		{run: (*comparison).validation},
 		{run: (*comparison).missingFiles},
 		{run: func(c *comparison, _ context.Context) { c.warnAll(directory.Resets(c.changes)) }, only: new(Written), instant: true},
