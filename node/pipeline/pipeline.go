@@ -570,7 +570,7 @@ func (p *Pipeline) RunQueues(ctx context.Context) error {
 	err := p.Queues.Run(ctx)
 	saving.Wait()
 	p.Reports.Save(time.Now()) // the queues have written their last report
-	p.providers.Save(time.Now())
+	p.providers.Close(time.Now())
 	p.Failures.save(time.Now())
 	p.cancel()
 	p.mailPorts.Wait()

@@ -94,7 +94,7 @@ func (o *office) start(i int, g *rig, m schedule.Memory) {
 	account.Name = "account " + mailbox
 	account.Connectors = []mail.GUID{o.hop.Connector}
 	account.Senior = i
-	account.Silence = time.Minute
+	account.Silence, account.Keepalive = time.Minute, 5*time.Second
 	account.Self = bridgehead(i)
 	for peer := range o.heads {
 		if peer != i {

@@ -171,6 +171,36 @@ func TestTheLastBridgeheadGetsTheWholeRate(t *testing.T) {
 	})
 }
 
+// Two routing groups share the account, so this one has half of each limit.
+func TestABacklogUsesTheRateOfAnIdleBridgehead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := standin.Microsoft365Submission()
+		p.Rate.Max = 15
+		o := newOffice(t, p, quota.Account{Connections: 1, MessagesPerMinute: 15, RecipientsPerDay: 5000, RecipientsPerMessage: 100}, 2)
+		for i := range 200 {
+			o.send(0, mailbox, fmt.Sprintf("m%d@example.net", i))
+		}
+		pass(2 * time.Minute)
+		before := len(o.received())
+		pass(5 * time.Minute)
+		if n := len(o.received()) - before; n < 5*13 {
+			t.Errorf("the backlog leaves at %.1f messages a minute, of 15", float64(n)/5)
+		}
+		o.wantWaiting("(messages a minute: 15, of which this bridgehead has 14)")
+		o.send(1, mailbox, "alarm@example.net")
+		pass(time.Second)
+		if o.received()["alarm@example.net"] != 1 {
+			t.Error("an alarm waits on the idle bridgehead")
+		}
+		for i := range 30 {
+			o.send(1, mailbox, fmt.Sprintf("n%d@example.net", i))
+		}
+		pass(15 * time.Minute)
+		o.wantEachOnce(231)
+		o.wantNoRefusal()
+	})
+}
+
 func TestARefusedAccountHoldsMailOverAWeekend(t *testing.T) {
 	for _, c := range []struct {
 		at           standin.Stage

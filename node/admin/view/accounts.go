@@ -28,7 +28,8 @@ func ProviderLimits(accounts []*queuev1.ProviderAccount) Table {
 		shared = shared || i > 0 && accounts[i-1].GetName() == a.GetName()
 	}
 	if shared {
-		t.Notes = append(t.Notes, "The nodes of a routing group count the 24 hours together. Each has its own share of the other two limits.")
+		t.Notes = append(t.Notes, "The nodes of a routing group count the 24 hours together. Each has its own share of the other two limits, "+
+			"and a busy node also uses the messages a minute that the others leave.")
 	}
 	if slices.ContainsFunc(accounts, func(a *queuev1.ProviderAccount) bool { return a.GetGroup() != "" }) {
 		t.Notes = append(t.Notes, "A row that names a routing group shows that group's part of the limits.")

@@ -73,6 +73,7 @@ type Usage struct {
 	heard  sync.Map             // has the mail.GUID of each neighbour that has sent a keep-alive
 	near   func(mail.GUID) bool // says whether a server is in this routing group
 	saved  []byte               // the content of the file
+	closed bool                 // no further mail is sent
 }
 
 // Open restores the usage from the file at path. It must be called before gossip runs.
@@ -189,6 +190,9 @@ func (v *Usage) File(time.Time) ([]byte, error) {
 	if v.saved == nil && len(m.Usage)+len(m.Counts)+len(m.Spared)+len(m.Streaks) == 0 {
 		return nil, nil
 	}
+	if !v.closed {
+		m.Unsaved = counts.Interval.Milliseconds()
+	}
 	b, err := json.Marshal(m)
 	if err != nil || bytes.Equal(b, v.saved) {
 		return nil, err
@@ -223,6 +227,12 @@ func (v *Usage) Save(now time.Time) {
 	if err := counts.Save(v, v.path, now); err != nil {
 		v.log.Warn("provider_usage_not_saved", zap.String("path", v.path), zap.Error(err))
 	}
+}
+
+// Close saves the usage for the last time. The queues and KeepSaving must have stopped.
+func (v *Usage) Close(now time.Time) {
+	v.closed = true
+	v.Save(now)
 }
 
 func holdsDesc() *prometheus.Desc {

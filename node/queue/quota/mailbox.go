@@ -30,6 +30,7 @@ func (a *Account) Mailbox(address string) Account {
 		Key: a.mailboxPrefix() + address, Name: "mailbox " + address, Connectors: a.Connectors,
 		MessagesPerMinute: a.Mailboxes.MessagesPerMinute, RecipientsPerDay: a.Mailboxes.RecipientsPerDay,
 		RecipientsPerMessage: a.RecipientsPerMessage, Reserve: a.Reserve, Self: a.Self, Group: a.Group, OtherGroups: a.OtherGroups,
+		Keepalive: a.Keepalive,
 	}
 	if address == a.Mailboxes.Own {
 		m.Key, m.except = a.Key, a.sendersKey()

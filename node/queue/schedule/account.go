@@ -16,9 +16,10 @@ import (
 //
 // A transaction counts from its start until a whole window after its reply, because the provider may record it at any moment in between.
 //
-// The running bridgeheads divide the connections and the messages per minute equally. They share the daily limits and report
-// their usage to each other (count.go). Those reports are seconds old, so each bridgehead assumes that every other has sent
-// as much in the last minute as it has itself. No bridgehead then takes more than its share of the remainder.
+// The running bridgeheads divide the connections equally, and lend each other their shares of the messages per minute
+// (account_rate.go). They share the daily limits and report their usage to each other (usage.go). Those reports are seconds old,
+// so each bridgehead assumes that every other has sent as much in the last minute as it has itself. No bridgehead then takes more
+// than its share of the day's remainder.
 
 // awaitPeers is how long (ms) a new account waits to hear from other servers before it sends,
 // unless two keep-alives take longer.
@@ -34,8 +35,9 @@ type account struct {
 	flying       quota.Use
 	flyingOf     map[quota.Identity]quota.Use
 	clientLimits map[quota.Client]*clientLimit
-	// sharers is the number of running bridgeheads, and rank is this server's place among them.
+	// sharers is the number of running bridgeheads, and rank is this server's place among them. running has the others, by rank.
 	sharers, rank int
+	running       []*peerUsage
 	next          int // recipients of the transaction that is waiting for the limit
 	// notBefore is the time (Unix ms) until which the provider has asked for no mail.
 	notBefore int64
@@ -54,35 +56,37 @@ func newAccount(counts *quota.Counts, now int64) *account {
 	}
 }
 
-type peerUsage struct {
-	minute quota.Uses
-	heard  int64 // time of its last report, Unix ms; 0 if none came since the start
-}
-
 // share is this server's part of a limit. Each server gets at least one, or its mail would never leave.
-func (a *account) share(limit int) int {
+func (a *account) share(limit int) int { return a.shareAt(a.rank, limit) }
+
+func (a *account) shareAt(rank, limit int) int {
 	if limit == 0 {
 		return 0
 	}
-	return max((limit+a.sharers-1-a.rank)/a.sharers, 1)
+	return max((limit+a.sharers-1-rank)/a.sharers, 1)
 }
 
 // countSharers finds out which peers are running. A new account assumes that all are.
 func (a *account) countSharers(now int64) {
-	a.sharers, a.rank = 1, 0
+	a.sharers, a.rank, a.running = 1, 0, nil
 	for i, g := range a.Peers {
-		heard := a.began
-		if p := a.others[g]; p != nil {
-			heard = max(heard, p.heard)
-		}
-		if now-heard >= a.Silence.Milliseconds() {
+		p := a.peer(g)
+		if now-max(a.began, p.heard) >= a.Silence.Milliseconds() {
 			continue
 		}
 		a.sharers++
+		a.running = append(a.running, p)
 		if i < a.Senior {
 			a.rank++
 		}
 	}
+}
+
+func (a *account) peer(g mail.GUID) *peerUsage {
+	if a.others[g] == nil {
+		a.others[g] = &peerUsage{}
+	}
+	return a.others[g]
 }
 
 // A hindrance is the reason why an account takes no transaction.
@@ -100,11 +104,7 @@ const (
 // hindrance returns the limit that would stop a transaction at the given time, if no other starts before.
 func (a *account) hindrance(at int64) hindrance {
 	recent := a.minute.Since(at - minute).Plus(a.flying)
-	lastMinute := recent
 	lastDay := a.counts.Used(&a.Account, at-day)
-	for _, p := range a.others {
-		lastMinute = lastMinute.Plus(p.minute.Since(at - minute))
-	}
 	exceeds := func(limit, used, recent, wanted int) bool {
 		return limit > 0 && used+wanted+(a.sharers-1)*(recent+wanted) > max(limit, a.sharers)
 	}
@@ -115,7 +115,7 @@ func (a *account) hindrance(at int64) hindrance {
 		return recipientsUsedUp
 	case at < a.notBefore:
 		return askedToWait
-	case a.MessagesPerMinute > 0 && (recent.Messages >= a.share(a.MessagesPerMinute) || lastMinute.Messages >= max(a.MessagesPerMinute, a.sharers)):
+	case !a.minuteHasRoom(at):
 		return minuteFull
 	case at < a.began+max(awaitPeers, 2*a.Keepalive.Milliseconds()) && a.uninformed():
 		return peersUnheard
@@ -123,9 +123,10 @@ func (a *account) hindrance(at int64) hindrance {
 	return unhindered
 }
 
-// uninformed reports whether a server that may know of mail sent with the account has yet to report.
+// uninformed reports whether a server that may know of mail sent with the account has yet to report. A peer above its share
+// may not have noticed this server yet, so its first report is not enough.
 func (a *account) uninformed() bool {
-	if slices.ContainsFunc(a.Peers, func(g mail.GUID) bool { return a.others[g] == nil || a.others[g].heard == 0 }) {
+	if a.overdrawn() || slices.ContainsFunc(a.Peers, func(g mail.GUID) bool { return a.peer(g).heard == 0 }) {
 		return true
 	}
 	if a.MessagesPerDay+a.RecipientsPerDay+a.Mailboxes.RecipientsPerDay == 0 {
@@ -171,7 +172,7 @@ func (a *account) waitText(until, now int64) string {
 		if a.MessagesPerMinute == 0 {
 			return "its turn with " + a.Name // only a slowdown limits the rate
 		}
-		return fmt.Sprintf("its turn with %s (messages a minute: %d%s)", a.Name, a.MessagesPerMinute, a.shareText(a.MessagesPerMinute))
+		return fmt.Sprintf("its turn with %s (messages a minute: %d%s)", a.Name, a.MessagesPerMinute, a.shareText(now))
 	}
 	if a.flying.Messages > 0 {
 		return text
@@ -179,11 +180,11 @@ func (a *account) waitText(until, now int64) string {
 	return text + ", which allows more mail at " + TimeText(until)
 }
 
-func (a *account) shareText(limit int) string {
+func (a *account) shareText(now int64) string {
 	if a.sharers == 1 {
 		return ""
 	}
-	return fmt.Sprintf(", of which this bridgehead has %d", a.share(limit))
+	return fmt.Sprintf(", of which this bridgehead has %d", a.rate(now))
 }
 
 // setAccounts applies the configured accounts. An account whose key is unchanged keeps its usage.
@@ -238,7 +239,7 @@ func (s *Scheduler) applyAccount(st *site, now int64) {
 	a := st.account
 	a.countSharers(now)
 	st.rule.Connections = a.share(a.Connections)
-	st.rule.PerHour = 60 * a.share(a.MessagesPerMinute)
+	st.rule.PerHour = 60 * a.rate(now)
 	s.applyRule(st, now)
 	if a.hindrance(now) != unhindered {
 		s.pause(st, now)
@@ -389,9 +390,7 @@ func (a *account) step(by, now int64) {
 	a.minute.Shift(by, now)
 	for _, peer := range a.others {
 		peer.minute.Shift(by, now)
-		if peer.heard != 0 {
-			peer.heard += by
-		}
+		shiftTimes(by, &peer.heard, &peer.forgetfulUntil)
 	}
 	for _, m := range a.mailboxes {
 		m.step(by, now)

@@ -54,7 +54,7 @@ func (a *account) newMailbox(address string, now int64) *mailbox {
 }
 
 func (m *mailbox) follow(a *account) {
-	m.Account, m.sharers, m.rank = a.Mailbox(m.address), max(a.sharers, 1), a.rank
+	m.Account, m.sharers, m.rank, m.running = a.Mailbox(m.address), max(a.sharers, 1), a.rank, a.running
 }
 
 // mailbox finds or adds a mailbox. The result is nil if too many are in use.
@@ -109,7 +109,7 @@ func (q *queue) mailboxOf(client quota.Client) *mailbox {
 func (m *mailbox) pausedUntil() int64 { return max(m.notBefore, m.refusedUntil) }
 
 func (m *mailbox) takeTurn(now int64) {
-	if n := m.share(m.MessagesPerMinute); n > 0 {
+	if n := m.rate(now); n > 0 {
 		m.spacing.spend(time.Minute/time.Duration(n), now)
 	}
 }

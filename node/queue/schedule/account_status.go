@@ -19,7 +19,7 @@ type AccountStatus struct {
 	Connectors []mail.GUID
 	// Divided says that other routing groups have parts of the account's limits.
 	Divided bool
-	// The first two are this server's share, and the daily limits are those of its routing group.
+	// The first two are this server's share, with the rate that it borrows. The daily limits are those of its routing group.
 	Connections, MessagesPerMinute, MessagesPerDay, RecipientsPerDay Allowance
 	Reserve                                                          bool
 	// Clients have sent mail through this server or have mail waiting here. The busiest is first.
@@ -71,7 +71,7 @@ func (a *account) status(connections int, waiting Backlogs, key string, now int6
 	return AccountStatus{
 		Name: a.Name, Connectors: a.Connectors, Divided: len(a.OtherGroups) > 0, Reserve: a.Reserve,
 		Connections:       Allowance{a.share(a.Connections), connections},
-		MessagesPerMinute: Allowance{a.share(a.MessagesPerMinute), a.minute.Since(now - minute).Plus(a.flying).Messages},
+		MessagesPerMinute: Allowance{a.rate(now), a.lastMinute(now)},
 		MessagesPerDay:    Allowance{a.MessagesPerDay, lastDay.Messages},
 		RecipientsPerDay:  Allowance{a.RecipientsPerDay, lastDay.Recipients},
 		Clients:           a.clientStatus(waiting[key], now), WaitingUnknown: waiting == nil,
@@ -129,7 +129,7 @@ func (a *account) clientStatus(waiting map[quota.Identity]quota.Use, now int64) 
 // is larger than its reserve, so that a client is not blamed for a quota that others have used up.
 func (a *account) needs(waiting quota.Use, now int64) (ms int64) {
 	if a.MessagesPerMinute > 0 {
-		ms = int64(waiting.Messages) * minute / int64(a.share(a.MessagesPerMinute))
+		ms = int64(waiting.Messages) * minute / int64(a.backlogRate(now))
 	}
 	daily := func(limit int, amount func(quota.Use) int) int64 {
 		reserve, n := limit-unreserved(limit), amount(waiting)

@@ -34,14 +34,14 @@ func TestAccountsWaitForReports(t *testing.T) {
 
 func TestBridgeheadsShareTheMinute(t *testing.T) {
 	for name, c := range map[string]struct{ byPeer, admitted int }{
-		"an idle peer keeps its half":        {0, 2},
+		"an idle peer keeps room to wake up": {0, 2},
 		"a peer has used more than its half": {3, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := newOutbox(t)
 			o.limit(quota.Account{MessagesPerMinute: 4, Peers: []mail.GUID{{2}}})
 			o.HearUsage(Report{Server: mail.GUID{2}, Usage: []Usage{{Account: "plan", Minute: quota.Uses{{At: o.now, Messages: c.byPeer}}}}}, o.now)
-			o.pass(1)
+			o.pass(awaitPeers)
 			o.add(Ref{})
 			admitted := 0
 			for range 4 {

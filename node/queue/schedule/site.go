@@ -180,6 +180,9 @@ func (p *policies) pay(l *link, now int64) (paid bool) {
 		if paid = l.sends(); !paid {
 			break
 		}
+		if st.account != nil {
+			st.rule.PerHour = 60 * st.account.rate(now)
+		}
 		st.slowdown.count(now)
 		st.messages.spend(st.interval(), now)
 		if st.messages.free() > now {

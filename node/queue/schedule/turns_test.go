@@ -73,13 +73,22 @@ func newLimitedConnector(t rapid.TB, terms Senders, mx bool, limits Limits) *lim
 
 // restart forgets all but the disk and the counts of the account.
 func (c *limitedConnector) restart() {
-	for _, id := range slices.Sorted(maps.Keys(c.busy)) {
-		c.land(id)
-	}
+	c.landAll()
 	var m Memory
 	if c.s != nil {
 		m = c.s.Memory(c.now)
 	}
+	c.restartWith(m)
+}
+
+func (c *limitedConnector) landAll() {
+	for _, id := range slices.Sorted(maps.Keys(c.busy)) {
+		c.land(id)
+	}
+}
+
+func (c *limitedConnector) restartWith(m Memory) {
+	c.landAll()
 	c.s = NewScheduler(c.terms)
 	c.busy = map[ConnID]transfer{}
 	c.s.Remember(m, c.now)

@@ -52,7 +52,7 @@ func (s *Scheduler) HearUsage(r Report, now int64) {
 	}
 	for _, u := range r.Usage {
 		if st := s.accountByKey(u.Account); st != nil && slices.Contains(st.account.Peers, r.Server) {
-			st.account.others[r.Server] = &peerUsage{minute: u.Minute, heard: now}
+			st.account.peer(r.Server).hear(u.Minute, now)
 		}
 	}
 	for _, st := range s.accounts {
@@ -70,6 +70,8 @@ type Memory struct {
 	Streaks map[string]hold.Streak
 	// Mailboxes has the pauses and the last minute of the mailboxes in use. Their daily use is among the Counts.
 	Mailboxes []SavedMailbox `json:",omitempty"`
+	// Unsaved is how long (ms) the process may have gone on sending after this snapshot. It is 0 after a clean stop.
+	Unsaved int64 `json:",omitempty"`
 }
 
 // Memory returns a snapshot for [Scheduler.Remember].
@@ -109,7 +111,7 @@ func (s *Scheduler) Remember(m Memory, now int64) {
 			sum.Server = a.Self
 			sum.Version = now
 		} else {
-			a.others[u.Server] = &peerUsage{minute: u.Minute}
+			a.peer(u.Server).minute = u.Minute
 		}
 		u.Day.Shift(0, now)
 		if m.Counts == nil {
@@ -118,6 +120,10 @@ func (s *Scheduler) Remember(m Memory, now int64) {
 	}
 	for _, st := range s.accounts {
 		st.account.restoreMailboxes(m.Mailboxes, now)
+		st.account.countUnsaved(m.Unsaved, now)
+		for _, box := range st.account.mailboxes {
+			box.countUnsaved(m.Unsaved, now)
+		}
 		s.applyAccount(st, now)
 	}
 }

@@ -1742,7 +1742,7 @@ type ProviderAccount struct {
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// This node's share of the limit on open connections, and its own use.
 	Connections *Allowance `protobuf:"bytes,3,opt,name=connections,proto3" json:"connections,omitempty"`
-	// This node's share of the limit on messages in a minute, and its own use.
+	// This node's share of the limit on messages in a minute, with the rate that it borrows now, and its own use.
 	MessagesPerMinute *Allowance `protobuf:"bytes,4,opt,name=messages_per_minute,json=messagesPerMinute,proto3" json:"messages_per_minute,omitempty"`
 	// The limit on messages in 24 hours. The use is that of all nodes that share the limit.
 	MessagesPerDay *Allowance `protobuf:"bytes,5,opt,name=messages_per_day,json=messagesPerDay,proto3" json:"messages_per_day,omitempty"`
