@@ -390,7 +390,7 @@ func (a *account) step(by, now int64) {
 	a.minute.Shift(by, now)
 	for _, peer := range a.others {
 		peer.minute.Shift(by, now)
-		shiftTimes(by, &peer.heard, &peer.forgetfulUntil)
+		shiftTimes(by, &peer.heard, &peer.doubtedUntil)
 	}
 	for _, m := range a.mailboxes {
 		m.step(by, now)

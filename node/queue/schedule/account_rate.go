@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"slices"
+	"time"
 
 	"github.com/postroad/postroad/node/queue/quota"
 )
@@ -15,20 +16,24 @@ import (
 //
 // Reports do not tell mailboxes apart, so a mailbox assumes that all mail of a peer was its own.
 
-// reportDelay is how old (ms) a report may be on arrival. Bridgeheads that share a limit are in one routing group.
+// reportDelay is how old (ms) a punctual report may be on arrival. Bridgeheads that share a limit are in one routing group.
 const reportDelay = 2000
 
 // peerUsage is the last report of another bridgehead.
 type peerUsage struct {
 	minute quota.Uses
 	heard  int64 // Unix ms; 0 if no report came since the start
-	// forgetfulUntil is the time (Unix ms) until which its reports may lack mail, because it was killed before it had saved its usage.
-	forgetfulUntil int64
+	// doubtedUntil is the time (Unix ms) until which its reports may lack mail, so that nothing is borrowed.
+	doubtedUntil int64
 }
 
-func (p *peerUsage) hear(reported quota.Uses, now int64) {
-	if from := now - minute; reported.Since(from).Messages < p.minute.Since(from+reportDelay+quota.MinuteGrain).Messages {
-		p.forgetfulUntil = now + minute
+func (p *peerUsage) hear(reported quota.Uses, keepalive time.Duration, now int64) {
+	// Reports carry no time, so only a gap shows that the stream has fallen behind. A sender's timer may be late by a quarter.
+	late := p.heard != 0 && now-p.heard > keepalive.Milliseconds()*5/4+reportDelay/2
+	// A peer forgets mail if it loses its disk, or is killed while it runs 0.9.0.
+	forgot := reported.Since(now-minute).Messages < p.minute.Since(now-minute+reportDelay+quota.MinuteGrain).Messages
+	if late || forgot {
+		p.doubtedUntil = now + minute
 	}
 	p.minute, p.heard = reported, now
 }
@@ -55,7 +60,7 @@ func (a *account) lastMinute(at int64) int {
 }
 
 func (a *account) knowsPeers(at int64) bool {
-	return !slices.ContainsFunc(a.running, func(p *peerUsage) bool { return p.heard == 0 || at < p.forgetfulUntil })
+	return !slices.ContainsFunc(a.running, func(p *peerUsage) bool { return p.heard == 0 || at < p.doubtedUntil })
 }
 
 // backlogRate returns the messages per minute at which a backlog leaves this server: its share, and an equal part with the

@@ -292,6 +292,31 @@ func TestBusyBridgeheadsUseWhatIdleOnesLeave(t *testing.T) {
 	}
 }
 
+func TestPeersWakeUpWhileReportsAreLate(t *testing.T) {
+	seeds := []uint64{339}
+	for seed := range testsize.Cases(uint64(45)) {
+		seeds = append(seeds, seed)
+	}
+	for _, seed := range seeds {
+		g := randomGroup(t, seed)
+		g.heads[0].queue(6 * g.limit)
+		g.run(2 * minute)
+		g.delay = []int64{5000, 15_000, 40_000}[seed%3]
+		g.run(g.random.Int64N(minute))
+		for _, h := range g.heads[1:] {
+			h.queue(3 * g.limit)
+		}
+		g.run(2 * minute)
+		allowed := g.limit
+		if g.delay == groupKeepalive { // Such a delay can grow without a gap between two reports. The manual admits this excess.
+			allowed += g.limit / 2 * (groupKeepalive - reportDelay) / int(minute)
+		}
+		if most, _ := g.fullest(); most > allowed {
+			t.Errorf("seed %d: %d messages in a minute, of %d, with delays of up to %d ms", seed, most, g.limit, g.delay)
+		}
+	}
+}
+
 // A process of 0.9.0, or one with a new disk, reports less than it has sent.
 func TestNobodyBorrowsFromAPeerThatHasForgottenItsMail(t *testing.T) {
 	g := newGroup(t, 1, 30, 2)

@@ -52,7 +52,7 @@ func (s *Scheduler) HearUsage(r Report, now int64) {
 	}
 	for _, u := range r.Usage {
 		if st := s.accountByKey(u.Account); st != nil && slices.Contains(st.account.Peers, r.Server) {
-			st.account.peer(r.Server).hear(u.Minute, now)
+			st.account.peer(r.Server).hear(u.Minute, st.account.Keepalive, now)
 		}
 	}
 	for _, st := range s.accounts {
