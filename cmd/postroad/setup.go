@@ -103,8 +103,10 @@ asks for another value, the command names both values and changes nothing, unles
 --relay-networks is the whole list. Virtual servers that "postroadctl node add" has copied for
 further hosts keep their own lists.
 
-Run the command on the host on which init ran. It names the files that further hosts need. With only
---provider-secret-file, it also works on those hosts. A container follows its variables instead.`,
+Run the command on the host on which init ran. It changes only the connector internet, and names the
+hosts that need a new file. With only --provider-secret-file, it works on every host: it replaces the
+file that the host's own connectors to the provider read, after a test of each. A host without such a
+connector needs no secret, and nothing changes. A container follows its variables instead.`,
 		Example: `  postroad reconfigure --provider-secret-file provider.secret
   postroad reconfigure --provider amazon-ses --provider-region eu-west-1 --provider-user AKIAEXAMPLE \
       --provider-secret-file provider.secret

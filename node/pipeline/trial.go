@@ -34,7 +34,7 @@ func TryConnector(ctx context.Context, conf *directory.Configuration, server, co
 			return tryHop(ctx, conf, self, exit.Hop)
 		}
 	}
-	return fmt.Errorf("%s does not send over %s, so it cannot test that connector; make the change on a host that does", server, key)
+	return fmt.Errorf("%s does not send over %s, so it cannot test that connector; make the change with 'postroadctl patch'", server, key)
 }
 
 // tryHop succeeds if one host works and none refuses the sign-in. CheckEach signs in at only one of the hosts.

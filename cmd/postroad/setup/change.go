@@ -340,20 +340,6 @@ func secretOf(connector *directoryv1.Object) string {
 	return ""
 }
 
-// adviseOfCopies names the secrets that the other hosts need, because no file travels between hosts.
-func (h *Host) adviseOfCopies(ctx context.Context, d store, files []string) {
-	servers := 0
-	_, _ = d.Read(ctx, directory.KindServer, 0, func(page []*directoryv1.Object, _ int64) error { // Without an answer, there is no advice.
-		servers += len(page)
-		return nil
-	})
-	for _, file := range files {
-		if servers > 1 {
-			h.say("Each further host needs the new %s. Copy it to the same path there, with its owner and mode.", file)
-		}
-	}
-}
-
 // newCopies returns the files with secrets that objects name only since a change.
 func newCopies(changes []directory.Change) (files []string) {
 	fileOf := func(o *directoryv1.Object) string { return cmp.Or(secretOf(o), o.GetChannel().GetUrlFile()) }

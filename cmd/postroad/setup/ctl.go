@@ -31,9 +31,16 @@ func (c *ctlRunner) command(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// retryConnector has the node sign in anew and send the mail that has waited for a secret. If that fails, the node's own retries do the same later.
-func (c *ctlRunner) retryConnector(ctx context.Context) {
-	for _, args := range [][]string{{"doctor", "--one", "--check", doctor.SmartHostLogin}, {"queue", "retry", "--connector", connectorName}} {
+// retryConnector is retry for the connector of init.
+func (c *ctlRunner) retryConnector(ctx context.Context) { c.retry(ctx, connectorName) }
+
+// retry has the node sign in anew and send the mail that has waited for a secret. If that fails, the node's own retries do the same later.
+func (c *ctlRunner) retry(ctx context.Context, connectors ...string) {
+	commands := [][]string{{"doctor", "--one", "--check", doctor.SmartHostLogin}}
+	for _, name := range connectors {
+		commands = append(commands, []string{"queue", "retry", "--connector", name})
+	}
+	for _, args := range commands {
 		cmd := c.command(ctx, args...)
 		cmd.Stdout, cmd.Stderr = nil, nil
 		_ = cmd.Run()

@@ -143,7 +143,7 @@ func (f *follower) followFlags(ctx context.Context) bool {
 			if err == nil || f.progress.Pending != nil { // A pending change may have been made.
 				h.printWarnings(report.WithUndo("start the container with the earlier variables").Warnings)
 			}
-			h.adviseOfCopies(ctx, d, newCopies(changes))
+			h.adviseOtherHosts(ctx, d, f.progress.Server, changes)
 			return err
 		})
 	}

@@ -34,6 +34,8 @@ const passwordFile = "first-password"
 type founder struct {
 	*Host
 	ctl *ctlRunner
+	// newSecretFile is the file of a further run that is newer than the copy, or empty.
+	newSecretFile string
 }
 
 // newFounder returns the founder for a host.
@@ -93,7 +95,7 @@ func Init(ctx context.Context, h *Host, a Answers) error {
 	f.warnOfGateways(a, container.Gateways())
 	return launch(ctx, h, func(ctx context.Context, l launcher) (err error) {
 		if p.Done {
-			err = l.resume(ctx)
+			err = f.resume(ctx, l)
 		} else {
 			err = f.found(ctx, l, p)
 		}
@@ -140,10 +142,34 @@ func (f *founder) repeat(p progress, given Answers) error {
 		err = fmt.Errorf("--%s: an earlier run has set this host up with another kind of secret or with none, and nothing is overwritten; "+
 			"leave the flag out, and give it to 'postroad reconfigure' when the host runs", secretFlag)
 	}
-	if err == nil {
-		_, err = f.writeCopies(next.copies())
+	if err != nil {
+		return err
+	}
+	if p.Done && !f.Foreground {
+		f.newSecretFile = given.ProviderSecretFile
+		return nil
+	}
+	changed, err := f.writeCopies(next.copies())
+	if changed && err == nil && p.Done { // A supervisor starts the host, which must not depend on the provider.
+		f.say("Replaced %s with the newer file of --%s, without a test. Check it with 'postroadctl doctor'.", f.etc(now.secretFile()), secretFlag)
 	}
 	return err
+}
+
+// resume starts a host that was set up before. Its secret may work, so a newer one must pass the test of reconfigure.
+func (f *founder) resume(ctx context.Context, l launcher) error {
+	if f.newSecretFile != "" {
+		if err := l.startAll(ctx); err != nil {
+			return err
+		}
+		if _, err := l.awaitNode(ctx); err != nil {
+			return err
+		}
+		if err := Reconfigure(ctx, f.Host, Answers{ProviderSecretFile: f.newSecretFile}, ReconfigureOptions{}); err != nil {
+			return err
+		}
+	}
+	return l.resume(ctx)
 }
 
 // resumeAsFirst lets the command of a lost first host run the host that `postroad recover` has put in its

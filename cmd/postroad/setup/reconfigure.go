@@ -44,6 +44,8 @@ type reconfigurer struct {
 	store    store
 	// renewed are the files that get a new secret under their old name.
 	renewed []string
+	// tested are the connectors that have passed the test.
+	tested []*directoryv1.Object
 }
 
 // Reconfigure changes what the flags of `postroad init` have set up. A flag that is left out keeps its value.
@@ -152,19 +154,18 @@ func (r *reconfigurer) followFlags(ctx context.Context, given Answers) (err erro
 		r.say("Wrote %s.", path)
 	}
 	if given.ProviderSecretFile != "" {
-		connector, _ := r.store.Get(ctx, directory.KindSMTPConnector, connectorName) // The change is made even without the reminder.
-		r.remindOfExpiry(connector)
+		r.remindOfExpiry()
 	}
-	r.finish(ctx, newCopies(changes))
+	r.finish(ctx, changes)
 	return nil
 }
 
 const dryRunEnd = "Nothing was changed (dry run)."
 
-var errOtherKind = errors.New("the connector authenticates with another kind of secret, or with none")
+var errOtherKind = errors.New("--" + secretFlag + ": the connector authenticates with another kind of secret, or with none; run the command on the first host")
 
-// replaceSecret writes the file that the connector reads, whoever has set the connector up. It changes no object, so it
-// needs no administrator, and works on a host that has joined.
+// replaceSecret writes the file from which this host reads its provider's secret, whoever has set the connectors up.
+// It changes no object, so it needs no administrator, and works on a host that has joined.
 func (r *reconfigurer) replaceSecret(ctx context.Context, file string) error {
 	d, err := (&joiner{Host: r.Host, progress: r.progress}).openEtcd(ctx)
 	if err != nil {
@@ -172,9 +173,16 @@ func (r *reconfigurer) replaceSecret(ctx context.Context, file string) error {
 	}
 	defer d.Close()
 	r.store = d
-	connector, err := d.Get(ctx, directory.KindSMTPConnector, connectorName)
+	conf, err := configurationWith(ctx, d)
 	if err != nil {
-		return fmt.Errorf("nothing was changed, because the connector cannot be read: %w; write the secret into the file that your connector names", err)
+		return fmt.Errorf("nothing was changed, because the connectors cannot be read: %w; write the secret into the file that your connector names", err)
+	}
+	connector, err := providerConnector(conf, r.progress.Server)
+	if errors.Is(err, errNoProvider) { // The command is meant to run on every relay.
+		r.say("No changes, because %v.", err)
+		return nil
+	} else if err != nil {
+		return err
 	}
 	a := signInOf(connector)
 	kind := a.SecretKind
@@ -184,8 +192,12 @@ func (r *reconfigurer) replaceSecret(ctx context.Context, file string) error {
 			return err
 		}
 	}
-	if kind == "" || a.SecretKind != kind {
-		return fmt.Errorf("--%s: %w; run the command on the first host", secretFlag, errOtherKind)
+	switch fits := kind != "" && a.SecretKind == kind; {
+	case !fits && directory.KeyOf(connector).Name == connectorName:
+		return errOtherKind
+	case !fits:
+		return fmt.Errorf("--%s: %s authenticates with another kind of secret; give a file of that kind, or change the connector with 'postroadctl patch'",
+			secretFlag, directory.KeyOf(connector))
 	}
 	path := secretOf(connector)
 	fields := secretFields(connector)
@@ -195,30 +207,48 @@ func (r *reconfigurer) replaceSecret(ctx context.Context, file string) error {
 		return fmt.Errorf("%s reads %s, and this command replaces only a single file that is in %s and ends in .secret; "+
 			"replace the file yourself, and run 'postroadctl doctor'", directory.KeyOf(connector), path, r.etc())
 	}
-	copies := map[string]string{filepath.Base(path): a.providerSecret}
-	if err := r.test(ctx, connector, copies); err != nil {
+	if err := r.test(ctx, connector, map[string]string{filepath.Base(path): a.providerSecret}); err != nil {
 		return err
 	}
 	if r.options.DryRun {
 		r.say(dryRunEnd)
 		return nil
 	}
-	if _, err := r.writeCopies(copies); err != nil {
+	if err := r.install(path, a.providerSecret); err != nil {
+		return err
+	}
+	r.remindOfExpiry()
+	r.finish(ctx, nil)
+	return nil
+}
+
+// install writes a secret that has passed the test. If the file has that secret already, it only gets its owner and mode,
+// because root has made the test, and the node may have no access to a copy by hand.
+func (r *reconfigurer) install(path, secret string) error {
+	old, _ := os.ReadFile(path) // A file that cannot be read is replaced.
+	if info, err := os.Lstat(path); string(old) == secret && err == nil {
+		r.say("No changes. %s already has this secret.", path)
+		if info.Mode().IsRegular() { // The target of a link belongs to somebody else.
+			return r.share(path)
+		}
+		return nil
+	}
+	if err := r.write(filepath.Base(path), []byte(secret)); err != nil {
 		return err
 	}
 	r.say("Replaced %s.", path)
-	r.remindOfExpiry(connector)
-	r.finish(ctx, nil)
 	return nil
 }
 
 // remindOfExpiry explains why a new secret does not end the finding about the old one. The date is kept, because
 // other hosts may still have the old secret, and because without a date nobody would be warned next time.
-func (r *reconfigurer) remindOfExpiry(connector *directoryv1.Object) {
-	if day := connector.GetSmtpConnector().GetCredentials().GetExpires(); day != "" {
-		r.say("The connector still has the expiry date %s, because Postroad cannot read that date from a secret.\n"+
-			"'postroadctl doctor' and alerts use it until you set the date of the new secret:\n  %s",
-			day, directory.PatchCommand(directory.KeyOf(connector), "credentials.expires=YYYY-MM-DD"))
+func (r *reconfigurer) remindOfExpiry() {
+	for _, connector := range r.tested {
+		if day := connector.GetSmtpConnector().GetCredentials().GetExpires(); day != "" {
+			r.say("The connector still has the expiry date %s, because Postroad cannot read that date from a secret.\n"+
+				"'postroadctl doctor' and alerts use it until you set the date of the new secret:\n  %s",
+				day, directory.PatchCommand(directory.KeyOf(connector), "credentials.expires=YYYY-MM-DD"))
+		}
 	}
 }
 
@@ -238,38 +268,76 @@ func signInOf(connector *directoryv1.Object) Answers {
 	return a
 }
 
-// test signs in as the node would with a connector. A new secret lies in a file of its own meanwhile, so the node goes on with the old one.
+// test signs in as the node would with a connector. A new secret must also work for the other connectors of this host that
+// read its file. It lies in a file of its own meanwhile, so the node goes on with the old one.
 func (r *reconfigurer) test(ctx context.Context, connector *directoryv1.Object, secrets map[string]string) error {
+	path := secretOf(connector)
+	text, isNew := secrets[filepath.Base(path)]
+	if !isNew {
+		return r.authenticate(ctx, connector)
+	}
+	conf, err := configurationWith(ctx, r.store, connector)
+	if err != nil {
+		return err
+	}
+	others := slices.DeleteFunc(connectorsReading(conf, conf.FilesNeededBy(r.progress.Server)), func(o *directoryv1.Object) bool {
+		return secretOf(o) != path || directory.KeyOf(o) == directory.KeyOf(connector)
+	})
+	trial := r.etc(trialFile)
+	if err := safefile.Write(trial, []byte(text), 0o600); err != nil {
+		return err
+	}
+	defer os.Remove(trial)
+	if err := r.authenticate(ctx, withSecretIn(connector, trial)); err != nil {
+		return err
+	}
+	for _, other := range others {
+		if err := r.authenticate(ctx, withSecretIn(other, trial)); err != nil {
+			return fmt.Errorf("%w.\nIf %s needs another secret, give it a file of its own. If its host is down, disable it first", err, directory.KeyOf(other))
+		}
+	}
+	r.renewed = append(r.renewed, path)
+	return nil
+}
+
+const trialFile = "trial.secret"
+
+// withSecretIn returns a copy of a connector that reads its secret from another file.
+func withSecretIn(connector *directoryv1.Object, file string) *directoryv1.Object {
+	path := secretOf(connector)
 	connector = proto.CloneOf(connector)
-	spec := connector.GetSmtpConnector()
-	if written(connector, "preset") == "" && len(spec.GetSmartHosts()) == 0 {
+	for _, field := range secretFields(connector) {
+		if *field == path {
+			*field = file
+		}
+	}
+	return connector
+}
+
+// authenticate tests one connector, even if it is disabled or drained.
+func (r *reconfigurer) authenticate(ctx context.Context, connector *directoryv1.Object) error {
+	connector = proto.CloneOf(connector)
+	key, spec := directory.KeyOf(connector), connector.GetSmtpConnector()
+	name := cmp.Or(written(connector, "preset"), strings.Join(spec.GetSmartHosts(), ", "))
+	if name == "" {
+		if secretOf(connector) != "" {
+			r.say("The secret was not tested, because %s has no smart host.", key)
+		}
 		return nil
+	}
+	if key.Name != connectorName {
+		name += " (" + key.String() + ")"
 	}
 	spec.Disabled = false
 	spec.Drain = directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED
-	path := secretOf(connector)
-	if text, isNew := secrets[filepath.Base(path)]; isNew {
-		trial := r.etc("trial.secret")
-		if err := safefile.Write(trial, []byte(text), 0o600); err != nil {
-			return err
-		}
-		defer os.Remove(trial)
-		for _, field := range secretFields(connector) {
-			if *field == path {
-				*field = trial
-			}
-		}
-		r.renewed = append(r.renewed, path)
-	}
 	conf, err := configurationWith(ctx, r.store, connector)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, trialLimit)
 	defer cancel()
-	name := cmp.Or(written(connector, "preset"), strings.Join(spec.GetSmartHosts(), ", "))
 	tried := make(chan error, 1)
-	go func() { tried <- node.TryConnector(ctx, conf, r.progress.Server, connectorName) }()
+	go func() { tried <- node.TryConnector(ctx, conf, r.progress.Server, key.Name) }()
 	select {
 	case err = <-tried:
 	case <-time.After(quietWait):
@@ -282,8 +350,9 @@ func (r *reconfigurer) test(ctx context.Context, connector *directoryv1.Object, 
 	if err != nil {
 		return fmt.Errorf("nothing was changed, because the test of %s has failed:\n%s\n"+
 			"Correct the flags or the secret, and run the command again. If the node has HTTPS_PROXY, give this command that variable too",
-			name, strings.ReplaceAll(err.Error(), r.etc("trial.secret"), "the file of --"+secretFlag))
+			name, strings.ReplaceAll(err.Error(), r.etc(trialFile), "the file of --"+secretFlag))
 	}
+	r.tested = append(r.tested, connector)
 	if user := spec.GetCredentials().GetUser(); user != "" {
 		r.say("Authenticated to %s as %s. Send a test message to check that the account may send.", name, user)
 	} else {
@@ -292,13 +361,13 @@ func (r *reconfigurer) test(ctx context.Context, connector *directoryv1.Object, 
 	return nil
 }
 
-// configurationWith returns the stored configuration with one object replaced.
-func configurationWith(ctx context.Context, d store, o *directoryv1.Object) (*directory.Configuration, error) {
+// configurationWith returns the stored configuration with some objects replaced.
+func configurationWith(ctx context.Context, d store, replaced ...*directoryv1.Object) (*directory.Configuration, error) {
 	objs, err := readConfigured(ctx, d)
 	if err != nil {
 		return nil, err
 	}
-	return directory.NewConfiguration(0, overlay(objs, []*directoryv1.Object{o}))
+	return directory.NewConfiguration(0, overlay(objs, replaced))
 }
 
 // readConfigured returns all stored objects except the recipients.
@@ -315,7 +384,13 @@ func readConfigured(ctx context.Context, d store) (objs []*directoryv1.Object, e
 }
 
 // finish lets waiting mail leave, and says what the other hosts need.
-func (r *reconfigurer) finish(ctx context.Context, copies []string) {
-	newCtlRunner(r.Host).retryConnector(ctx)
-	r.adviseOfCopies(ctx, r.store, slices.Compact(slices.Sorted(slices.Values(append(copies, r.renewed...)))))
+func (r *reconfigurer) finish(ctx context.Context, changes []directory.Change) {
+	connectors := []string{connectorName}
+	for _, o := range r.tested {
+		if name := directory.KeyOf(o).Name; name != connectorName {
+			connectors = append(connectors, name)
+		}
+	}
+	newCtlRunner(r.Host).retry(ctx, connectors...)
+	r.adviseOtherHosts(ctx, r.store, r.progress.Server, changes, r.renewed...)
 }

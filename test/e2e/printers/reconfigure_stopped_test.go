@@ -46,7 +46,7 @@ func TestReconfigureWhileTheNodeIsStopped(t *testing.T) {
 		reconfigure(flags, 0, "No changes.")
 	}
 	reconfigure("--channel none", 0, "Channel/mail deleted")
-	reconfigure("--provider-secret-file /provider.secret", 0, "Replaced")
+	reconfigure("--provider-secret-file /provider.secret", 0, "Authenticated", "No changes.")
 
 	t.Log("only the change that takes a route away needs --force")
 	reconfigure(toHVE, 1, "it takes a route away", "nothing was changed", "systemctl start postroad", "--force")
