@@ -44,6 +44,8 @@ installed="$installed e2fsprogs mount"
 # The manual's website is built with them.
 site="mkdocs mkdocs-material python3-cmarkgfm"
 installed="$installed $site"
+# It runs the playbook of the manual.
+installed="$installed ansible-core"
 # The RPM package is installed with it. The arguments name further packages.
 installed="$installed rpm $*"
 # With --site, only the packages for `make site` are installed.

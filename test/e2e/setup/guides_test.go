@@ -40,7 +40,7 @@ func otherSetups() map[string]string {
 		"containers":         "sets up a container",
 		"kubernetes":         "installs the chart",
 		"tour":               "runs the demo",
-		"install":            "sets up hosts by hand or with Ansible",
+		"install":            "sets up hosts by hand, or with Ansible as in TestPlaybookOfTheManual",
 		"cluster":            "needs further hosts, which TestThreeSites and the package printers have",
 		"backup":             "begins with a lost host or a lost configuration",
 		"move-from-postfix":  "replaces the whole configuration with a converted one",
