@@ -40,9 +40,6 @@ func (l *Log) Files() iter.Seq2[daily.File, error] { return l.folder.Files() }
 // Adopt stores the file of a host that is removed.
 func (l *Log) Adopt(f daily.File) error { return l.folder.Adopt(f) }
 
-// Hosts returns the hosts whose files were adopted.
-func (l *Log) Hosts() ([]string, error) { return l.folder.Hosts() }
-
 // writeWithin is how long a disk that hangs may delay the answer to an administrator.
 const writeWithin = 3 * time.Second
 

@@ -81,6 +81,3 @@ func (c *Counter) Files() iter.Seq2[daily.File, error] {
 
 // Adopt keeps a file of another host. Answers include it if they are asked for that host.
 func (c *Counter) Adopt(file daily.File) error { return c.days.history.Adopt(file) }
-
-// Hosts returns the hosts of which the node has adopted files.
-func (c *Counter) Hosts() ([]string, error) { return c.days.history.Hosts() }
