@@ -44,6 +44,7 @@ type trafficPage struct {
 	Chart    flowChart
 	Tables   []topTable
 	Alone    bool
+	Unknown  bool // no node has counts for the period
 }
 
 type trafficPeriod struct{ Value, Label, Link string }
@@ -139,6 +140,7 @@ func loadTraffic(r *request) (*content, error) {
 	if main.Value != nil {
 		p.Begins = view.TopTime(main.Value, main.Value.GetSinceUnixMs(), time.Local).Format(zonedMinute)
 		p.Figures = trafficFigures(r, main.Value)
+		p.Unknown = view.TopUnknown(main.Value)
 	}
 	p.addTables(r, main.Value, req.GetSort())
 	missing := silence(main.Value.GetMissing())
@@ -190,7 +192,7 @@ func trafficFigures(r *request, m *trackingv1.TopResponse) []keyFigure {
 	if view.TopByDay(m) {
 		errors = link("/traffic", "since", r.Form.Get("since"), "table", "domains")
 	}
-	return []keyFigure{
+	figures := []keyFigure{
 		{Name: "Accepted", Value: view.Thousands(t.GetMessages()), Detail: "messages, " + syntax.RoundSize(t.GetBytes())},
 		{Name: "Delivered", Value: view.Thousands(t.GetDelivered()), Detail: "to mailboxes"},
 		{Name: "Sent", Value: view.Thousands(t.GetSent()), Detail: "to other hosts"},
@@ -198,6 +200,12 @@ func trafficFigures(r *request, m *trackingv1.TopResponse) []keyFigure {
 		{Name: "Failed", Value: view.Thousands(t.GetFailed()), Detail: "recipients", Link: errors + "&sort=failed"},
 		{Name: "Refused", Value: view.Thousands(t.GetRefused()), Detail: "SMTP commands", Link: errors + "&sort=refused"},
 	}
+	if view.TopUnknown(m) {
+		for i, f := range figures {
+			figures[i] = keyFigure{Name: f.Name, Value: "unknown", Detail: "no counts"}
+		}
+	}
+	return figures
 }
 
 // trafficFile gives the tables of the page as CSV, with as many rows as a node gives.

@@ -85,6 +85,9 @@ func newFlowChart(title string, top reading[*trackingv1.TopResponse]) flowChart 
 	c.Middle = view.Thousands(scale / 2)
 	c.In = view.Thousands(sum.GetRecipients())
 	c.Out = view.Thousands(out(sum))
+	if view.TopUnknown(top.Value) {
+		c.In, c.Out = "unknown", "unknown"
+	}
 	if sum.GetFailed() > 0 {
 		c.Failed = view.Thousands(sum.GetFailed())
 	}

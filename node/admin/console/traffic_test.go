@@ -65,6 +65,11 @@ func TestTrafficWithoutMail(t *testing.T) {
 	newRig(t, f).await(trust.RoleViewer, "/traffic", "Nothing was counted", "oslo-1 did not answer").lacks("NaN")
 }
 
+func TestTrafficWithoutCountsIsUnknown(t *testing.T) {
+	f := newFake().set(trackingv1.TopService_Top_FullMethodName, &trackingv1.TopResponse{Series: []*trackingv1.TopStep{{Unknown: true}}})
+	newRig(t, f).await(trust.RoleViewer, "/traffic", "Accepted", "<b>unknown</b>").lacks("<b>0</b>", "0 B", "Nothing was counted")
+}
+
 // probedRing has a site-02 that no probe reaches, and a slow way from site-00 to site-01.
 func probedRing(sites int) *probev1.MatrixResponse {
 	m := &probev1.MatrixResponse{}
