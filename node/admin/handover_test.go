@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,6 +32,8 @@ type estate struct {
 	nodes map[string]*running
 	files map[string]*daily.Folder
 	conf  *directory.Configuration
+	// skipped is the time by which a test has put the clock of the handover forward.
+	skipped atomic.Int64
 }
 
 func newEstate(t *testing.T) *estate {
@@ -41,7 +44,7 @@ func newEstate(t *testing.T) *estate {
 		e.nodes[name] = e.start(&fakeNode{name: name}, trustsNodes, func(c *Config) {
 			c.Name, c.Configuration = name, func() *directory.Configuration { return e.conf }
 			c.Handover = handover.Open(handover.Config{Dir: t.TempDir(), Name: name, Stores: map[string]handover.Store{"top": e.files[name]},
-				LowOnSpace: func() bool { return false }, Now: func() time.Time { return time.Now().Add(-time.Second) }, Logger: zap.NewNop()})
+				LowOnSpace: func() bool { return false }, Now: e.now, Logger: zap.NewNop()})
 		})
 		text += fmt.Sprintf("---\n{kind: Server, name: %[1]s, spec: {fqdn: %[1]s.example.test, routingGroup: site, adminAddress: %q, %s}}\n",
 			name, e.nodes[name].address, spec)
@@ -55,6 +58,10 @@ func newEstate(t *testing.T) *estate {
 	}
 	e.configure(objs, "")
 	return e
+}
+
+func (e *estate) now() time.Time {
+	return time.Now().Add(time.Duration(e.skipped.Load()) - time.Second)
 }
 
 // configure gives all nodes the objects, less one Server.
@@ -132,7 +139,7 @@ func TestWhoMayMoveHistory(t *testing.T) {
 
 func TestSearchesNameARemovedHost(t *testing.T) {
 	e := newEstate(t)
-	time.Sleep(2 * time.Millisecond) // a host that is added and removed in one millisecond has no period
+	e.skipped.Add(int64(time.Millisecond)) // a host that is added and removed in one millisecond has no period
 	e.configure(e.conf.Objects(), "old")
 	tracking := trackingv1.NewTrackingServiceClient(e.local(e.nodes["inside"]))
 	found, err := tracking.Find(t.Context(), &trackingv1.FindRequest{AllNodes: true})
