@@ -18,6 +18,9 @@ var errNoProvider = errors.New("this host sends through no provider that needs a
 // or else one that reads the same file, or else one of the server's own provider. A connector that only leads to a partner's
 // host is never guessed, because the test would show the secret to that partner.
 func providerConnector(conf *directory.Configuration, server string) (*directoryv1.Object, error) {
+	if _, known := conf.Server(server); !known {
+		return nil, fmt.Errorf("nothing was changed, because the organisation has no Server/%s; if this host was renamed or removed, join it again", server)
+	}
 	ofInit := connectorIn(conf, connectorName)
 	own := connectorsReading(conf, conf.FilesNamedFor(server))
 	sendsOverIt := slices.ContainsFunc(conf.SMTPConnectorsOf(server), func(c directory.SMTPConnector) bool { return c.Name == connectorName })

@@ -59,6 +59,7 @@ func TestEachHostFindsTheConnectorOfItsProvider(t *testing.T) {
 			"only the backup":      {"paris-1", "takes internet", []string{connectorAt("paris", "internet", byAddress), connectorAt("paris", "backup", signIn("backup"))}},
 			"no bridgehead":        {"paris-2", "no provider", []string{connectorAt("paris", "internet", signIn("main")+", localBridgeheads: [paris-1]")}},
 			"through another site": {"lyon-1", "no provider", []string{internet}},
+			"removed":              {"oslo-1", "no Server/oslo-1", []string{internet}},
 			"no secret anywhere":   {"lyon-1", "or with none", []string{connectorAt("paris", "internet", byAddress)}},
 			"the same file":        {"lyon-1", "takes own", []string{internet, inLyon("backup", signIn("backup")), inLyon("own", signIn("main"))}},
 			"a file of its own":    {"lyon-1", "takes own", []string{internet, inLyon("a-partner", toPartner), inLyon("own", signIn("lyon"))}},
