@@ -115,6 +115,8 @@ const ansibleConfig = `[defaults]
 remote_user = root
 interpreter_python = /bin/python3
 vault_password_file = vault-password
+# By default, Ansible spends CPU time on polling its workers each millisecond.
+internal_poll_interval = 0.05
 [ssh_connection]
 ssh_executable = ./enter
 ssh_args =
