@@ -476,7 +476,10 @@ type Connector struct {
 	GroupScope bool `protobuf:"varint,25,opt,name=group_scope,json=groupScope,proto3" json:"group_scope,omitempty"`
 	// True if the connector is up, but its link half works at one of its bridgeheads or more. Those
 	// have the details. A link that is on trial does not count.
-	Degraded      bool `protobuf:"varint,26,opt,name=degraded,proto3" json:"degraded,omitempty"`
+	Degraded bool `protobuf:"varint,26,opt,name=degraded,proto3" json:"degraded,omitempty"`
+	// Where mail for the address spaces goes if the connector has no smart hosts: "MX hosts", the smart
+	// hosts of the virtual servers that send, "LMTP" with an address, or "folder" with a path.
+	NextHops      []string `protobuf:"bytes,90,rep,name=next_hops,json=nextHops,proto3" json:"next_hops,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -663,6 +666,13 @@ func (x *Connector) GetDegraded() bool {
 		return x.Degraded
 	}
 	return false
+}
+
+func (x *Connector) GetNextHops() []string {
+	if x != nil {
+		return x.NextHops
+	}
+	return nil
 }
 
 // Bridgehead is a server that sends over a connector.
@@ -1938,7 +1948,12 @@ type TableChange struct {
 	// The number of all destinations.
 	Destinations int32 `protobuf:"varint,7,opt,name=destinations,proto3" json:"destinations,omitempty"`
 	// Some of the destinations that moved, with the route before and after.
-	Examples      []string `protobuf:"bytes,8,rep,name=examples,proto3" json:"examples,omitempty"`
+	Examples []string `protobuf:"bytes,8,rep,name=examples,proto3" json:"examples,omitempty"`
+	// Some of the objects that were created, changed or deleted since the table before, as Kind/name.
+	// Only kinds that affect routing are listed.
+	Objects []string `protobuf:"bytes,90,rep,name=objects,proto3" json:"objects,omitempty"`
+	// The number of further such objects.
+	MoreObjects   int32 `protobuf:"varint,91,opt,name=more_objects,json=moreObjects,proto3" json:"more_objects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2027,6 +2042,20 @@ func (x *TableChange) GetExamples() []string {
 		return x.Examples
 	}
 	return nil
+}
+
+func (x *TableChange) GetObjects() []string {
+	if x != nil {
+		return x.Objects
+	}
+	return nil
+}
+
+func (x *TableChange) GetMoreObjects() int32 {
+	if x != nil {
+		return x.MoreObjects
+	}
+	return 0
 }
 
 // WhatIfRequest is the request of the call WhatIf.
@@ -4501,7 +4530,7 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\x10beyond_partition\x18\x06 \x01(\bR\x0fbeyondPartition\x12\x1b\n" +
 	"\tslow_disk\x18\a \x01(\bR\bslowDisk\x126\n" +
 	"\bnew_host\x18\b \x01(\v2\x1b.postroad.issuer.v1.NewHostR\anewHost\x12,\n" +
-	"\x12drained_with_group\x18F \x01(\bR\x10drainedWithGroup\"\x9e\x05\n" +
+	"\x12drained_with_group\x18F \x01(\bR\x10drainedWithGroup\"\xbb\x05\n" +
 	"\tConnector\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12!\n" +
@@ -4527,7 +4556,8 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\x10beyond_partition\x18\x18 \x01(\bR\x0fbeyondPartition\x12\x1f\n" +
 	"\vgroup_scope\x18\x19 \x01(\bR\n" +
 	"groupScope\x12\x1a\n" +
-	"\bdegraded\x18\x1a \x01(\bR\bdegraded\"\xf1\x01\n" +
+	"\bdegraded\x18\x1a \x01(\bR\bdegraded\x12\x1b\n" +
+	"\tnext_hops\x18Z \x03(\tR\bnextHops\"\xf1\x01\n" +
 	"\n" +
 	"Bridgehead\x12\x16\n" +
 	"\x06server\x18\x01 \x01(\tR\x06server\x12\x0e\n" +
@@ -4641,7 +4671,7 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\x05limit\x18\x02 \x01(\x05R\x05limit\"b\n" +
 	"\x0fHistoryResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12;\n" +
-	"\achanges\x18\x02 \x03(\v2!.postroad.topology.v1.TableChangeR\achanges\"\x90\x02\n" +
+	"\achanges\x18\x02 \x03(\v2!.postroad.topology.v1.TableChangeR\achanges\"\xcd\x02\n" +
 	"\vTableChange\x12#\n" +
 	"\rtable_version\x18\x01 \x01(\x04R\ftableVersion\x12 \n" +
 	"\ftime_unix_ms\x18\x02 \x01(\x03R\n" +
@@ -4651,7 +4681,9 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\bbuild_us\x18\x05 \x01(\x03R\abuildUs\x12\x14\n" +
 	"\x05moved\x18\x06 \x01(\x05R\x05moved\x12\"\n" +
 	"\fdestinations\x18\a \x01(\x05R\fdestinations\x12\x1a\n" +
-	"\bexamples\x18\b \x03(\tR\bexamples\"\xdb\x02\n" +
+	"\bexamples\x18\b \x03(\tR\bexamples\x12\x18\n" +
+	"\aobjects\x18Z \x03(\tR\aobjects\x12!\n" +
+	"\fmore_objects\x18[ \x01(\x05R\vmoreObjects\"\xdb\x02\n" +
 	"\rWhatIfRequest\x12\x12\n" +
 	"\x04down\x18\x01 \x03(\tR\x04down\x123\n" +
 	"\x05costs\x18\x02 \x03(\v2\x1d.postroad.topology.v1.NewCostR\x05costs\x126\n" +
