@@ -76,7 +76,7 @@ func TestClients(t *testing.T) {
 		}{
 			{[]string{"topology", "show"}, []string{"paris", "berlin", "oslo", "10", "30", "UP", "internet", "paris-berlin"}},
 			{[]string{"route", "explain", "olav@example.test", "--from", "paris-1"}, []string{"mailbox", "cost 20", "paris-oslo", "bridgehead", "berlin-1", "berlin-2"}},
-			{[]string{"route", "explain", "x@elsewhere.example", "--from", "oslo-1"}, []string{"internet", "SMTP:*"}},
+			{[]string{"route", "explain", "x@elsewhere.example", "--from", "oslo-1"}, []string{"internet", "for *"}},
 			{[]string{"route", "explain", "nobody@example.test"}, []string{"5.1.1"}},
 			{[]string{"queue", "list", "--empty"}, []string{"Pre-submission", "Local delivery", "Final destination currently unreachable", "oslo-1", "paris-2"}},
 			{[]string{"linkstate", "list"}, []string{"alive", "same", "DIGEST"}},
