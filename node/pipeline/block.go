@@ -24,10 +24,16 @@ func (p *Pipeline) defersBlocked(e *mail.Envelope) bool {
 // PressingMessages counts the messages and the second copies that count for back pressure. Blocked mail does not, or one client's
 // flood would stop all others.
 func (p *Pipeline) PressingMessages() int64 {
-	own := p.Spool.Stats().Messages
+	var blocked int64
 	for _, entries := range p.Queues.BlockedEntries() {
-		own -= entries
+		blocked += entries
 	}
 	kept, _ := p.Copies.Kept()
-	return max(own, 0) + max(kept-p.Copies.KeptBlocked(), 0)
+	return unblockedMessages(p.Spool.Stats(), blocked) + max(kept-p.Copies.KeptBlocked(), 0)
+}
+
+// unblockedMessages estimates the messages of the other clients. A message has an entry for each destination, so to subtract the
+// blocked entries from the messages could hide all other mail.
+func unblockedMessages(all spool.Stats, blockedEntries int64) int64 {
+	return max(all.Messages-blockedEntries, min(all.Entries-blockedEntries, all.Messages), 0)
 }

@@ -135,7 +135,7 @@ var errElsewhere = errors.New("mail to servers of the organisation takes the way
 // wait. A rule can, because its mail must not take the usual route.
 func (c *Config) refuses(o *Action, k ondisk.Key) error {
 	if o.Verb == VerbThaw && k.Blocked() {
-		return fmt.Errorf("its client is blocked: `postroadctl device unblock %s` releases it", ondisk.BlockOf(k.Hold))
+		return fmt.Errorf("its client is blocked: `postroadctl %s` releases it", schedule.UnblockCommand(ondisk.BlockOf(k.Hold)))
 	}
 	if o.Verb == VerbRedirect && o.To.Host != "" && !o.byRule {
 		if hop := c.Router.Via(o.To.Host, k.Class); hop.Kind == mail.HopUnreachable {

@@ -111,12 +111,16 @@ func (cr *controlRecord) BlockedEntries() map[string]int64 {
 		return nil
 	}
 	held := map[string]int64{}
-	heads, _ := cr.c.Store.Queues() // a spool that cannot be read has its own alert
-	for _, h := range heads {
-		if k, err := ondisk.ParseName(h.Queue); err == nil && k.Blocked() {
-			held[ondisk.BlockOf(k.Hold)] += cr.c.Store.Weigh(h.Queue).Entries
+	for block, queues := range cr.blockedQueues() {
+		for _, name := range queues {
+			held[block] += cr.c.Store.Weigh(name).Entries
 		}
 	}
+	return held
+}
+
+func (cr *controlRecord) blockedQueues() (held map[string][]string) {
+	cr.dispatcher.do(func(int64) { held = cr.dispatcher.sched.BlockedQueues() })
 	return held
 }
 
@@ -206,16 +210,21 @@ func (r *Runner) Unblock(ctx context.Context, name string, dry bool) (res Blocke
 		return res, nil
 	}
 	hold, others := list[i].hold(), list.without(name)
-	res.Messages, err = r.countQueued(ctx, func(it Item) bool { return it.Key.Hold == hold && others.of(it.Envelope) == nil })
-	if err == nil && len(others) > 0 {
-		res.Remain, err = r.countQueued(ctx, func(it Item) bool { return it.Key.Hold == hold && others.of(it.Envelope) != nil })
+	var uncounted error
+	res.Messages, uncounted = r.countQueued(ctx, func(it Item) bool { return it.Key.Hold == hold && others.of(it.Envelope) == nil })
+	if uncounted == nil && len(others) > 0 {
+		res.Remain, uncounted = r.countQueued(ctx, func(it Item) bool { return it.Key.Hold == hold && others.of(it.Envelope) != nil })
 	}
-	if err != nil || dry {
-		return res, err
+	if dry {
+		return res, uncounted
 	}
 	r.controlRecord.lock()
 	defer r.controlRecord.mu.Unlock()
-	return res, r.setBlocks(r.controlRecord.data.Blocks.without(name))
+	// A spool that is too large to count in time must not keep the block.
+	if err := r.setBlocks(r.controlRecord.data.Blocks.without(name)); err != nil || uncounted == nil {
+		return res, err
+	}
+	return res, fmt.Errorf("the block has ended, but its mail was not counted: %w", uncounted)
 }
 
 // countQueued counts messages with the dry run of a deletion, which is the one action that applies to every entry.

@@ -275,6 +275,48 @@ func TestBlocksHoldExactlyTheirMail(t *testing.T) {
 	}
 }
 
+func TestBlockedMailKeepsTheStateOfItsConnector(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := deferring()
+		over := func(name string, o mail.HopOptions) mail.Hop {
+			return mail.Hop{Kind: mail.HopSmartHost, Name: name, Hosts: []string{name + ":25"}, Options: o}
+		}
+		g.router.set("SMTP:night", over("night", mail.HopOptions{Timetable: timetable(func(int) bool { return false })}))
+		g.router.set("SMTP:fetched", over("fetched", mail.HopOptions{Remote: true}))
+		g.start(noNotice)
+		defer g.stop()
+		must(g.Block(t.Context(), printerBlock, false))
+		for n, to := range []string{"b@night", "b@fetched", "b@x"} {
+			g.sendAs(n+1, fromPrinter, to)
+		}
+		pass(time.Second)
+		for text, want := range map[string]int{
+			"hold = block": 3, "state = frozen": 3, "state = scheduled": 1, "state = remote": 1, "state != scheduled and state != remote": 1,
+		} {
+			if n := g.matching(t, text); n != want {
+				t.Errorf("%s selects %d messages, want %d", text, n, want)
+			}
+		}
+	})
+}
+
+func TestAnUnblockNeedsNoCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig().start()
+		defer g.stop()
+		must(g.Block(t.Context(), printerBlock, false))
+		g.sendAs(1, fromPrinter, "b@x")
+		pass(time.Second)
+		over, cancel := context.WithCancel(t.Context())
+		cancel()
+		if _, err := g.Unblock(over, "printer", false); !strings.Contains(fmt.Sprint(err), "the block has ended") {
+			t.Errorf("got %v", err)
+		}
+		pass(time.Second)
+		equal(t, "delivered", g.agent.got(), []string{"x b@x"})
+	})
+}
+
 func TestBlockedMailKeepsItsFactsAndItsAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := deferring().start(noNotice)

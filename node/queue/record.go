@@ -71,6 +71,7 @@ type filtered interface {
 	recipients() []string
 	errors() []string
 	state() string
+	alsoWaits() schedule.State
 	holds() []string
 	source(filter.Field, *mail.Envelope) ([]string, bool)
 	addressees(recipients []string) ([]string, bool)
@@ -82,6 +83,9 @@ type filtered interface {
 func messageText(f filter.Field, m filtered) ([]string, bool) {
 	switch f {
 	case filter.State:
+		if also := m.alsoWaits(); also != 0 { // A purge that spares such mail must also spare it after a block.
+			return []string{m.state(), also.String()}, true
+		}
 		return []string{m.state()}, true
 	case filter.Error:
 		return m.errors(), true
@@ -147,6 +151,8 @@ func (r itemRecord) size() int64 {
 	}
 	return r.Envelope.Size
 }
+
+func (r itemRecord) alsoWaits() schedule.State { return r.Queue.AlsoWaits }
 
 func (r itemRecord) state() string {
 	if (r.Attempts > 0 || r.Item.failed != 0) && r.Due > r.now.UnixMilli() {

@@ -130,6 +130,8 @@ func (r *record) state() string {
 	return r.at.Word()
 }
 
+func (r *record) alsoWaits() schedule.State { return r.at.AlsoWaits }
+
 func (r *record) holds() []string {
 	if r.action.frozen() {
 		return []string{ondisk.HoldByHand}

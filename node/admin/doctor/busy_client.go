@@ -144,8 +144,8 @@ func (c ClientLoad) floodFilter() string {
 	for _, name := range c.Connectors {
 		connectors = append(connectors, fmt.Sprintf("connector = %q", name))
 	}
-	const notHeld = "hold = none and state != frozen and state != scheduled and state != remote"
-	return fmt.Sprintf("%s and (%s) and attempts = 0 and (hold = block or %s)", c.Filter, strings.Join(connectors, " or "), notHeld)
+	const notHeld = "state != scheduled and state != remote and (hold = block or hold = none and state != frozen)"
+	return fmt.Sprintf("%s and (%s) and attempts = 0 and %s", c.Filter, strings.Join(connectors, " or "), notHeld)
 }
 
 // name is the client within a sentence.

@@ -3,6 +3,7 @@ package schedule
 import (
 	"slices"
 
+	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/queue/ondisk"
 )
 
@@ -74,6 +75,9 @@ func blockCause(o obstacle, text string) Cause {
 	c.Name = o.detail
 	return c
 }
+
+// UnblockCommand ends a block. Its name may be a login, which is the client's own text.
+func UnblockCommand(name string) string { return "device unblock " + syntax.ShellWord(name) }
 
 func blockedBy(n ondisk.Note) string { return n.Words("blocked") }
 

@@ -232,7 +232,7 @@ func freezeBlock(q *queue, o obstacle) Block {
 		b.Until = o.until
 		return b
 	case byBlock:
-		text := "its client is " + blockedBy(o.note) + "; `device unblock " + o.detail + "` releases it"
+		text := "its client is " + blockedBy(o.note) + "; `" + UnblockCommand(o.detail) + "` releases it"
 		return blockCause(o, text).Block(BlockClient, clockStands)
 	case byFrozenMessage:
 		return FrozenMessage(o.note)

@@ -3,6 +3,7 @@ package schedule
 import (
 	"maps"
 	"strings"
+	"time"
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
@@ -85,6 +86,30 @@ func (f *freezes) alsoFrozen(q *queue) bool {
 	usual.Hold = ""
 	_, frozen := f.frozenQueues[usual.Name()]
 	return frozen || f.stoppedWhole(q)
+}
+
+// alsoWaits returns [Info.AlsoWaits].
+func (q *queue) alsoWaits(now int64) State {
+	switch options := &q.hop.Options; {
+	case !q.key.Blocked():
+		return 0
+	case options.Remote:
+		return Remote
+	case q.key.Held || !options.Timetable.IsOpen(time.UnixMilli(now)):
+		return Scheduled
+	}
+	return 0
+}
+
+// BlockedQueues returns the names of the queues that each block holds, in no order.
+func (m *entries) BlockedQueues() map[string][]string {
+	held := map[string][]string{}
+	for name, q := range m.queues {
+		if block := ondisk.BlockOf(q.key.Hold); block != "" {
+			held[block] = append(held[block], name)
+		}
+	}
+	return held
 }
 
 // keepsHeld reports whether a freeze of the queue postpones the end of its messages' hold. A pattern or the stop of outbound mail

@@ -105,6 +105,8 @@ type Info struct {
 	Remote  bool   // its mail leaves this server
 
 	AlsoFrozen bool // a block holds its mail, which would be in a frozen queue without that block
+	// AlsoWaits is Scheduled or Remote if a block holds its mail, and the queue would have that state without the block.
+	AlsoWaits State
 
 	Site *SiteInfo // nil: no site rule is for its next hop
 	// Alarm is set while the smart host refuses mail of the queue because of our account.

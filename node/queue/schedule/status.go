@@ -51,7 +51,7 @@ func (s *Scheduler) info(q *queue, now int64) Info {
 		i.BackupOf = q.hop.Around
 	}
 	i.sooner = q.sooner()
-	i.AlsoFrozen = s.alsoFrozen(q)
+	i.AlsoFrozen, i.AlsoWaits = s.alsoFrozen(q), q.alsoWaits(now)
 	i.HeldUp = q.heldUp(now)
 	i.Spam = s.spamIn(q, now)
 	front := s.frontOf(q)
@@ -184,7 +184,7 @@ func (i *Info) explainFrozen(q *queue, o obstacle) {
 		}
 		i.WaitFor(c, clocksStand)
 	case byBlock:
-		i.WaitFor(blockCause(o, "`device unblock "+o.detail+"`: "+blockedBy(o.note)), clocksStand)
+		i.WaitFor(blockCause(o, "`"+UnblockCommand(o.detail)+"`: "+blockedBy(o.note)), clocksStand)
 	case byFrozenMessage:
 		i.WaitFor(Cause{Wait: WaitMessage, Text: "`message thaw`"}, clocksStand)
 	case byFrozenQueue:
