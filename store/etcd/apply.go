@@ -256,17 +256,22 @@ func (d *Directory) commitSplit(ctx context.Context, p *plan) (revision int64, e
 }
 
 // bulkDevices returns the test for the devices that are written in steps of their own. A few devices stay with the rest of the
-// configuration, and so do those that pass an address among each other.
+// configuration, and so do those that pass an address among each other. All stay if a stored virtual server changes, because it
+// may drop the network that the devices replace, and would refuse their mail between the steps.
 func (p *plan) bulkDevices() func(directory.Change) bool {
-	changed := 0
+	changed, together := 0, false
 	for _, ch := range p.changes {
-		if ch.Key().Kind == directory.KindDevice && ch.Action != directoryv1.Action_ACTION_UNCHANGED {
+		switch {
+		case ch.Action == directoryv1.Action_ACTION_UNCHANGED:
+		case ch.Key().Kind == directory.KindDevice:
 			changed++
+		case ch.Before.GetVirtualServer() != nil:
+			together = true
 		}
 	}
 	passing := directory.DevicesPassingAddresses(p.changes)
 	return func(ch directory.Change) bool {
-		isExcess := changed > changesAtOnce || ch.Action == directoryv1.Action_ACTION_UNCHANGED
+		isExcess := changed > changesAtOnce && !together || ch.Action == directoryv1.Action_ACTION_UNCHANGED
 		return ch.Key().Kind == directory.KindDevice && isExcess && !passing[ch.Key().Name]
 	}
 }

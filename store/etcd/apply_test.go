@@ -464,4 +464,11 @@ func TestManyDevicesAreAppliedInSteps(t *testing.T) {
 	if revision(1) != before {
 		t.Error("a part of the devices has passed its address on")
 	}
+
+	listener := get(t, d, directory.KindVirtualServer, "oslo-1-smtp")
+	listener.GetVirtualServer().Bindings = []string{"127.0.0.1:2506"}
+	requireIs(t, applyError(t, d, append(devices(func(i int) int { return 5*number + i }), listener)...), protocol.ErrTooLarge)
+	if revision(1) != before {
+		t.Error("devices were written apart from a change of their virtual server")
+	}
 }

@@ -46,7 +46,8 @@ const (
 //
 // DirectoryService reads and changes the organisation's configuration in etcd.
 type DirectoryServiceClient interface {
-	// Apply creates or changes objects in one transaction, or none of them.
+	// Apply creates or changes objects in one transaction, or none of them. Thousands of mailboxes,
+	// contacts or devices take several transactions.
 	Apply(ctx context.Context, in *ApplyRequest, opts ...grpc.CallOption) (*ApplyResponse, error)
 	// Get returns one object, or all objects of a kind.
 	Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (*GetResponse, error)
@@ -352,7 +353,8 @@ type DirectoryService_ReviewClient = grpc.BidiStreamingClient[ReviewRequest, Rev
 //
 // DirectoryService reads and changes the organisation's configuration in etcd.
 type DirectoryServiceServer interface {
-	// Apply creates or changes objects in one transaction, or none of them.
+	// Apply creates or changes objects in one transaction, or none of them. Thousands of mailboxes,
+	// contacts or devices take several transactions.
 	Apply(context.Context, *ApplyRequest) (*ApplyResponse, error)
 	// Get returns one object, or all objects of a kind.
 	Get(context.Context, *GetRequest) (*GetResponse, error)
