@@ -87,8 +87,8 @@ func (s survey) hubs(messages []routing.Message) (found []SingleHub) {
 		for _, c := range ends[host.GUID] {
 			hub.Connectors = withName(hub.Connectors, objectOf(c))
 		}
-		// Mail would go on waiting for a connector that holds it, because a bypass is the dearer route.
-		holds := slices.ContainsFunc(ends[host.GUID], func(c *routing.Connector) bool { return c.OnLinkDown == routing.Hold })
+		// Mail would go on waiting for a connector to the host that holds it, because a bypass is the dearer route.
+		holds := slices.ContainsFunc(ends[host.GUID], func(c *routing.Connector) bool { return c.OnLinkDown == routing.Hold && c.Group != host.Group })
 		if alone && !holds {
 			hub.Bypass = l.bypass()
 		}

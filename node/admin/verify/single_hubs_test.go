@@ -126,7 +126,7 @@ func hubsByBruteForce(top routing.Topology) (hubs []SingleHub) {
 			isSole := len(c.Bridgeheads) == 1 && c.Bridgeheads[0].Server == host.GUID || slices.Equal(c.Remote, []routing.GUID{host.GUID})
 			if isSole && !c.Disabled {
 				hub.Connectors = withName(hub.Connectors, objectOf(&c))
-				mayBypass = mayBypass && c.OnLinkDown != routing.Hold
+				mayBypass = mayBypass && (c.OnLinkDown != routing.Hold || c.Group == host.Group)
 			}
 		}
 		if mayBypass {
