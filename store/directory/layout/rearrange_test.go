@@ -57,6 +57,16 @@ func TestLostKeepers(t *testing.T) {
 	}
 }
 
+func TestAMoveIntoADrainedGroupSaysSo(t *testing.T) {
+	l := sites(t, "{kind: RoutingGroup, name: dark, spec: {drain: hard}}")
+	for group, want := range map[string]bool{"dark": true, "lyon": false} {
+		e, err := l.MoveServer("b", group)
+		if err != nil || strings.Contains(strings.Join(e.Notes, " "), "from none to hard") != want {
+			t.Errorf("to %s: %q, %v", group, e.Notes, err)
+		}
+	}
+}
+
 func TestAMoveNamesTheClientsThatItLoses(t *testing.T) {
 	l := sites(t,
 		"{kind: VirtualServer, name: oslo-mx, spec: {routingGroup: oslo, relay: {only: true, networks: [10.1.0.0/16, 10.2.3.0/24], domains: [oslo.test]}}}",

@@ -23,7 +23,17 @@ func (l Layout) MoveServer(server, group string) (Edit, error) {
 	l.keepListening(&e, s, e.Put[0])
 	l.keepKeysInside(&e, s, nameOf(g))
 	l.noteEmptied(&e, s)
+	l.noteNewDrain(&e, s, g)
 	return e, l.retire(&e, s)
+}
+
+// noteNewDrain says if a move begins or ends the drain that a server has from its routing group.
+func (l Layout) noteNewDrain(e *Edit, server, newGroup *directory.Object) {
+	oldGroup, _ := l.Find(directory.KindRoutingGroup, server.GetServer().GetRoutingGroup())
+	was := directory.EffectiveDrain(server.GetServer(), oldGroup.GetRoutingGroup())
+	if is := directory.EffectiveDrain(server.GetServer(), newGroup.GetRoutingGroup()); is != was {
+		e.notef("The drain of %s follows its routing group, and changes from %s to %s.", nameOf(server), directory.DrainWord(was), directory.DrainWord(is))
+	}
 }
 
 // keepListening gives a server that moves its own copy of each virtual server of its old routing group, unless the new
