@@ -175,6 +175,8 @@ func (healthyEtcd) Members(context.Context) []*directoryv1.Member {
 
 func (healthyEtcd) Log(context.Context, int) ([]*directoryv1.LogEntry, error) { return nil, nil }
 
+func (healthyEtcd) Unconfirmed(context.Context) (*directoryv1.Unconfirmed, error) { return nil, nil }
+
 func (healthyEtcd) File(context.Context, directory.Key) (*directoryv1.File, error) { return nil, nil }
 
 // catalogView has the calls that the checks make. Any other call panics.

@@ -93,7 +93,7 @@ func (c ClientLoad) advise(f *Finding) {
 			unblock = "`postroadctl device unblock " + name + "`"
 		}
 		f.Cure = "If a program is in a loop, block the client on all nodes."
-		afterwards = " When the program is fixed, end the block with " + unblock + "." + afterwards
+		afterwards = " When the program is fixed, review the rest with `postroadctl queue messages --filter 'hold = block'`, and end the block with " + unblock + "." + afterwards
 		f.Paste = c.blockCommand(name) + "\n"
 	}
 	flood := c.floodFilter()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/postroad/postroad/internal/syntax"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
@@ -24,7 +25,7 @@ func groupDrains(groups ...*topologyv1.Group) (found []Finding) {
 		if isDrained(g.GetDrain()) {
 			f := Finding{Code: Drained, Result: Warn, Object: groupPrefix + g.GetName(), Cure: "End the drain when the work is done.",
 				Text: fmt.Sprintf("The routing group %s is drained (%s), so new mail is routed away from it. "+
-					"Its hosts and links raise no alert while they are down.", g.GetName(), g.GetDrain())}
+					"Its hosts and links raise no alert while they are down, and mail on such a host may go unnoticed.", g.GetName(), g.GetDrain())}
 			f.Paste, f.Remedy = undrainGroup(g.GetName())
 			found = append(found, f)
 		}
@@ -104,10 +105,15 @@ func (p drainedParts) areDown(f *doctorv1.Finding) bool {
 	return false
 }
 
-// follow reports whether a finding is to be expected while some of the parts are down.
-func (p drainedParts) follow(f *doctorv1.Finding) bool {
-	lacksKeeper := f.GetCode() == SecondCopy || f.GetCode() == NodeRefusesMail
-	return f.GetCode() == NodesDisagree || lacksKeeper && p.hasAll(server(""), f.GetNodes())
+// follow reports whether a finding is to be expected while some of the parts are down. Only nodes that answer can disagree.
+func (p drainedParts) follow(f *doctorv1.Finding, answering []*nodev1.StatusResponse) bool {
+	switch f.GetCode() {
+	case NodesDisagree:
+		return slices.ContainsFunc(answering, func(n *nodev1.StatusResponse) bool { return p[server(n.GetName())] })
+	case SecondCopy, NodeRefusesMail:
+		return p.hasAll(server(""), f.GetNodes())
+	}
+	return false
 }
 
 // MarkDrainedGroups marks the findings that say only that hosts and links of drained routing groups are down. A node
@@ -116,7 +122,7 @@ func (c ClusterFacts) MarkDrainedGroups(findings []*doctorv1.Finding) []*doctorv
 	parts := c.drainedParts()
 	anyDown := slices.ContainsFunc(findings, func(f *doctorv1.Finding) bool { return f.GetResult() >= Warn && parts.areDown(f) })
 	for i, f := range findings {
-		marked := f.GetResult() >= Warn && (parts.areDown(f) || anyDown && parts.follow(f))
+		marked := f.GetResult() >= Warn && (parts.areDown(f) || anyDown && parts.follow(f, c.Nodes))
 		if !marked && !f.GetOfDrainedGroup() { // Only the asking node may set the mark.
 			continue
 		}

@@ -7,12 +7,14 @@ import (
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
 func TestOnlyTheAbsenceOfADrainedGroupIsMarked(t *testing.T) {
 	facts := twoBranches()
 	facts.Map.Groups[2].Drain = "hard"
+	facts.Nodes = []*nodev1.StatusResponse{{Name: "a"}, {Name: "b"}, {Name: "c"}}
 	facts.Map.Connectors = []*topologyv1.Connector{
 		{Kind: "RoutingGroupConnector", Name: "bc", SourceGroup: "b", TargetGroup: "c"},
 		{Kind: "RoutingGroupConnector", Name: "ab", SourceGroup: "a", TargetGroup: "b"},
@@ -44,6 +46,10 @@ func TestOnlyTheAbsenceOfADrainedGroupIsMarked(t *testing.T) {
 	}
 	if f := facts.MarkDrainedGroups([]*doctorv1.Finding{fault(NodesDisagree, "", "")})[0]; f.GetOfDrainedGroup() {
 		t.Errorf("nothing is down, but this is marked: %v", f)
+	}
+	facts.Nodes = facts.Nodes[:2]
+	if f := facts.MarkDrainedGroups([]*doctorv1.Finding{fault(NodesDisagree, "", ""), fault(NodeSilent, "Server/c", "c")})[0]; f.GetOfDrainedGroup() {
+		t.Errorf("only nodes of other sites can disagree, but this is marked: %v", f)
 	}
 }
 
