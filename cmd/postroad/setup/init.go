@@ -34,7 +34,7 @@ const passwordFile = "first-password"
 type founder struct {
 	*Host
 	ctl *ctlRunner
-	// newSecretFile is the file of a further run that is newer than the copy, or empty.
+	// newSecretFile is the file of a further run that is newer than the copy and differs from it, or empty.
 	newSecretFile string
 }
 
@@ -95,7 +95,7 @@ func Init(ctx context.Context, h *Host, a Answers) error {
 	f.warnOfGateways(a, container.Gateways())
 	return launch(ctx, h, func(ctx context.Context, l launcher) (err error) {
 		if p.Done {
-			err = f.resume(ctx, l)
+			err = f.resume(ctx, l, *p.Init)
 		} else {
 			err = f.found(ctx, l, p)
 		}
@@ -146,7 +146,10 @@ func (f *founder) repeat(p progress, given Answers) error {
 		return err
 	}
 	if p.Done && !f.Foreground {
-		f.newSecretFile = given.ProviderSecretFile
+		// The test needs the provider and etcd's quorum, which a file with only a newer time must not.
+		if old, _ := os.ReadFile(f.etc(now.secretFile())); string(old) != next.providerSecret {
+			f.newSecretFile = given.ProviderSecretFile
+		}
 		return nil
 	}
 	changed, err := f.writeCopies(next.copies())
@@ -157,7 +160,7 @@ func (f *founder) repeat(p progress, given Answers) error {
 }
 
 // resume starts a host that was set up before. Its secret may work, so a newer one must pass the test of reconfigure.
-func (f *founder) resume(ctx context.Context, l launcher) error {
+func (f *founder) resume(ctx context.Context, l launcher, now Answers) error {
 	if f.newSecretFile != "" {
 		if err := l.startAll(ctx); err != nil {
 			return err
@@ -165,7 +168,8 @@ func (f *founder) resume(ctx context.Context, l launcher) error {
 		if _, err := l.awaitNode(ctx); err != nil {
 			return err
 		}
-		if err := Reconfigure(ctx, f.Host, Answers{ProviderSecretFile: f.newSecretFile}, ReconfigureOptions{}); err != nil {
+		options := ReconfigureOptions{onlyFile: f.etc(now.secretFile())}
+		if err := Reconfigure(ctx, f.Host, Answers{ProviderSecretFile: f.newSecretFile}, options); err != nil {
 			return err
 		}
 	}

@@ -267,6 +267,20 @@ func TestSameCommandTakesACorrectedSecret(t *testing.T) {
 	}
 }
 
+func TestRepeatedInitTestsOnlyAChangedSecret(t *testing.T) {
+	for content, want := range map[string]bool{"copy": false, "changed": true} {
+		f, a := newFounder(newContainer(t)), gmailAnswers()
+		f.Foreground = false
+		noError(t, f.write(a.secretFile(), []byte("copy")))
+		file := secretIn(t, content)
+		noError(t, os.Chtimes(file, time.Time{}, time.Now().Add(time.Hour)))
+		noError(t, f.repeat(progress{Init: &a, Done: true}, Answers{ProviderSecretFile: file}))
+		if got := f.newSecretFile != ""; got != want {
+			t.Errorf("a newer file with %q is tested: %t, want %t", content, got, want)
+		}
+	}
+}
+
 func TestSignInIsClaimedOnlyIfSeen(t *testing.T) {
 	reached := &doctorv1.Finding{Code: doctor.SmartHost, Result: doctor.Pass}
 	for want, findings := range map[string][]*doctorv1.Finding{

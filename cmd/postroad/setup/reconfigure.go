@@ -34,6 +34,8 @@ type ReconfigureOptions struct {
 	Force bool
 	// DryRun tests and shows the change without making it.
 	DryRun bool
+	// onlyFile is the copy that a further run of init renews. Its flags may be outdated, so its secret must go nowhere else.
+	onlyFile string
 }
 
 // reconfigurer is one run of [Reconfigure].
@@ -59,7 +61,7 @@ func Reconfigure(ctx context.Context, h *Host, given Answers, options Reconfigur
 	defer release()
 	onlySecret := given == Answers{ProviderSecretFile: given.ProviderSecretFile} && given.ProviderSecretFile != none
 	if onlySecret {
-		err = r.replaceSecret(ctx, given.ProviderSecretFile)
+		err = r.followSecret(ctx, given.ProviderSecretFile)
 	}
 	if !onlySecret || errors.Is(err, errOtherKind) && r.progress.Init != nil {
 		err = r.followFlags(ctx, given)
@@ -164,20 +166,29 @@ const dryRunEnd = "Nothing was changed (dry run)."
 
 var errOtherKind = errors.New("--" + secretFlag + ": the connector authenticates with another kind of secret, or with none; run the command on the first host")
 
-// replaceSecret writes the file from which this host reads its provider's secret, whoever has set the connectors up.
-// It changes no object, so it needs no administrator, and works on a host that has joined.
-func (r *reconfigurer) replaceSecret(ctx context.Context, file string) error {
+// followSecret changes no object, so it needs no administrator, and works on a host that has joined.
+func (r *reconfigurer) followSecret(ctx context.Context, file string) error {
 	d, err := (&joiner{Host: r.Host, progress: r.progress}).openEtcd(ctx)
 	if err != nil {
 		return err
 	}
 	defer d.Close()
 	r.store = d
-	conf, err := configurationWith(ctx, d)
+	return r.replaceSecret(ctx, file)
+}
+
+// replaceSecret writes the file from which this host reads its provider's secret, whoever has set the connectors up.
+func (r *reconfigurer) replaceSecret(ctx context.Context, file string) error {
+	conf, err := configurationWith(ctx, r.store)
 	if err != nil {
 		return fmt.Errorf("nothing was changed, because the connectors cannot be read: %w; write the secret into the file that your connector names", err)
 	}
 	connector, err := providerConnector(conf, r.progress.Server)
+	if only := r.options.onlyFile; only != "" && secretOf(connector) != only {
+		r.say("The file of --%s was not used, because SMTPConnector/%s no longer reads %s on this host. To replace a secret, run '%s'.",
+			secretFlag, connectorName, only, reconfigureCommand)
+		return nil
+	}
 	if errors.Is(err, errNoProvider) { // The command is meant to run on every relay.
 		r.say("No changes, because %v.", err)
 		return nil

@@ -11,12 +11,12 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// errNoProvider says that the organisation has a provider's secret, and that a host has no use for it.
-var errNoProvider = errors.New("this host sends through no provider that needs a secret")
+// errNoProvider says that a host has no use for the secret of the connector of init.
+var errNoProvider = errors.New("no connector of this host is known to use the secret of SMTPConnector/" + connectorName)
 
 // providerConnector returns the connector whose file takes the provider's secret on a server. That is the connector of init,
-// or else one that reads the same file, or else one of the server's own provider. A connector that only leads to a partner's
-// host is never guessed, because the test would show the secret to that partner.
+// or else one that reads the same file, or else one to the same provider. No other connector is ever guessed,
+// because the test would show the secret to its host.
 func providerConnector(conf *directory.Configuration, server string) (*directoryv1.Object, error) {
 	if _, known := conf.Server(server); !known {
 		return nil, fmt.Errorf("nothing was changed, because the organisation has no Server/%s; if this host was renamed or removed, join it again", server)
@@ -33,11 +33,14 @@ func providerConnector(conf *directory.Configuration, server string) (*directory
 	if i := slices.IndexFunc(own, func(o *directoryv1.Object) bool { return secretOf(o) == secretOf(ofInit) }); i >= 0 {
 		return own[i], nil
 	}
-	providers := slices.DeleteFunc(slices.Clone(own), func(o *directoryv1.Object) bool { return !leadsToProvider(o) })
+	providers := slices.DeleteFunc(slices.Clone(own), func(o *directoryv1.Object) bool { return !sameProvider(o, ofInit) })
 	const byHand = "edit its file with sudoedit, and run 'postroadctl doctor'"
 	switch {
+	case ofInit == nil && len(own) > 0:
+		return nil, fmt.Errorf("nothing was changed, because there is no SMTPConnector/%s, so the provider is unknown; "+
+			"to replace the secret of %s, %s", connectorName, withFiles(own), byHand)
 	case slices.ContainsFunc(providers, func(o *directoryv1.Object) bool { return secretOf(o) != secretOf(providers[0]) }):
-		return nil, fmt.Errorf("nothing was changed, because this host sends through providers with different secrets: %s; "+
+		return nil, fmt.Errorf("nothing was changed, because this host has several secrets for the provider: %s; "+
 			"to replace the secret of one connector, %s", withFiles(providers), byHand)
 	case len(providers) > 0:
 		return providers[0], nil
@@ -49,10 +52,16 @@ func providerConnector(conf *directory.Configuration, server string) (*directory
 	return nil, errNoProvider
 }
 
-// leadsToProvider reports whether a connector has a preset, or takes the mail for all domains.
-func leadsToProvider(connector *directoryv1.Object) bool {
-	return written(connector, "preset") != "" ||
-		slices.ContainsFunc(connector.GetSmtpConnector().GetAddressSpaces(), func(s *directoryv1.AddressSpace) bool { return s.GetPattern() == "*" })
+// sameProvider reports whether a connector shows its secret only to the hosts that get the secret of init's connector.
+// A connector that is reserved for some senders usually has an account of its own.
+func sameProvider(connector, ofInit *directoryv1.Object) bool {
+	a, b := directory.WithConnectorPreset(connector.GetSmtpConnector()), directory.WithConnectorPreset(ofInit.GetSmtpConnector())
+	if len(a.GetSenders()) > 0 || len(a.GetSmartHosts()) == 0 {
+		return false
+	}
+	sameHosts := slices.Equal(slices.Sorted(slices.Values(a.GetSmartHosts())), slices.Sorted(slices.Values(b.GetSmartHosts())))
+	x, y := a.GetCredentials().GetOauth(), b.GetCredentials().GetOauth()
+	return sameHosts && x.GetTokenUrl() == y.GetTokenUrl() && strings.EqualFold(x.GetTenant(), y.GetTenant())
 }
 
 // connectorIn returns the SMTP connector with a name, or nil.

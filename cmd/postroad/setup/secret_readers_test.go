@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -57,17 +58,19 @@ func TestEachHostFindsTheConnectorOfItsProvider(t *testing.T) {
 			"beside a backup":      {"paris-2", "takes internet", []string{internet, connectorAt("paris", "backup", signIn("backup"))}},
 			"disabled":             {"paris-2", "takes internet", []string{connectorAt("paris", "internet", signIn("main")+", disabled: true")}},
 			"only the backup":      {"paris-1", "takes internet", []string{connectorAt("paris", "internet", byAddress), connectorAt("paris", "backup", signIn("backup"))}},
-			"no bridgehead":        {"paris-2", "no provider", []string{connectorAt("paris", "internet", signIn("main")+", localBridgeheads: [paris-1]")}},
-			"through another site": {"lyon-1", "no provider", []string{internet}},
+			"no bridgehead":        {"paris-2", errNoProvider.Error(), []string{connectorAt("paris", "internet", signIn("main")+", localBridgeheads: [paris-1]")}},
+			"through another site": {"lyon-1", errNoProvider.Error(), []string{internet}},
 			"removed":              {"oslo-1", "no Server/oslo-1", []string{internet}},
 			"no secret anywhere":   {"lyon-1", "or with none", []string{connectorAt("paris", "internet", byAddress)}},
 			"the same file":        {"lyon-1", "takes own", []string{internet, inLyon("backup", signIn("backup")), inLyon("own", signIn("main"))}},
 			"a file of its own":    {"lyon-1", "takes own", []string{internet, inLyon("a-partner", toPartner), inLyon("own", signIn("lyon"))}},
-			"one file for two":     {"lyon-1", "takes a", []string{inLyon("a", signIn("lyon")), inLyon("b", signIn("lyon"))}},
+			"one file for two":     {"lyon-1", "takes a", []string{internet, inLyon("a", signIn("lyon")), inLyon("b", signIn("lyon"))}},
 			"not yet enabled":      {"lyon-1", "takes own", []string{internet, inLyon("own", signIn("main")+", disabled: true")}},
 			"an earlier provider":  {"lyon-1", "takes own", []string{internet, inLyon("old", signIn("main")+", disabled: true"), inLyon("own", signIn("lyon"))}},
-			"only a partner":       {"lyon-1", "no provider that needs a secret. To replace the secret of SMTPConnector/partner", []string{internet, inLyon("partner", toPartner)}},
-			"two providers": {"lyon-1", "SMTPConnector/a (/etc/postroad/a.secret), SMTPConnector/b (/etc/postroad/b.secret); to replace",
+			"init's is deleted": {"lyon-1", "no SMTPConnector/internet, so the provider is unknown; to replace the secret of SMTPConnector/own (/etc/postroad/main.secret)",
+				[]string{inLyon("own", signIn("main"))}},
+			"none is left": {"lyon-1", errNoProvider.Error(), nil},
+			"two accounts": {"lyon-1", "SMTPConnector/a (/etc/postroad/a.secret), SMTPConnector/b (/etc/postroad/b.secret); to replace",
 				[]string{internet, inLyon("a", signIn("a")), inLyon("b", signIn("b"))}},
 		} {
 			conf, err := configurationWith(t.Context(), twoSites(t, c.connectors...))
@@ -76,6 +79,50 @@ func TestEachHostFindsTheConnectorOfItsProvider(t *testing.T) {
 			if got := fmt.Sprint("takes ", connector.GetMetadata().GetName(), ": ", err); !strings.Contains(got, c.want) {
 				t.Errorf("%s: got %q, want %q", name, got, c.want)
 			}
+		}
+	}
+}
+
+func TestSecretIsNeverOfferedToAnotherParty(t *testing.T) {
+	const login = `addressSpaces: ["*"], credentials: {user: us, passwordFile: /etc/postroad/other.secret}`
+	password, oauth := byPassword("main"), byOAuth("main")
+	for name, c := range map[string]struct{ ofInit, other string }{
+		"a partner":              {password, strings.Replace(toPartner, "partner.secret", "other.secret", 1)},
+		"another preset":         {password, login + ", preset: amazon-ses, region: eu-west-1"},
+		"a gateway":              {password, login + `, smartHosts: ["[dlp.example.net]"]`},
+		"the preset, elsewhere":  {password, byPassword("other") + `, smartHosts: ["[dlp.example.net]"]`},
+		"no smart host":          {password, login},
+		"no smart host at all":   {strings.Replace(login, "other", "main", 1), login},
+		"reserved for senders":   {password, byPassword("other") + ", senders: [shop@example.com]"},
+		"another tenant":         {oauth, strings.Replace(byOAuth("other"), "example.onmicrosoft", "other.onmicrosoft", 1)},
+		"another token endpoint": {oauth, strings.Replace(byOAuth("other"), "oauth: {", `oauth: {tokenUrl: "https://login.example.net/token", `, 1)},
+		"a password for OAuth":   {oauth, login + ", preset: microsoft365-submission"},
+	} {
+		conf, err := configurationWith(t.Context(), twoSites(t, connectorAt("paris", "internet", c.ofInit), connectorAt("lyon", "other", c.other)))
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+			continue
+		}
+		// Only errNoProvider lets the command succeed, and with it a playbook that runs it on every host.
+		connector, err := providerConnector(conf, "lyon-1")
+		if connector != nil || !errors.Is(err, errNoProvider) || !strings.Contains(err.Error(), "SMTPConnector/other (/etc/postroad/other.secret)") {
+			t.Errorf("%s: got the connector %q and %v, want none and the file to edit", name, connector.GetMetadata().GetName(), err)
+		}
+	}
+}
+
+func TestRepeatedInitLeavesAConnectorWithAnotherFileAlone(t *testing.T) {
+	for name, connectors := range map[string][]string{
+		"changed": {connectorAt("paris", "internet", byPassword("new"))},
+		"keyless": {connectorAt("paris", "internet", byAddress)},
+		"deleted": {connectorAt("paris", "other", byPassword("new"))},
+	} {
+		h, out := newContainer(t), new(strings.Builder)
+		h.Out = out
+		r := &reconfigurer{Host: h, store: twoSites(t, connectors...), progress: progress{Server: "paris-1"},
+			options: ReconfigureOptions{onlyFile: h.etc("gmail.secret")}}
+		if err := r.replaceSecret(t.Context(), secretIn(t, "newer")); err != nil || !strings.Contains(out.String(), "was not used") {
+			t.Errorf("%s: got %v and %q, want a note that the secret was not used", name, err, out)
 		}
 	}
 }

@@ -78,6 +78,11 @@ func TestPlaybookOfTheManual(t *testing.T) {
 		harness.Must(t, a.play("--limit", name).Says(2, "failed=1", "AADSTS7000222"))
 		harness.Has(t, h.read(oauthSecret), standin.Secret)
 	}
+
+	t.Log("a host that names its own file does not get the common one")
+	a.write("lyon.secret", standin.Secret+"\n", 0o600)
+	a.write("inventory", strings.Replace(harness.ReadFile(t, filepath.Join(a.folder, "inventory")), "site=lyon", "site=lyon provider_secret=lyon.secret", 1), 0o600)
+	a.play("--limit", lyon1).OK(t)
 }
 
 // newMicrosoft starts a provider that accepts mail only with an OAuth token, and its token service.
