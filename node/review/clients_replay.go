@@ -106,6 +106,9 @@ func (c *comparison) addOutageHits(ctx context.Context, work []serverSessions, h
 
 // compare calls hit for each cause that newly stops some of a session's mail.
 func (r *replays) compare(ctx context.Context, server directory.Server, s recentSession, hit func(_ clientCause, words string)) {
+	if changed, stays := r.c.after.conf.ServerByGUID(server.GUID); stays { // Its new drain may be the cause.
+		server = changed
+	}
 	// Most changes stop nobody, which one message with the most of everything shows.
 	all := s.with(s.to...)
 	is := r.try(ctx, r.c.after, server, all)

@@ -123,6 +123,8 @@ func TestWhatAChangeDoesToARecentClient(t *testing.T) {
 		"a removed server": {plain, "", "delete VirtualServer mx\ndelete Server mail", refuses + "because the server is removed"},
 		"a drained server": {plain, "", "{kind: Server, name: mail, spec: {routingGroup: paris, fqdn: mail.example.test, drain: hard}}",
 			"this change defers the mail of 1 recent client: 10.0.0.7, with 421...(Server/mail)"},
+		"a drained site": {plain, "", "{kind: RoutingGroup, name: paris, spec: {drain: hard}}",
+			"this change defers the mail of 1 recent client: 10.0.0.7, with 421...(RoutingGroup/paris)"},
 		"a drained connector": {plain, "", internet("drain: hard"), ""},
 
 		"a size limit":                      {large, "", mx("limits: {maxMessageSize: 1MiB}"), refuses + "with 552...(limits.maxMessageSize of VirtualServer/mx)"},
