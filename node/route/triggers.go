@@ -83,6 +83,10 @@ func describeServerChange(was, is *routing.Server) string {
 		return "no longer drained"
 	case was.Drain != is.Drain:
 		return "drained (" + describeDrain(is.Drain) + ")"
+	case is.GroupDrain && !was.GroupDrain:
+		return "drained only with its routing group"
+	case was.GroupDrain && !is.GroupDrain:
+		return "drained (hard) by itself"
 	case !was.SlowDisk && is.SlowDisk:
 		return "its disk is slow"
 	case was.SlowDisk && !is.SlowDisk:
