@@ -51,13 +51,14 @@ func TestWhichFailedMailIsKept(t *testing.T) {
 func TestExpiredMailIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		// No keeper runs here, and the queues would wait for one.
-		p := pipelineOf(t, strings.Replace(string(scenarios.ThreeSites), "  failedMail:", "  secondCopy: {mode: off}\n  failedMail:", 1))
+		// The only exit is drained, so no connection is opened.
+		changed := strings.NewReplacer("  failedMail:", "  secondCopy: {mode: off}\n  failedMail:", "  smartHosts:", "  drain: hard\n  smartHosts:")
+		p := pipelineOf(t, changed.Replace(string(scenarios.ThreeSites)))
 		ctx, stop := context.WithCancel(t.Context())
 		stopped := make(chan error)
 		go func() { stopped <- p.Queues.Run(ctx) }()
 		defer func() { stop(); closed(t, <-stopped) }()
 		synctest.Wait()
-		closed(t, p.Queues.SetOutbound(new(queue.NoteOf("ada", "no connection is opened", time.Now()))))
 		env := &mail.Envelope{Trusted: true, Recipients: []mail.Recipient{{Address: mail.Address{Local: "pat", Domain: "far.test"}}}}
 		in, err := p.submit.Copy(env, testnode.Content("Subject: scan\r\n\r\npages\r\n"))
 		if err != nil {

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"encoding/json"
+	"net/netip"
 	"os"
 	"reflect"
 	"testing"
@@ -32,6 +33,7 @@ func TestControlRecordFormat(t *testing.T) {
 		Noticed:  map[string]string{"message": "notice"},
 
 		Requirements: 7,
+		Blocks:       blockList{{Name: "printer", Networks: []netip.Prefix{netip.MustParsePrefix("10.1.0.40/32")}, Account: "scan", Note: note, Inherited: true}},
 	}
 	for _, v := range []Verb{VerbFreeze, VerbThaw, VerbDelete, VerbRedirect, VerbRetry, verbClass} {
 		order.Verb = v
