@@ -129,6 +129,7 @@ func TestThreeSites(t *testing.T) {
 		w.do(t, "node outbound disable paris --yes --reason test")
 		w.send(t, "behind", "e@provider.test")
 		id := w.waits(t, "node = paris and recipient = e@provider.test and state = frozen")
+		w.do(t, "message freeze --yes --node paris", id) // Only a message that is frozen by itself shows the lifetime that it has left.
 		w.shows(t, `expires .*\(in 16[78]h`, "message", "show", id, "--node", "paris")
 		w.do(t, "message delete --yes --ndr --reason test --node paris", id)
 		w.For(t).WaitMail(within, "paris", "desk@example.test", "e@provider.test")
