@@ -48,6 +48,7 @@ func notes() map[string][]note {
 		},
 		"devices": {
 			{at: "relay.networks-=", before: "postroadctl device allow printer " + printerAddresses()[0]},
+			{at: "device block", before: "postroadctl device allow scanner-2 10.3.0.40"}, // An earlier section has removed it.
 		},
 		"directories": {
 			{at: "kind: DirectorySource", serve: (*office).serveLDAP, own: ownLDAP()},
