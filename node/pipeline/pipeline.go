@@ -418,6 +418,7 @@ func (p *Pipeline) wireQueues() {
 		SizeLimits:    p.Table.SizeLimits,
 		Reservations:  p.reservations,
 		Requirements:  p.Table.Requirements,
+		Reconfigured:  p.Table.Reconfigured,
 		Events:        p.events.record,
 		Webhooks:      p.Webhooks,
 		Links:         p.linkResult,

@@ -174,6 +174,8 @@ type Config struct {
 	Reservations func() Reservations
 	// Requirements returns the require rules of the current routing table. It may be nil, must be fast, and must not call the runner.
 	Requirements func() mailrule.Requirements
+	// Reconfigured returns when the routing table began to follow its configuration. It may be nil, and must be fast.
+	Reconfigured func() time.Time
 	// Events receives every tracking event. It may be nil, and must not block.
 	Events func(mail.Event)
 	// Webhooks gets the delivery events. It may be nil.

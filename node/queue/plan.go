@@ -173,7 +173,7 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 			key.Class.Rules = pl.ruleSet.required(key, env, t, d)
 		}
 		to := way{t.Destination, key.Class.Rules, rule, part}
-		if isNew := sent == nil && !hadRoute(env, t); isNew && pl.failWithoutRoute(p, t, key, to, noRoute) {
+		if isNew := sent == nil && !hadRoute(env, t); isNew && pl.failWithoutRoute(p, env, t, key, to, noRoute) {
 			continue
 		}
 		g, ok := seen[to]
@@ -227,10 +227,10 @@ func (pl *planner) endByRule(p *Plan, t mail.Target, key ondisk.Key, rule *Rule)
 type routeRefusals map[way]*mail.Outcome
 
 // failWithoutRoute reports whether a new target has no route, and records its failure in p.
-func (pl *planner) failWithoutRoute(p *Plan, t mail.Target, key ondisk.Key, to way, known routeRefusals) bool {
+func (pl *planner) failWithoutRoute(p *Plan, env *mail.Envelope, t mail.Target, key ondisk.Key, to way, known routeRefusals) bool {
 	refusal, asked := known[to]
 	if !asked {
-		refusal = pl.refusedAsNew(key)
+		refusal = pl.refusedAsNew(env, key)
 		known[to] = refusal
 	}
 	if refusal != nil {
@@ -254,13 +254,14 @@ func hadRoute(env *mail.Envelope, t mail.Target) bool {
 }
 
 // refusedAsNew returns the failure of new mail for a queue that has no route, or nil; see [mail.Hop.ForQueued].
-func (pl *planner) refusedAsNew(k ondisk.Key) *mail.Outcome {
+func (pl *planner) refusedAsNew(env *mail.Envelope, k ondisk.Key) *mail.Outcome {
 	if k.Hold != "" || pl.ruleSet.met != nil { // Held mail is for an administrator to judge. A Rehearsal lets routing explain the failure.
 		return nil
 	}
 	k.Held = false
 	hop := pl.c.hop(k)
-	if !hop.RefusesNew {
+	// Mail that was accepted before the last change may have had a route then. The time is read after the hop, so that it is not older.
+	if !hop.RefusesNew || env.Received.Before(pl.c.Reconfigured()) {
 		return nil
 	}
 	o := mail.Fail(hop.Status, hop.Reason)

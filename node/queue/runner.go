@@ -81,6 +81,9 @@ func New(c Config) *Runner {
 	if c.Requirements == nil {
 		c.Requirements = func() mailrule.Requirements { return mailrule.Requirements{} }
 	}
+	if c.Reconfigured == nil {
+		c.Reconfigured = func() time.Time { return time.Time{} }
+	}
 	r := &Runner{
 		c: &c, log: c.Logger, cache: newCache(c.Limits.WithDefaults().Cached),
 		intake: newIntake(maxIntake), recovered: make(chan struct{}), parking: parking{messages: map[mail.ID]*parked{}},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/postroad/postroad/node/admin/operator"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/queue/schedule"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 )
 
@@ -23,6 +24,8 @@ func (w *world) operate(c *command) bool {
 		req.Action, req.Filter = queuev1.Action_ACTION_FREEZE, allQueues
 	case c.has("queue thaw"):
 		req.Action, req.Filter = queuev1.Action_ACTION_THAW, "state = frozen"
+	case c.has("routing freeze"):
+		req.Action, req.Queues = queuev1.Action_ACTION_FREEZE, []string{schedule.IDRouting}
 	case c.has("message freeze"):
 		req.Action, req.OnMessages, req.Filter = queuev1.Action_ACTION_FREEZE, true, cmp.Or(c.rest(), allMessages)
 	case c.has("message thaw"):

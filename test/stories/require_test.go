@@ -446,19 +446,22 @@ func TestAConnectorThatDemandsTLSGuardsItsDomains(t *testing.T) {
 		w.expect(time.Minute, "s dlp")
 	})
 	for _, change := range []string{limit, "disabled: true"} {
-		withProtectedRelay(t, "queued mail waits after "+change, func(w *protectedRelay) {
-			w.setPartner("tls: verified")
-			w.publish()
-			w.do("host partner stops")
-			w.submit(large)
-			w.setPartner("tls: verified, " + change)
-			w.publish()
-			w.do("host partner recovers")
-			w.expect(time.Hour)
-			w.setPartner("tls: verified")
-			w.publish()
-			w.expect(time.Hour, "m1 partner")
-		})
+		for cause, end := range map[string]string{"host partner stops": "host partner recovers", "routing freeze": "queue thaw"} {
+			withProtectedRelay(t, "queued mail waits after "+cause+" and "+change, func(w *protectedRelay) {
+				w.setPartner("tls: verified")
+				w.publish()
+				w.do(cause)
+				w.submit(large)
+				w.wait(time.Second)
+				w.setPartner("tls: verified, " + change)
+				w.publish()
+				w.do(end)
+				w.expect(time.Hour)
+				w.setPartner("tls: verified")
+				w.publish()
+				w.expect(time.Hour, "m1 partner")
+			})
+		}
 	}
 }
 

@@ -46,6 +46,7 @@ type Table struct {
 
 	building sync.Mutex // held by Rebuild
 	version  atomic.Uint64
+	changed  atomic.Int64  // see Reconfigured, in Unix microseconds
 	moves    route.History // what each table changed
 	history  *tableHistory
 	follower topo.Follower // of Rebuild alone
@@ -80,6 +81,9 @@ func (t *Table) Rebuild() {
 	}
 	next := t.ports.Mark(t.follower.Next(conf, links, t.self, version))
 	t.version.Store(version)
+	if conf != t.Configuration() {
+		t.changed.Store(start.UnixMicro())
+	}
 	t.Update(next, conf)
 	took := time.Since(start)
 	pace.Wake(t.rebuilt)
@@ -110,6 +114,9 @@ func (t *Table) Close() error { return t.history.Close() }
 
 // Newest is the version of the table that decides.
 func (t *Table) Newest() uint64 { return t.version.Load() }
+
+// Reconfigured returns when the table began to follow its present configuration.
+func (t *Table) Reconfigured() time.Time { return time.UnixMicro(t.changed.Load()) }
 
 // History lists what changed the table, newest first, over restarts; 0: all.
 func (t *Table) History(limit int) []*topologyv1.TableChange { return t.history.List(limit) }
