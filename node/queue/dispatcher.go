@@ -267,6 +267,13 @@ func (d *dispatcher) retryPolicy(h mail.Hop) schedule.RetryPolicy {
 	return d.sched.RetryPolicy(h)
 }
 
+// isRouted reports whether a queue exists and has a route. That is much cheaper than asking routing for each message.
+func (d *dispatcher) isRouted(name string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.sched.IsRouted(name)
+}
+
 // SetSenders changes retry policies and limits; see [schedule.Scheduler.SetSenders].
 func (d *dispatcher) SetSenders(all schedule.Senders) {
 	d.do(func(now int64) { d.sched.SetSenders(all, now) })

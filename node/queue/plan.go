@@ -259,6 +259,9 @@ func (pl *planner) refusedAsNew(env *mail.Envelope, k ondisk.Key) *mail.Outcome 
 		return nil
 	}
 	k.Held = false
+	if pl.dispatcher.isRouted(k.Name()) {
+		return nil
+	}
 	hop := pl.c.hop(k)
 	// Mail that was accepted before the last change may have had a route then. The time is read after the hop, so that it is not older.
 	if !hop.RefusesNew || env.Received.Before(pl.c.Reconfigured()) {

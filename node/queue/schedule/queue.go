@@ -103,6 +103,12 @@ func (s *Scheduler) AddQueue(key ondisk.Key, hop mail.Hop, onDisk bool, now int6
 // Has reports whether the queue exists. A queue is removed when it becomes empty.
 func (m *entries) Has(name string) bool { return m.queues[name] != nil }
 
+// IsRouted reports whether the queue exists, and has a route that new mail may take.
+func (m *entries) IsRouted(name string) bool {
+	q := m.queues[name]
+	return q != nil && !q.hop.RefusesNew
+}
+
 // Hop is the next hop of a queue, and whether mail can go there now.
 func (m *entries) Hop(name string, now int64) (mail.Hop, bool) {
 	q := m.queues[name]
