@@ -24,9 +24,11 @@ type fieldEdit func(field, value string) (string, bool)
 // edit changes. Everything else stays octet for octet. If reading the header fails, the returned reader fails at the
 // same place.
 func rewriteHeader(content io.Reader, edit fieldEdit) io.Reader {
-	in := bufio.NewReaderSize(content, 4<<10)
+	const usualHeader = 1 << 10
+	in := bufio.NewReaderSize(content, usualHeader)
 	var head bytes.Buffer
-	for {
+	head.Grow(usualHeader)
+	for isWhole := true; ; {
 		line, err := in.ReadSlice('\n')
 		head.Write(line)
 		switch {
@@ -35,9 +37,11 @@ func rewriteHeader(content io.Reader, edit fieldEdit) io.Reader {
 		case head.Len() >= maxEditedHeader:
 			return io.MultiReader(&head, in)
 		case errors.Is(err, bufio.ErrBufferFull):
-			continue
-		case err == io.EOF, isBlank(line):
+			isWhole = false
+		case err == io.EOF, isWhole && isBlank(line):
 			return rewritten{bytes.NewReader(rewriteFields(head.Bytes(), edit)), in}
+		default:
+			isWhole = true
 		}
 	}
 }

@@ -68,6 +68,17 @@ func TestRewrittenContentIsTheSameHoweverItIsTaken(t *testing.T) {
 	})
 }
 
+// The end of a line that has just filled the read buffer looks like the empty line after the header.
+func TestFieldIsEditedAfterALineOfAnyLength(t *testing.T) {
+	for length := range 5000 {
+		first := "X:" + strings.Repeat("x", length) + "\r\n"
+		got, err := io.ReadAll(rewriteHeader(strings.NewReader(first+"To: old\r\n\r\nTo: old\r\n"), replaceTo))
+		if rest := strings.TrimPrefix(string(got), first); err != nil || rest != "To: new\r\n\r\nTo: old\r\n" {
+			t.Fatalf("after a line of %d octets: %q, %v", len(first), rest, err)
+		}
+	}
+}
+
 // Every message at a relay that init has made passes these readers.
 func TestBodyPassesARewrittenHeaderWithoutACopy(t *testing.T) {
 	source := &blockSource{text: strings.NewReader("To: old\r\n\r\n" + strings.Repeat("text\r\n", 100_000)), end: io.EOF}
