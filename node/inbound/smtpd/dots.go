@@ -89,7 +89,7 @@ func (d *dots) scan(win []byte) (text []byte, used int, fault error) {
 		}
 		d.mid = true
 		d.afterLF = false
-		i := bytes.IndexByte(win[p:], '\n')
+		i := d.nextLF(win[p:])
 		if i < 0 {
 			end := len(win)
 			if win[end-1] == '\r' {
@@ -115,4 +115,22 @@ func (d *dots) scan(win []byte) (text []byte, used int, fault error) {
 		p += i + 1
 	}
 	return win[start:], len(win), fault
+}
+
+// nextLF returns the index of the next LF at which scan has something to decide, or -1. If the line ends are left to a
+// [repair], that is only an LF before a dot, or else the last one. Attachments have no dots, so they cost one memory scan.
+func (d *dots) nextLF(b []byte) int {
+	if !d.lenient {
+		return bytes.IndexByte(b, '\n')
+	}
+	for at := 1; at < len(b); at++ {
+		i := bytes.IndexByte(b[at:], '.')
+		if i < 0 {
+			break
+		}
+		if at += i; b[at-1] == '\n' {
+			return at - 1
+		}
+	}
+	return bytes.LastIndexByte(b, '\n')
 }

@@ -53,12 +53,12 @@ func (r *Repairer) End() []byte {
 
 // isCorrect reports whether each CR and LF of a block is part of a CRLF.
 func isCorrect(block []byte) bool {
-	for {
+	for crs := bytes.Count(block, []byte{'\r'}); ; crs-- {
 		lf := bytes.IndexByte(block, '\n')
 		if lf < 0 {
-			return bytes.IndexByte(block, '\r') < 0
+			return crs == 0
 		}
-		if lf == 0 || bytes.IndexByte(block[:lf], '\r') != lf-1 {
+		if lf == 0 || block[lf-1] != '\r' {
 			return false
 		}
 		block = block[lf+1:]
