@@ -15,6 +15,9 @@ const maxNames = 400 // octets
 
 // NewNames makes a set of names in any order.
 func NewNames(names ...string) Names {
+	if len(names) == 0 { // as for most mail, which then allocates nothing
+		return ""
+	}
 	text := strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ",")
 	if len(text) > maxNames || slices.Contains(names, string(TooManyNames)) {
 		return TooManyNames

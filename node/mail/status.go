@@ -1,7 +1,6 @@
 package mail
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 )
@@ -58,7 +57,7 @@ func (s Status) String() string {
 	if s.IsZero() {
 		return ""
 	}
-	return fmt.Sprintf("%d.%d.%d", s.Class, s.Subject, s.Detail)
+	return strconv.Itoa(int(s.Class)) + "." + strconv.Itoa(int(s.Subject)) + "." + strconv.Itoa(int(s.Detail))
 }
 
 // ParseStatus reads the dotted form (RFC 3463 section 2): no leading zeros, a

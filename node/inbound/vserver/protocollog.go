@@ -152,6 +152,11 @@ func accountOf(c *smtpd.Conn) string {
 // addrPort converts a network address, and gives IPv4 addresses their plain form. The result is invalid if a is no IP
 // address.
 func addrPort(a net.Addr) netip.AddrPort {
-	p, _ := netip.ParseAddrPort(a.String())
+	var p netip.AddrPort
+	if tcp, ok := a.(*net.TCPAddr); ok {
+		p = tcp.AddrPort()
+	} else {
+		p, _ = netip.ParseAddrPort(a.String())
+	}
 	return netip.AddrPortFrom(p.Addr().Unmap(), p.Port())
 }
