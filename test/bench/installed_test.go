@@ -76,6 +76,26 @@ func BenchmarkInstalled(b *testing.B) {
 	}
 }
 
+// BenchmarkAlone has the same loads without Postfix. Two builds that run it at the same time meet the same noise, so that
+// their CPU times can be compared to a few per cent.
+func BenchmarkAlone(b *testing.B) {
+	for _, load := range installedLoads() {
+		b.Run(load.name, func(b *testing.B) {
+			s := newInstalled(b, load)
+			postroad := s.postroad(b)
+			n := load.ours / 2 / len(s.mix) * len(s.mix)
+			s.round(b, postroad, installedRounds, n) // to warm up
+			var cost float64
+			for b.Loop() {
+				for round := range installedRounds {
+					cost += s.round(b, postroad, round, n).cpu
+				}
+			}
+			b.ReportMetric(cost/float64(b.N*installedRounds), "µs/message")
+		})
+	}
+}
+
 // The benchmark's set-up works, so that it does not rot between two runs.
 func TestInstalledMailIsVerified(t *testing.T) {
 	for _, load := range installedLoads() {
