@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/admin/client"
@@ -158,9 +157,6 @@ func (c *cli) drain(req *topologyv1.DrainRequest, name string, wait bool) error 
 	ctx, cancel := context.WithTimeout(c.cmd.Context(), c.question(wait))
 	m, err := topologyv1.NewTopologyServiceClient(c.conn).Drain(ctx, req)
 	cancel()
-	if strings.Contains(status.Convert(err).Message(), `"RoutingGroup" cannot be drained`) {
-		return &failure{errors.New("nothing was drained, because the version of the connected node cannot drain a routing group; upgrade all nodes first"), exitConflict}
-	}
 	if err != nil {
 		return err
 	}

@@ -257,5 +257,10 @@ func highVolumeEmail(t *testing.T, p pair) {
 
 // A node of the previous release would ignore the drain of its routing group, so nodes of both releases refuse it.
 func groupDrain(t *testing.T, p pair) {
-	harness.Must(t, p.ctl(current, p.here, "", "group drain berlin").Says(4, "nothing was drained", "cannot drain a routing group"))
+	drain := p.ctl(current, p.here, "", "group drain berlin")
+	if p.here.release == current {
+		harness.Must(t, drain.Says(4, "nothing was drained", "cannot drain a routing group"))
+	} else {
+		harness.Must(t, drain.Says(2, `"RoutingGroup" cannot be drained`))
+	}
 }
