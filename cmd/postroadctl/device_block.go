@@ -93,7 +93,7 @@ func (c *cli) blockGaps(req *queuev1.BlockClientRequest, m *queuev1.BlockClientR
 	if req.GetDryRun() {
 		err = fmt.Errorf("the mail on %s is not counted", nodes)
 	} else if req.GetUnblock() {
-		err = fmt.Errorf("%s may still block %s; after the fix, run: postroadctl device unblock %s", nodes, name, syntax.ShellWord(name))
+		err = fmt.Errorf("%s may still block %s; after the fix, run: %s", nodes, name, view.UnblockCommand(name))
 	}
 	return withCode(err, exitPartial)
 }

@@ -29,3 +29,12 @@ func ShellWord(s string) string {
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
+
+// CommandOn writes a command with one operand and its flags. An operand that begins with a dash would pass for a flag, so it goes last, behind "--".
+func CommandOn(command, operand string, flags ...string) string {
+	words := append([]string{command, ShellWord(operand)}, flags...)
+	if strings.HasPrefix(operand, "-") {
+		words = append(append([]string{command}, flags...), "--", ShellWord(operand))
+	}
+	return strings.Join(words, " ")
+}

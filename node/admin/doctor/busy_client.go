@@ -130,10 +130,7 @@ func (c ClientLoad) blockCommand(name string) string {
 	if c.Login != "" {
 		flags += " --account"
 	}
-	if name[0] == '-' {
-		return "postroadctl device block " + flags + " -- " + shellWord(name)
-	}
-	return "postroadctl device block " + shellWord(name) + " " + flags
+	return syntax.CommandOn("postroadctl device block", name, flags)
 }
 
 // floodFilter selects the client's mail that the account's limits hold back, before and after the client is blocked.

@@ -102,8 +102,8 @@ func BlockLines(blocks []Block) (lines []string) {
 	for _, b := range blocks {
 		lines = append(lines, b.String())
 		if gap := b.Gap(); gap != "" {
-			lines = append(lines, fmt.Sprintf("%s. Run `%s` again, or end the block with `postroadctl device unblock %s`.",
-				gap, BlockCommand(b.Name, b.Account != "" && b.Networks == nil, b.Reason), syntax.ShellWord(b.Name)))
+			lines = append(lines, fmt.Sprintf("%s. Run `%s` again, or end the block with `%s`.",
+				gap, BlockCommand(b.Name, b.Account != "" && b.Networks == nil, b.Reason), UnblockCommand(b.Name)))
 		}
 	}
 	return lines
@@ -111,12 +111,15 @@ func BlockLines(blocks []Block) (lines []string) {
 
 // BlockCommand returns the command that blocks a client.
 func BlockCommand(name string, isAccount bool, reason string) string {
-	command := "postroadctl device block " + syntax.ShellWord(name)
+	flags := "--reason " + syntax.ShellWord(reason)
 	if isAccount {
-		command += " --account"
+		flags = "--account " + flags
 	}
-	return command + " --reason " + syntax.ShellWord(reason)
+	return syntax.CommandOn("postroadctl device block", name, flags)
 }
+
+// UnblockCommand returns the command that ends a block.
+func UnblockCommand(name string) string { return syntax.CommandOn("postroadctl device unblock", name) }
 
 // BlockFilter selects the blocked mail of one client.
 func BlockFilter(client *queuev1.ClientBlock) string {

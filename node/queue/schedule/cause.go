@@ -77,7 +77,7 @@ func blockCause(o obstacle, text string) Cause {
 }
 
 // UnblockCommand ends a block. Its name may be a login, which is the client's own text.
-func UnblockCommand(name string) string { return "device unblock " + syntax.ShellWord(name) }
+func UnblockCommand(name string) string { return syntax.CommandOn("device unblock", name) }
 
 func blockedBy(n ondisk.Note) string { return n.Words("blocked") }
 
