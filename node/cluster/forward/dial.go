@@ -22,10 +22,12 @@ var errNoRoute = errors.New("no neighbour that is up can forward the connection"
 
 // DialAdmin connects to the admin API of the Server with that "host:port".
 func (f *Forwarder) DialAdmin(ctx context.Context, address string) (net.Conn, error) {
-	for _, s := range f.cfg.Configuration().Servers() {
-		if directory.AdminAddress(s.Spec) == address && internal(f.cfg.Configuration(), f.cfg.Self) {
-			return f.originate(ctx, target{admin, s.Name, address})
-		}
+	conf := f.cfg.Configuration()
+	f.mu.Lock()
+	name, known := f.graphOf(conf).byAdminAddress[address]
+	f.mu.Unlock()
+	if known && internal(conf, f.cfg.Self) {
+		return f.originate(ctx, target{admin, name, address})
 	}
 	return f.cfg.Dial(ctx, address)
 }

@@ -3,13 +3,17 @@ package forward
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/node/authority/trust"
+	"github.com/postroad/postroad/node/mail"
 	forwardv1 "github.com/postroad/postroad/proto/postroad/forward/v1"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -273,4 +277,39 @@ func TestATokenDoesNotBlockRenewalsAtAnyHop(t *testing.T) {
 func TestACommandReachesOthersThroughItsOwnNode(t *testing.T) {
 	n := newNetwork(t, connectorsOnly(t, "691"))
 	n.reaches(n.entering(n.identityOf("hub"), &forwardv1.Open{Service: admin, Name: "inner"}), "hub", "inner")
+}
+
+// countedLinks counts the questions about neighbours, none of which is connected.
+type countedLinks struct{ asked *int }
+
+func (countedLinks) Table() *linkstate.Table { return nil }
+
+func (c countedLinks) Heard(mail.GUID) time.Time {
+	*c.asked++
+	return time.Time{}
+}
+
+// A command dials every node, so the work for one dial must not grow with the sites.
+func TestAPathIsChosenWithoutVisitingAllSites(t *testing.T) {
+	sites := "{kind: Organization"
+	for i := range 200 {
+		sites = fmt.Sprintf(`{kind: RoutingGroup, name: g%[1]d}
+{kind: Server, name: s%[1]d, spec: {routingGroup: g%[1]d, fqdn: s%[1]d.test}}
+{kind: RoutingGroupConnector, name: to%[1]d, spec: {sourceGroup: g-hub, targetGroup: g%[1]d}}
+%s`, i, sites)
+	}
+	conf := configuration(t, "{kind: Organization", strings.ReplaceAll(sites, "\n", "\n---\n"))
+	for self, want := range map[string]string{"hub": "s7", "rome": "hub"} {
+		asked := 0
+		f := New(Config{Self: self, Identity: identity{}, Configuration: func() *directory.Configuration { return conf }})
+		f.SetLinkState(countedLinks{&asked})
+		choose := func() {
+			if got := f.nextHops(&forwardv1.Open{Service: admin, Name: "s7"}); len(got) != 1 || got[0].Name != want {
+				t.Errorf("%s asks %v", self, got)
+			}
+		}
+		if n := testing.AllocsPerRun(1, choose); n > 20 || asked > 10 {
+			t.Errorf("%s: %.0f allocations, and %d questions to link state", self, n, asked)
+		}
+	}
 }

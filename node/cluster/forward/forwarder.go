@@ -83,7 +83,7 @@ type Forwarder struct {
 	etcd         Etcd      // It is nil early in the boot, in a command, and for an etcd that is not forwarded.
 	search       search
 	offersDue    time.Time
-	graph        Graph
+	graph        ownGraph
 	ownAdmin     string
 	routes       map[target]*route
 	peers        map[string]*peer

@@ -84,10 +84,18 @@ func (g Graph) Neighbours(server string) (names []string) {
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == server })
 }
 
-// distances returns the number of hops to a server, from each server that can reach it through usable ones.
-func (g Graph) distances(to string, usable func(server string) bool) map[string]int {
-	distance, entered := map[string]int{to: 0}, map[*circle]bool{}
-	for queue := []string{to}; len(queue) > 0 && distance[queue[0]] < maxHops; queue = queue[1:] {
+// distances returns the number of hops to a server, from each of some sorted servers that can reach it through usable ones.
+// isolated says that no server at all can reach it.
+func (g Graph) distances(from []string, to string, usable func(server string) bool) (wanted map[string]int, isolated bool) {
+	distance, wanted, entered := map[string]int{}, map[string]int{}, map[*circle]bool{}
+	note := func(name string, hops int) {
+		distance[name] = hops
+		if _, isWanted := slices.BinarySearch(from, name); isWanted {
+			wanted[name] = hops
+		}
+	}
+	note(to, 0)
+	for queue := []string{to}; len(queue) > 0 && len(wanted) < len(from) && distance[queue[0]] < maxHops; queue = queue[1:] {
 		for _, c := range g.circles[queue[0]] {
 			if entered[c] {
 				continue
@@ -97,19 +105,32 @@ func (g Graph) distances(to string, usable func(server string) bool) map[string]
 			}
 			for _, name := range *c {
 				if _, found := distance[name]; !found && usable(name) {
-					distance[name] = distance[queue[0]] + 1
+					note(name, distance[queue[0]]+1)
 					queue = append(queue, name)
 				}
 			}
 		}
 	}
-	return distance
+	return wanted, len(distance) == 1
 }
 
-// graphOf keeps the graph of the latest configuration, because a command may dial every node. mu is held.
-func (f *Forwarder) graphOf(conf *directory.Configuration) Graph {
+// ownGraph is the graph with the parts that each dial needs.
+type ownGraph struct {
+	Graph
+	// neighbours are those of this node.
+	neighbours []string
+	// byAdminAddress has the names of the servers.
+	byAdminAddress map[string]string
+}
+
+// graphOf keeps the graph of the latest configuration, because a command may dial every node. Callers must not change it. mu is held.
+func (f *Forwarder) graphOf(conf *directory.Configuration) ownGraph {
 	if f.graph.conf != conf {
-		f.graph = GraphOf(conf)
+		g := GraphOf(conf)
+		f.graph = ownGraph{g, g.Neighbours(f.cfg.Self), map[string]string{}}
+		for _, s := range slices.Backward(conf.Servers()) { // The first server keeps an address that several have.
+			f.graph.byAdminAddress[directory.AdminAddress(s.Spec)] = s.Name
+		}
 	}
 	return f.graph
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/postroad/postroad/linkstate"
@@ -31,28 +32,30 @@ type candidate struct {
 func (f *Forwarder) candidates(open *forwardv1.Open) []candidate {
 	conf := f.cfg.Configuration()
 	g := f.graphOf(conf)
-	neighbours := g.Neighbours(f.cfg.Self)
 	// The table of a node without any contact, for example with an expired certificate, says nothing about the others.
-	informed := slices.ContainsFunc(neighbours, func(name string) bool { return f.connected(conf, name) })
+	informed := sync.OnceValue(func() bool {
+		return slices.ContainsFunc(g.neighbours, func(name string) bool { return f.connected(conf, name) })
+	})
 	usable := func(name string) bool {
 		passed := name == f.cfg.Self || slices.Contains(open.GetPath(), name)
-		return !passed && internal(conf, name) && (!informed || !f.down(conf, name))
+		return !passed && internal(conf, name) && (!f.down(conf, name) || !informed())
 	}
-	distance := g.distances(f.destination(conf, open), usable)
-	shortest := maxHops
-	for _, name := range neighbours {
-		if d, leads := distance[name]; leads {
-			shortest = min(shortest, d)
+	distance, isolated := g.distances(g.neighbours, f.destination(conf, open), usable)
+	if isolated && open.GetService() != admin {
+		for _, name := range g.neighbours {
+			if _, leads := distance[name]; !leads && usable(name) {
+				distance[name] = maxHops + 1 // The map does not show the service, but a neighbour may reach it.
+			}
 		}
+	}
+	shortest := maxHops
+	for _, d := range distance {
+		shortest = min(shortest, d)
 	}
 	var list []candidate
-	for _, name := range neighbours {
-		d, leads := distance[name]
-		if !leads && open.GetService() != admin && usable(name) && len(distance) == 1 {
-			d, leads = maxHops+1, true // The map does not show the service, but a neighbour may reach it.
-		}
+	for name, d := range distance {
 		s, _ := conf.Server(name)
-		if leads && !slices.Contains(open.GetPath(), name) && f.offers(conf, name) {
+		if !slices.Contains(open.GetPath(), name) && f.offers(conf, name) {
 			c := candidate{Neighbour: neighbourOf(s), detour: d > shortest, rank: d}
 			if !f.connected(conf, name) {
 				c.rank += 2 * maxHops

@@ -2,7 +2,6 @@ package forward
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/postroad/postroad/store/directory"
@@ -18,19 +17,16 @@ func (f *Forwarder) reviewOffers(conf *directory.Configuration, now time.Time) {
 		return
 	}
 	f.offersDue = now.Add(offersEvery)
-	var astray []string
+	astray := map[string]bool{}
 	helps := conf.Forwards() && internal(conf, f.cfg.Self) && f.links != nil && f.etcd != nil && f.etcd.Connected()
 	if helps {
-		astray = slices.DeleteFunc(f.graphOf(conf).Neighbours(f.cfg.Self), func(name string) bool {
-			return f.connected(conf, name) && f.offers(conf, name) && !f.peer(name).lacksEtcd
-		})
-	}
-	for _, name := range astray {
-		f.peer(name)
+		for _, name := range f.graphOf(conf).neighbours {
+			astray[name] = f.peer(name).lacksEtcd || !f.connected(conf, name) || !f.offers(conf, name)
+		}
 	}
 	for name, p := range f.peers {
 		before := p.astray
-		p.astray = slices.Contains(astray, name)
+		p.astray = astray[name]
 		f.setOffering(name, before && p.astray)
 	}
 }

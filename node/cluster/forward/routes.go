@@ -55,12 +55,11 @@ func (f *Forwarder) route(to target) *route {
 
 // Via returns the neighbour through which this node reaches a server's admin API, or "".
 func (f *Forwarder) Via(server string) string {
+	s, _ := f.cfg.Configuration().Server(server)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for to, r := range f.routes {
-		if to.service == admin && to.name == server && r.via != "" {
-			return r.via
-		}
+	if r := f.routes[target{admin, server, directory.AdminAddress(s.Spec)}]; r != nil {
+		return r.via
 	}
 	return ""
 }
