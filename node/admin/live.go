@@ -219,10 +219,11 @@ func (l *live[L]) listen(ctx context.Context, node string, after uint64, emit fu
 	if err != nil {
 		return err
 	}
-	conn, err := l.s.peers.conn(to)
+	conn, release, err := l.s.peers.conn(to)
 	if err != nil {
 		return err
 	}
+	defer release()
 	ctx, cancel := context.WithCancelCause(onBehalf(ctx))
 	defer cancel(nil)
 	slow := l.s.peers.lines.Longest(to.Address, l.s.peers.timeout)

@@ -6,11 +6,13 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
@@ -39,6 +41,10 @@ const handshakeTimeout = 30 * time.Second
 // answerWindow is the fixed size of gRPC's flow control. To find a size itself, gRPC would follow each answer with a ping.
 const answerWindow = 4 << 20
 
+// redialsPerSecond is about the number of failed connections that are kept. gRPC dials each of them every second, so that a
+// question need not wait for a dead host. The others are closed, and the next question opens them again.
+const redialsPerSecond = 50
+
 // peers keeps a connection to each node that was asked before.
 type peers struct {
 	list    func() []Peer
@@ -52,13 +58,22 @@ type peers struct {
 	// everyone returns the nodes to which a question for all nodes goes.
 	everyone func(context.Context) []Peer
 
+	// redials bounds the attempts to connect for which no question waits.
+	redials *rate.Limiter
+
 	mu    sync.Mutex
-	conns map[Peer]*grpc.ClientConn
+	conns map[Peer]*peerConn
+}
+
+// peerConn is the connection to one node.
+type peerConn struct {
+	*grpc.ClientConn
+	users int // The mutex of peers guards it.
 }
 
 func newPeers(c Config, timeout time.Duration) *peers {
 	p := &peers{list: c.Node.Peers, tls: c.ClientTLS, dial: transport.Dial, lines: c.Lines, open: c.Connections, most: c.Memory.Most(),
-		timeout: cmp.Or(c.PeerTimeout, timeout), conns: make(map[Peer]*grpc.ClientConn)}
+		timeout: cmp.Or(c.PeerTimeout, timeout), redials: rate.NewLimiter(redialsPerSecond, redialsPerSecond), conns: make(map[Peer]*peerConn)}
 	if c.DialAdmin != nil {
 		p.dial = c.DialAdmin
 	} else if c.Dial != nil {
@@ -69,42 +84,62 @@ func newPeers(c Config, timeout time.Duration) *peers {
 	return p
 }
 
-func (p *peers) conn(to Peer) (*grpc.ClientConn, error) {
+// conn returns the connection to a node, which stays open until the caller calls release.
+func (p *peers) conn(to Peer) (conn *grpc.ClientConn, release func(), err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c := p.conns[to]; c != nil {
-		return c, nil
+	c := p.conns[to]
+	if c == nil {
+		if conn, err = p.newConn(to); err != nil {
+			return nil, nil, err
+		}
+		c = &peerConn{ClientConn: conn}
+		p.conns[to] = c
+	}
+	c.users++
+	return c.ClientConn, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		c.users--
+	}, nil
+}
+
+func (p *peers) newConn(to Peer) (*grpc.ClientConn, error) {
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		if p.dropFailed(to, p.redials.Allow) {
+			return nil, net.ErrClosed
+		}
+		return p.lines.Limiting(p.dial, connectTimeout)(ctx, address)
 	}
 	again := backoff.DefaultConfig
 	again.MaxDelay = time.Second // else a node that was away for long stays silent for minutes more
-	c, err := grpc.NewClient("passthrough:///"+to.Address, grpc.WithTransportCredentials(p.open.Credentials(p.tls(to.Name))),
-		grpc.WithContextDialer(p.lines.Limiting(p.dial, connectTimeout)),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: handshakeTimeout}),
+	return grpc.NewClient("passthrough:///"+to.Address, grpc.WithTransportCredentials(p.open.Credentials(p.tls(to.Name))),
+		grpc.WithContextDialer(dial), grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: handshakeTimeout}),
 		grpc.WithStaticStreamWindowSize(answerWindow), grpc.WithStaticConnWindowSize(answerWindow), requestlimit.BoundAnswers(p.most/2, p.most))
-	if err != nil {
-		return nil, err
-	}
-	p.conns[to] = c
-	return c, nil
 }
 
-// dropFailed closes a connection that cannot be opened, which gRPC would otherwise dial every second for half an hour.
-func (p *peers) dropFailed(to Peer) {
+// dropFailed closes an unused connection that cannot be opened, which gRPC would otherwise dial every second for half an hour.
+// keep is asked only about such a connection.
+func (p *peers) dropFailed(to Peer, keep func() bool) (dropped bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c := p.conns[to]; c != nil && c.GetState() == connectivity.TransientFailure {
-		c.Close()
-		delete(p.conns, to)
+	c := p.conns[to]
+	if c == nil || c.users > 0 || c.GetState() != connectivity.TransientFailure || keep() {
+		return false
 	}
+	delete(p.conns, to)
+	go c.Close() // The caller may be the connection's own dialer.
+	return true
 }
 
 func (p *peers) close() {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, c := range p.conns {
+	conns := p.conns
+	p.conns = make(map[Peer]*peerConn)
+	p.mu.Unlock() // Their dialers take the mutex.
+	for _, c := range conns {
 		c.Close()
 	}
-	clear(p.conns)
 }
 
 // named finds a node by name.
@@ -119,7 +154,11 @@ func (p *peers) named(name string) (Peer, bool) {
 
 // among returns the other nodes that have one of these names.
 func (p *peers) among(names []string) []Peer {
-	return slices.DeleteFunc(slices.Clone(p.list()), func(n Peer) bool { return !slices.Contains(names, n.Name) })
+	names = slices.Sorted(slices.Values(names))
+	return slices.DeleteFunc(slices.Clone(p.list()), func(n Peer) bool {
+		_, listed := slices.BinarySearch(names, n.Name)
+		return !listed
+	})
 }
 
 // These formats report a name that is no node's. Calls that ask a question use the first, after
@@ -168,11 +207,12 @@ func oneWithin[T any](ctx context.Context, p *peers, to Peer, within time.Durati
 	defer release()
 	ctx, cancel := p.lines.Within(ctx, to.Address, within)
 	defer cancel()
-	c, err := p.conn(to)
+	c, done, err := p.conn(to)
 	if err != nil {
 		var none T
 		return none, err
 	}
+	defer done()
 	retryNow(ctx, c)
 	answer, err := ask(ctx, redialing{c})
 	p.noteCall(ctx, to, err)

@@ -4,12 +4,16 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"maps"
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/zap"
@@ -302,4 +306,39 @@ func TestFirstCallAfterReboot(t *testing.T) {
 	}
 	diesBeforeAnswer.Store(true)
 	act(codes.Unavailable)
+}
+
+func TestSilentNodesAreRedialledAtABoundedRate(t *testing.T) {
+	const pause = 20 * time.Second
+	for silent, atLeast := range map[int]int64{3: 3 * 15, 300: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			node := &fakeNode{name: "paris"}
+			for i := range silent {
+				node.peers = append(node.peers, Peer{fmt.Sprint("n", i), fmt.Sprintf("n%d.test:6910", i)})
+			}
+			var dials atomic.Int64
+			var dialled sync.Map
+			p := newPeers(Config{Node: node, ClientTLS: func(string) *tls.Config { return new(tls.Config) },
+				Dial: func(_ context.Context, address string) (net.Conn, error) {
+					dials.Add(1)
+					dialled.Store(address, true)
+					return nil, syscall.ECONNREFUSED
+				}}, peerTimeout)
+			defer p.close()
+			for range 2 {
+				dialled.Clear()
+				_, missing := all(t.Context(), p, asking(nodev1.NewNodeServiceClient, nodev1.NodeServiceClient.Status, &nodev1.StatusRequest{}))
+				for _, n := range node.peers {
+					if _, tried := dialled.Load(n.Address); !tried || missing[n.Name] != n.Address+": connection refused" {
+						t.Fatalf("%s was dialled: %v, and is reported as %q", n.Name, tried, missing[n.Name])
+					}
+				}
+				dials.Store(0)
+				time.Sleep(pause)
+				if got := dials.Load(); got < atLeast || got > 64*int64(pause.Seconds()) {
+					t.Errorf("%d silent nodes were dialled %d times in %v without a question", silent, got, pause)
+				}
+			}
+		})
+	}
 }

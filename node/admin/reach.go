@@ -43,7 +43,7 @@ func (s *Server) Unreached(ctx context.Context, nodes []string) []string {
 	staggered(s.peers.among(nodes), func(to Peer) {
 		if _, recent := s.peers.paths.LastCall(to.Name); !recent { // The outcome goes into the record.
 			_, _ = oneWithin(ctx, s.peers, to, s.peers.timeout, asking(healthv1.NewHealthClient, healthv1.HealthClient.Check, &healthv1.HealthCheckRequest{}))
-			s.peers.dropFailed(to)
+			s.peers.dropFailed(to, func() bool { return false })
 		}
 	})
 	return slices.DeleteFunc(slices.Clone(nodes), func(name string) bool {
