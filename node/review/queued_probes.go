@@ -18,7 +18,7 @@ func (c *comparison) mayBounceOn(servers []directory.Server, because string) {
 }
 
 // changesProbes reports whether differs holds for some made-up mail. It tries each address space and kind of sender with each
-// priority, and just above each size limit.
+// priority, and just above each size limit. If it finds nothing in a mere sample of the servers, the report says so.
 func (c *comparison) changesProbes(servers []directory.Server, differs func(was, is []simulate.Outcome) bool) bool {
 	if len(servers) == 0 || !c.touches(routingKinds()...) {
 		return false
@@ -29,7 +29,8 @@ func (c *comparison) changesProbes(servers []directory.Server, differs func(was,
 		envelopes = append(envelopes, mail.Envelope{Size: limit + 1})
 	}
 	withoutRules := !slices.ContainsFunc(c.before.objects, mayDivertInsideMail) && !slices.ContainsFunc(c.after.objects, mayDivertInsideMail)
-	for _, s := range everyNth(servers, maxRouteProbes/(len(targets)*len(senders)*len(envelopes))) {
+	tried := everyNth(servers, maxRouteProbes/(len(targets)*len(senders)*len(envelopes)))
+	for _, s := range tried {
 		before, after := c.before.cluster.Server(s.GUID), c.after.cluster.Server(s.GUID)
 		for _, from := range senders {
 			was, is := from.in(c.before), from.in(c.after)
@@ -46,6 +47,9 @@ func (c *comparison) changesProbes(servers []directory.Server, differs func(was,
 				}
 			}
 		}
+	}
+	if len(tried) < len(servers) {
+		c.unknownf("this change may affect queued mail that could not be read; its routes were checked from a sample of %d of %d servers", len(tried), len(servers))
 	}
 	return false
 }

@@ -183,3 +183,15 @@ func TestAReviewAllocatesInProportionToTheSites(t *testing.T) {
 		t.Errorf("%.0f allocations for 25 sites, and %.0f for 100", few, many)
 	}
 }
+
+func TestASampleOfTheServersWithUnknownQueuesIsReported(t *testing.T) {
+	for spokes, want := range map[int]int{5: 0, 150: 1} {
+		stored := hubAndSpokes(t, spokes)
+		req := Request{Stored: stored.inMemory()}
+		req.Changes = stored.apply(t, "{kind: RoutingGroupConnector, name: in3, spec: {sourceGroup: paris, targetGroup: g3, cost: 7}}")
+		got := review(t.Context(), req, []check{{run: (*comparison).queuedMail}})
+		if len(got.Warnings) != want || got.Incomplete != (want > 0) || want > 0 && !strings.Contains(got.Texts()[0], "of 302 servers") {
+			t.Errorf("%d spokes: got %q", spokes, got.Texts())
+		}
+	}
+}
