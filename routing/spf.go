@@ -11,6 +11,8 @@ type spf struct {
 	// tied: equally short paths begin with different connectors. nil where
 	// nothing spreads, for then it does not matter.
 	tied []bool
+	// held is 1 + the first connector on the path that holds its mail, or 0. It is nil if no edge does.
+	held []int32
 }
 
 // limits of a search.
@@ -54,6 +56,9 @@ func (t *Table) search(g *graph, source int32, f filter) *spf {
 	if t.classes.spreads {
 		s.tied = make([]bool, n)
 	}
+	if t.anyEdge.held {
+		s.held = make([]int32, n)
+	}
 	bucket := f.bucket()
 	var h heap
 	h.push(item{0, source})
@@ -61,6 +66,13 @@ func (t *Table) search(g *graph, source int32, f filter) *spf {
 		top := h.pop()
 		if top.dist > s.dist[top.group] {
 			continue // a better way was found since
+		}
+		if s.held != nil && top.group != source {
+			e := &g.edges[s.parent[top.group]]
+			s.held[top.group] = s.held[e.from]
+			if s.held[e.from] == 0 && t.conns[e.conn].state == stateHeld {
+				s.held[top.group] = 1 + e.conn
+			}
 		}
 		for i, end := g.out(top.group); i < end; i++ {
 			e := &g.edges[i]

@@ -322,15 +322,10 @@ func (t *Table) groupPath(s *spf, to int32) []GUID {
 
 // heldOn is the first connector on a path that holds its mail.
 func (t *Table) heldOn(s *spf, to int32) GUID {
-	var held GUID
-	for t.anyEdge.held && to != s.source {
-		e := &t.graph.edges[s.parent[to]]
-		if t.conns[e.conn].state == stateHeld {
-			held = t.top.Connectors[e.conn].GUID
-		}
-		to = e.from
+	if s.held == nil || s.held[to] == 0 {
+		return GUID{}
 	}
-	return held
+	return t.top.Connectors[s.held[to]-1].GUID
 }
 
 // reach counts, for each group, the open ways out of it and into it.
