@@ -133,7 +133,7 @@ func (t *Table) drainsTogether(s *Server) bool {
 	if !s.GroupDrain || s.closed() != "" {
 		return false
 	}
-	self := t.server(t.top.Self)
+	self := t.Server(t.top.Self)
 	return self != nil && self.Group == s.Group && self.Drain == DrainHard
 }
 

@@ -13,7 +13,7 @@ type Prospect struct {
 // itself plays no part.
 func (t *Table) ProspectOf(server GUID, m *Message) Prospect {
 	group := int32(-1)
-	if s := t.server(server); s != nil {
+	if s := t.Server(server); s != nil {
 		group = t.groupIndex(s.Group)
 	}
 	if group < 0 || t.group < 0 {

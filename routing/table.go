@@ -121,6 +121,24 @@ func (t *Table) Version() uint64 { return t.top.Version }
 // between the same two limits are routed alike.
 func (t *Table) Limits() []int64 { return t.limits }
 
+// Server returns a server of the map, or nil. The caller must not change it.
+func (t *Table) Server(guid GUID) *Server {
+	i, ok := t.serverAt.get(guid)
+	if !ok {
+		return nil
+	}
+	return &t.top.Servers[i]
+}
+
+// Connector returns a connector of the map, or nil. The caller must not change it.
+func (t *Table) Connector(guid GUID) *Connector {
+	i, ok := t.connAt.get(guid)
+	if !ok {
+		return nil
+	}
+	return &t.top.Connectors[i]
+}
+
 func (t *Table) groupIndex(g GUID) int32 {
 	i, ok := t.groupAt.get(g)
 	if !ok {

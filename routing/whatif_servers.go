@@ -22,22 +22,13 @@ func newComparison(before, after Topology) comparison {
 	before.Self, after.Self = GUID{}, GUID{}
 	c := comparison{was: Build(before), would: Build(after), have: fitness(&before), wouldHave: fitness(&after), staying: make(map[GUID][][]GUID)}
 	for _, class := range alike(c.was, c.would) {
-		a, b := c.was.server(class[0]), c.would.server(class[0])
+		a, b := c.was.Server(class[0]), c.would.Server(class[0])
 		isUp := a != nil && b != nil && a.Up && b.Up
 		if isUp && a.Group == b.Group {
 			c.staying[a.Group] = append(c.staying[a.Group], class)
 		}
 	}
 	return c
-}
-
-// server returns nil if the map does not have the server.
-func (t *Table) server(guid GUID) *Server {
-	i, ok := t.serverAt.get(guid)
-	if !ok {
-		return nil
-	}
-	return &t.top.Servers[i]
 }
 
 // parties gives at least one party for a group. The first has the tables of the group's speaker.
@@ -48,7 +39,7 @@ func (c *comparison) parties(group GUID) []party {
 		return []party{{was: c.was.seenBy(one), would: c.would.seenBy(other)}}
 	}
 	serves := func(class []GUID) bool {
-		return c.was.server(class[0]).takesMail() && c.would.server(class[0]).takesMail()
+		return c.was.Server(class[0]).takesMail() && c.would.Server(class[0]).takesMail()
 	}
 	anyServes := slices.ContainsFunc(classes, serves)
 	parties, candidates := make([]party, len(classes)), make(fits)

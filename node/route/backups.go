@@ -30,7 +30,7 @@ func (s *snapshot) backupsIn(table func() *routing.Table, own mail.GUID, typ, ad
 	for last := own; s.failsOver(last) && len(m.Failed) < mostBackups; {
 		m.Failed = append(m.Failed, routing.GUID(last))
 		d := table().ToAddress(typ, address, &m)
-		next := s.findConnector(d.Connector)
+		next := s.table.Connector(d.Connector)
 		if d.Kind != routing.Outbound && d.Kind != routing.ToNode || next == nil || slices.Contains(m.Failed, next.GUID) {
 			break
 		}
@@ -44,7 +44,7 @@ func (s *snapshot) backupsIn(table func() *routing.Table, own mail.GUID, typ, ad
 
 // failsOver reports whether mail may leave an exit that has failed.
 func (s *snapshot) failsOver(exit mail.GUID) bool {
-	if c := s.findConnector(routing.GUID(exit)); c == nil || c.OnLinkDown == routing.Hold {
+	if c := s.table.Connector(routing.GUID(exit)); c == nil || c.OnLinkDown == routing.Hold {
 		return false
 	}
 	if c, ok := s.config.SMTPConnectorByGUID(directory.GUID(exit)); ok {
@@ -56,7 +56,7 @@ func (s *snapshot) failsOver(exit mail.GUID) bool {
 
 // tableAt returns the routing table of a bridgehead of an exit, in which no exit is down.
 func (s *snapshot) tableAt(exit mail.GUID) *routing.Table {
-	top, bridgeheads := s.topology, s.findConnector(routing.GUID(exit)).Bridgeheads
+	top, bridgeheads := s.topology, s.table.Connector(routing.GUID(exit)).Bridgeheads
 	if len(bridgeheads) == 0 || slices.ContainsFunc(bridgeheads, func(b routing.Bridgehead) bool { return b.Server == top.Self }) {
 		return cmp.Or(s.withExitsUp(), s.table)
 	}

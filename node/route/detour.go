@@ -103,7 +103,7 @@ func (s *snapshot) message(dest mail.Destination, class mail.Class, visited []ma
 	if !cameBack && (m.NoDetour || m.Connector.IsZero() || !slices.ContainsFunc(visited, s.isExitConnector)) {
 		return m
 	}
-	if c := s.findConnector(m.Connector); c != nil && (c.Drain == routing.DrainHard || cameBack && c.Drain != routing.DrainNone) {
+	if c := s.table.Connector(m.Connector); c != nil && (c.Drain == routing.DrainHard || cameBack && c.Drain != routing.DrainNone) {
 		m.Connector = routing.GUID{}
 	}
 	return m
@@ -116,7 +116,7 @@ func (r *Route) TrialHop(connector, server mail.GUID) (hop mail.Hop, ok bool) {
 	if s.isUnavailable(routing.GUID(server)) {
 		server = mail.GUID{}
 	}
-	c, hops := s.findConnector(routing.GUID(connector)), r.Probes(connector, server)
+	c, hops := s.table.Connector(routing.GUID(connector)), r.Probes(connector, server)
 	if c == nil || !takesNewMail(c) || len(hops) == 0 {
 		return hop, false
 	}
@@ -131,7 +131,7 @@ func (s *snapshot) isExitConnector(guid mail.GUID) bool {
 
 // isWell reports whether a connector takes mail, and is sound at a bridgehead that runs.
 func (s *snapshot) isWell(connector mail.GUID) bool {
-	c := s.findConnector(routing.GUID(connector))
+	c := s.table.Connector(routing.GUID(connector))
 	sound := func(b routing.Bridgehead) bool {
 		return b.Up && b.Degraded == routing.NotDegraded && !s.isDown(b.Server)
 	}

@@ -20,7 +20,7 @@ func (s *snapshot) withoutOutdatedChoice(dest mail.Destination, class mail.Class
 	m := s.routingMessage(anew, class, nil)
 	// Failover has left the mail's own exit among the visited.
 	current := slices.DeleteFunc(slices.Clone(visited), func(g mail.GUID) bool {
-		if s.isExitConnector(g) && s.findConnector(routing.GUID(g)) != nil {
+		if s.table.Connector(routing.GUID(g)) != nil && s.isExitConnector(g) {
 			return s.tableAt(g).Prefers(routing.GUID(g), dest.Type, dest.Domain, &m)
 		}
 		return s.isDeleted(g)
@@ -39,13 +39,13 @@ func (s *snapshot) withoutOutdatedChoice(dest mail.Destination, class mail.Class
 // prefersAnother reports whether the exit that an earlier node has chosen is one of this node, and no longer the best for all nodes.
 // Mail that keeps coming back stays, because the other node may not know the better one.
 func (s *snapshot) prefersAnother(dest mail.Destination, m routing.Message, visited []mail.GUID) bool {
-	chosen := s.findConnector(routing.GUID(dest.Connector))
+	chosen := s.table.Connector(routing.GUID(dest.Connector))
 	if chosen == nil || !s.isExit(chosen) || slices.Contains(visited, mail.Travelled()) {
 		return false
 	}
 	permits := m.Permits
 	m.Permits = func(g routing.GUID) bool {
-		ofAll := g == chosen.GUID || s.findConnector(g).Scope != routing.ScopeGroup
+		ofAll := g == chosen.GUID || s.table.Connector(g).Scope != routing.ScopeGroup
 		return ofAll && (permits == nil || permits(g))
 	}
 	return s.table.Prefers(chosen.GUID, dest.Type, dest.Domain, &m)
@@ -53,7 +53,9 @@ func (s *snapshot) prefersAnother(dest mail.Destination, m routing.Message, visi
 
 // isDeleted reports whether an entry of a visited list names an object that no longer exists.
 func (s *snapshot) isDeleted(g mail.GUID) bool {
-	_, group := s.config.GroupByGUID(directory.GUID(g))
+	if _, group := s.config.GroupByGUID(directory.GUID(g)); group {
+		return false
+	}
 	_, server := s.config.ServerByGUID(directory.GUID(g))
-	return !group && !server && !mail.IsMark(g) && s.findConnector(routing.GUID(g)) == nil
+	return !server && !mail.IsMark(g) && s.table.Connector(routing.GUID(g)) == nil
 }

@@ -69,7 +69,7 @@ func (s *snapshot) isServer(guid mail.GUID) bool {
 // otherBridgeheads returns a connector's bridgeheads without this server. They begin after this server and wrap around, so
 // that a message travels round all of them. The result is empty if this server is no bridgehead of the connector.
 func (s *snapshot) otherBridgeheads(connectorGUID mail.GUID) []routing.Bridgehead {
-	connector := s.findConnector(routing.GUID(connectorGUID))
+	connector := s.table.Connector(routing.GUID(connectorGUID))
 	if connector == nil {
 		return nil
 	}
@@ -82,9 +82,8 @@ func (s *snapshot) otherBridgeheads(connectorGUID mail.GUID) []routing.Bridgehea
 
 // isDrained reports whether mail is being kept away from a server, as before maintenance.
 func (s *snapshot) isDrained(guid routing.GUID) bool {
-	return slices.ContainsFunc(s.topology.Servers, func(server routing.Server) bool {
-		return server.GUID == guid && server.Drain != routing.DrainNone
-	})
+	server := s.table.Server(guid)
+	return server != nil && server.Drain != routing.DrainNone
 }
 
 // leadsSideways reports whether a hop takes outgoing mail to another node for want of its usual exit: it fails over or is sent

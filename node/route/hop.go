@@ -350,7 +350,7 @@ func (r *Route) Probes(connector, preferred mail.GUID) []mail.Hop {
 // remoteBridgeheads returns the receiving servers of a routing group connector in the order in which to try them:
 // preferred, then the available servers, and last the servers that are down, refuse mail or take no connections from here.
 func (s *snapshot) remoteBridgeheads(connectorGUID, preferred routing.GUID) []routing.GUID {
-	connector := s.findConnector(connectorGUID)
+	connector := s.table.Connector(connectorGUID)
 	if connector == nil {
 		return nil
 	}

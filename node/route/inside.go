@@ -64,5 +64,6 @@ func (s *snapshot) conditionOf(server directory.Server, routeKind routing.Kind) 
 
 // hasSlowDisk reports whether a server has announced that its disk is slow.
 func (s *snapshot) hasSlowDisk(guid routing.GUID) bool {
-	return slices.ContainsFunc(s.topology.Servers, func(server routing.Server) bool { return server.GUID == guid && server.SlowDisk })
+	server := s.table.Server(guid)
+	return server != nil && server.SlowDisk
 }

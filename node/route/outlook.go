@@ -210,7 +210,7 @@ func (q exitQuestion) configured(m routing.Message, failed []routing.GUID) routi
 // mayTake reports whether a message can ever come to the failing connector. It cannot if a connector without fallback is
 // reserved for its sender.
 func (q exitQuestion) mayTake(m routing.Message) bool {
-	first := q.connectorsByGUID()[q.configured(m, nil).Connector]
+	first := q.table.Connector(q.configured(m, nil).Connector)
 	if first == nil || first == q.own {
 		return first == q.own
 	}
@@ -263,7 +263,7 @@ func (o outlook) staying(own *routing.Connector, m *routing.Message) forecast {
 }
 
 func (o outlook) forecastOf(exit routing.Exit, m *routing.Message) forecast {
-	c := o.connectorsByGUID()[exit.Connector]
+	c := o.table.Connector(exit.Connector)
 	if c == nil {
 		return forecast{progress: stuck}
 	}
@@ -279,7 +279,7 @@ func (o outlook) predictWay(v *view, own *routing.Connector, target routing.Edge
 	case way.Over[0] == own.GUID:
 		return o.staying(own, m)
 	}
-	return forecast{connector: o.connectorsByGUID()[way.Over[0]], progress: o.progressAlong(way.Over, m), preferred: way.Cost < target.Cost}
+	return forecast{connector: o.table.Connector(way.Over[0]), progress: o.progressAlong(way.Over, m), preferred: way.Cost < target.Cost}
 }
 
 // DefaultRoute says which connectors this server chooses for ordinary mail to a domain that no address space names. It is nil
@@ -304,7 +304,7 @@ func (o outlook) defaultRouteOf(messages []routing.Message) *doctorv1.Outcome {
 		names := make(map[string]bool)
 		for {
 			d := o.table.ToAddress(directory.TypeSMTP, anywhere, &m)
-			if c := o.connectorsByGUID()[d.Connector]; c != nil && o.isTried(c, o.table.ExitOf(directory.TypeSMTP, anywhere, &m), &m) {
+			if c := o.table.Connector(d.Connector); c != nil && o.isTried(c, o.table.ExitOf(directory.TypeSMTP, anywhere, &m), &m) {
 				usual := cmp.Or(o.withExitsUp(), o.table).ToAddress(directory.TypeSMTP, anywhere, &m)
 				names[c.Name] = true
 				backup = backup && cmp.Or(usual.Around, usual.Connector) != c.GUID
@@ -337,7 +337,7 @@ func (o outlook) isTried(c *routing.Connector, exit routing.Exit, m *routing.Mes
 func (o outlook) progressAlong(connectors []routing.GUID, m *routing.Message) progress {
 	worst := flowing
 	for _, guid := range connectors {
-		worst = max(worst, o.progressOver(o.connectorsByGUID()[guid], m))
+		worst = max(worst, o.progressOver(o.table.Connector(guid), m))
 	}
 	return worst
 }

@@ -10,34 +10,18 @@ import (
 
 // outlookCache has the data that only diagnosis needs of a snapshot. Each part is built at its first use.
 type outlookCache struct {
-	connectorsByGUID func() map[routing.GUID]*routing.Connector
-	serversByGUID    func() map[routing.GUID]*routing.Server
-	samples          func() samples
+	samples func() samples
 	// views has the results of viewAt by server.
 	views sync.Map
 }
 
 func (s *snapshot) prepareOutlook() {
-	s.connectorsByGUID = sync.OnceValue(func() map[routing.GUID]*routing.Connector {
-		all := make(map[routing.GUID]*routing.Connector)
-		for i := range s.topology.Connectors {
-			all[s.topology.Connectors[i].GUID] = &s.topology.Connectors[i]
-		}
-		return all
-	})
-	s.serversByGUID = sync.OnceValue(func() map[routing.GUID]*routing.Server {
-		all := make(map[routing.GUID]*routing.Server)
-		for i := range s.topology.Servers {
-			all[s.topology.Servers[i].GUID] = &s.topology.Servers[i]
-		}
-		return all
-	})
 	s.samples = sync.OnceValue(s.newSamples)
 }
 
 // takesMail reports whether other servers hand mail to a server.
 func (s *snapshot) takesMail(guid routing.GUID) bool {
-	server := s.serversByGUID()[guid]
+	server := s.table.Server(guid)
 	return server != nil && server.Up && server.Refusal == "" && server.Drain != routing.DrainHard
 }
 

@@ -187,16 +187,6 @@ func (s *snapshot) isUnavailable(server routing.GUID) bool {
 	return s.isDown(server) || s.obstacles[server] != ""
 }
 
-// findConnector returns a connector of the topology, or nil if there is none with this GUID.
-func (s *snapshot) findConnector(guid routing.GUID) *routing.Connector {
-	for i := range s.topology.Connectors {
-		if connector := &s.topology.Connectors[i]; connector.GUID == guid {
-			return connector
-		}
-	}
-	return nil
-}
-
 // Gone says why the node behind a hop is known not to take mail from this server. It returns "" if no reason is known.
 // That is always so for a host outside the cluster, because link state knows only nodes.
 func (r *Route) Gone(hop mail.Hop) string {

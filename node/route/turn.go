@@ -1,8 +1,6 @@
 package route
 
 import (
-	"slices"
-
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/routing"
@@ -19,7 +17,7 @@ import (
 // disabled or hard-drained.
 func (r *Route) Turn(connectorGUID mail.GUID) (server mail.GUID, ok bool) {
 	s := r.current.Load()
-	connector := s.findConnector(routing.GUID(connectorGUID))
+	connector := s.table.Connector(routing.GUID(connectorGUID))
 	if connector == nil || !takesNewMail(connector) {
 		return mail.GUID{}, false
 	}
@@ -43,10 +41,8 @@ func (r *Route) Turn(connectorGUID mail.GUID) (server mail.GUID, ok bool) {
 // refusesMail reports whether a server would refuse the mail that it fetched, because it is hard-drained or has announced
 // that it takes no mail for now.
 func (s *snapshot) refusesMail(guid routing.GUID) bool {
-	return slices.ContainsFunc(s.topology.Servers, func(server routing.Server) bool {
-		refuses := server.Drain == routing.DrainHard || server.Refusal != ""
-		return server.GUID == guid && refuses
-	})
+	server := s.table.Server(guid)
+	return server != nil && (server.Drain == routing.DrainHard || server.Refusal != "")
 }
 
 // Provider returns the hop to the host from which a connector fetches mail. The hop has the connector's options, and the
