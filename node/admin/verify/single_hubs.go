@@ -77,6 +77,9 @@ func (s survey) hubs(messages []routing.Message) (found []SingleHub) {
 		l.host, l.left = host.GUID, slices.Clone(staffed)
 		alone := !s.survives(host.Group, host.GUID)
 		if home, known := s.groupAt[host.Group]; known && alone {
+			if !slices.ContainsFunc(l.networks, func(n network) bool { return n.mayPass(home) }) {
+				continue // Most sites of a large organisation are such spokes.
+			}
 			l.left.remove(home)
 		}
 		hub := l.describe()

@@ -19,11 +19,14 @@ type network struct {
 	steps   []step
 	// added are the steps of a bypass.
 	added []step
+	// into and outOf have the steps by routing group, and direct the lowest cost of a working step between two groups. They omit a bypass.
+	into, outOf map[int][]step
+	direct      map[[2]int]int
 }
 
 // step is a connector from one routing group to another. The indexes are those of the survey's groups.
 type step struct {
-	from, to int
+	from, to, cost int
 	// broken says that an end has no server. needs has the server that is alone at each end, or zero.
 	broken, holds bool
 	needs         [2]routing.GUID
@@ -34,7 +37,7 @@ func (s *step) worksWithout(host routing.GUID) bool {
 }
 
 func (s survey) networkFor(m routing.Message) network {
-	n := network{survey: s, message: m}
+	n := network{survey: s, message: m, into: map[int][]step{}, outOf: map[int][]step{}, direct: map[[2]int]int{}}
 	for _, c := range s.top.Connectors {
 		c.Senders = nil // A reservation concerns only address spaces.
 		from, known := s.groupAt[c.Group]
@@ -51,11 +54,34 @@ func (s survey) networkFor(m routing.Message) network {
 		}
 		for _, e := range c.Targets {
 			if st.to, known = s.groupAt[e.Group]; known && st.to != from {
-				n.steps = append(n.steps, st)
+				st.cost = min(max(e.Cost, 1), routing.MaxCost)
+				n.add(st)
 			}
 		}
 	}
 	return n
+}
+
+func (n *network) add(s step) {
+	n.steps, n.into[s.to], n.outOf[s.from] = append(n.steps, s), append(n.into[s.to], s), append(n.outOf[s.from], s)
+	pair := [2]int{s.from, s.to}
+	if cost, known := n.direct[pair]; !s.broken && (!known || s.cost < cost) {
+		n.direct[pair] = s.cost
+	}
+}
+
+// mayPass is false if no mail passes through a routing group, because its neighbours have direct connectors that cost no more.
+// At equal cost, routing takes the path with fewer hops.
+func (n network) mayPass(group int) bool {
+	for _, in := range n.into[group] {
+		for _, out := range n.outOf[group] {
+			cost, known := n.direct[[2]int{in.from, out.to}]
+			if in.from != out.to && (!known || cost > in.cost+out.cost) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // sole returns the only server of a list, or zero.

@@ -192,3 +192,23 @@ func TestSinglePointsAllocateInProportionToTheSites(t *testing.T) {
 		t.Errorf("%.0f allocations for 25 sites, and %.0f for 100", few, many)
 	}
 }
+
+// A connector that holds its mail costs a search from each site, so the loss of a site that no mail passes must not be tried.
+func TestSitesThatNoMailPassesAreNotSearched(t *testing.T) {
+	allocations := func(spokes int) float64 {
+		var s sites
+		s.group("east", 2)
+		s.group("west", 2)
+		s.connect("east-1", "west-1", unchanged)
+		for i := range spokes {
+			s.group(fmt.Sprint("g", i), 1)
+			for _, hub := range []string{"east-1", "west-1"} {
+				s.connect(hub, fmt.Sprint("g", i, "-1"), func(c *routing.Connector) { c.OnLinkDown = routing.Hold })
+			}
+		}
+		return testing.AllocsPerRun(1, func() { FindSinglePoints(s.Topology, smallLargeAndListed) })
+	}
+	if few, many := allocations(20), allocations(80); many > 6*few {
+		t.Errorf("%.0f allocations for 20 sites, and %.0f for 80", few, many)
+	}
+}
