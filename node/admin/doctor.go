@@ -196,9 +196,10 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 	c.Beside = make(map[string][]*directoryv1.Member)
 	lookups, cancel := context.WithTimeout(ctx, 500*time.Millisecond) // little of the command's time may be left
 	defer cancel()
+	hosts := soleHosts(c.Map)
 	for name, fault := range c.Paths {
 		if _, silent := c.Silent[name]; silent || fault.OfNetwork() {
-			c.Beside[name] = membersBeside(lookups, name, c.Map, c.Members)
+			c.Beside[name] = membersBeside(lookups, name, hosts[name], c.Members)
 		}
 	}
 	c.HostOf = hostsOfSilent(lookups, c.Map, c.Members)
@@ -277,12 +278,13 @@ func (s *Server) stopFacts(ctx context.Context, names []string) (facts doctor.St
 	beside.Wait()
 	facts.Members = members()
 	without := &topologyv1.WhatIfRequest{Down: facts.LostConnectors()}
+	hosts := soleHosts(facts.Map)
 	for _, name := range names {
 		without.Drains = append(without.Drains, &topologyv1.NewDrain{Name: name})
 		if facts.Mailboxes[name], err = s.cfg.Examiner.Mailboxes(name); err != nil {
 			return facts, nil, status.Error(codes.Internal, err.Error())
 		}
-		facts.Beside = append(facts.Beside, membersBeside(ctx, name, facts.Map, facts.Members)...)
+		facts.Beside = append(facts.Beside, membersBeside(ctx, name, hosts[name], facts.Members)...)
 	}
 	if facts.Without, err = s.cfg.Node.WhatIf(without, nil); err != nil {
 		return facts, nil, status.Error(codes.Internal, err.Error())
@@ -301,13 +303,13 @@ func (s *Server) hasMailboxes() error {
 // hostsOfSilent names, for each member of etcd that did not answer, the node on the same host.
 func hostsOfSilent(ctx context.Context, m *topologyv1.ShowResponse, members []*directoryv1.Member) map[*directoryv1.Member]string {
 	silent := slices.DeleteFunc(slices.Clone(members), func(member *directoryv1.Member) bool { return member.GetRole() != "" })
-	hosts := make(map[*directoryv1.Member]string)
+	hosts, hostOfNode := make(map[*directoryv1.Member]string), soleHosts(m)
 	for _, g := range m.GetGroups() {
 		for _, s := range g.GetServers() {
 			if len(hosts) == len(silent) {
 				return hosts
 			}
-			for _, member := range membersBeside(ctx, s.GetName(), m, silent) {
+			for _, member := range membersBeside(ctx, s.GetName(), hostOfNode[s.GetName()], silent) {
 				hosts[member] = s.GetName()
 			}
 		}
@@ -315,9 +317,23 @@ func hostsOfSilent(ctx context.Context, m *topologyv1.ShowResponse, members []*d
 	return hosts
 }
 
-// membersBeside returns the members of etcd that have the name or the address of a node. An
-// address that several nodes have, as in a demo, tells nothing about hosts.
-func membersBeside(ctx context.Context, node string, m *topologyv1.ShowResponse, members []*directoryv1.Member) []*directoryv1.Member {
+// soleHosts has the host of each node's SMTP address. It omits an address that several nodes have, as in a demo, because that
+// tells nothing about hosts.
+func soleHosts(m *topologyv1.ShowResponse) map[string]string {
+	hosts, nodesAt := make(map[string]string), make(map[string]int)
+	for _, g := range m.GetGroups() {
+		for _, s := range g.GetServers() {
+			host, _, _ := net.SplitHostPort(s.GetSmtpAddress())
+			hosts[s.GetName()] = host
+			nodesAt[host]++
+		}
+	}
+	maps.DeleteFunc(hosts, func(_, host string) bool { return nodesAt[host] > 1 })
+	return hosts
+}
+
+// membersBeside returns the members of etcd that have the name of a node or the address of its host, which may be empty.
+func membersBeside(ctx context.Context, node, host string, members []*directoryv1.Member) []*directoryv1.Member {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	hostOf := func(address string) string { host, _, _ := net.SplitHostPort(address); return host }
@@ -325,18 +341,8 @@ func membersBeside(ctx context.Context, node string, m *topologyv1.ShowResponse,
 		found, _ := net.DefaultResolver.LookupHost(ctx, host) // without DNS, names are still compared
 		return append(found, host)
 	}
-	var host string
-	nodesAt := make(map[string]int)
-	for _, g := range m.GetGroups() {
-		for _, s := range g.GetServers() {
-			nodesAt[hostOf(s.GetSmtpAddress())]++
-			if s.GetName() == node {
-				host = hostOf(s.GetSmtpAddress())
-			}
-		}
-	}
 	var own []string
-	if nodesAt[host] == 1 {
+	if host != "" {
 		own = addresses(host)
 	}
 	return slices.DeleteFunc(slices.Clone(members), func(e *directoryv1.Member) bool {

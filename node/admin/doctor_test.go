@@ -15,7 +15,7 @@ func TestMembersBesideANode(t *testing.T) {
 	members := []*directoryv1.Member{{Name: "etcd-a", Address: "10.0.0.1:2379"}, {Name: "b", Address: "10.9.0.2:2379"}, {Name: "demo", Address: "127.0.0.1:2379"}}
 	for node, want := range map[string]string{"a": "etcd-a", "b": "b", "c": "", "demo-1": ""} {
 		got := ""
-		for _, e := range membersBeside(t.Context(), node, m, members) {
+		for _, e := range membersBeside(t.Context(), node, soleHosts(m)[node], members) {
 			got += e.GetName()
 		}
 		if got != want {
