@@ -215,14 +215,7 @@ func (c *checker) sendersOf(bridgeheads []string, group string) []string {
 	if len(bridgeheads) > 0 {
 		return slices.Clip(bridgeheads)
 	}
-	var names []string
-	for name, s := range c.servers {
-		if s.GetRoutingGroup() == group || group == "" {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
+	return slices.Clip(c.serversIn[group])
 }
 
 // smartHost checks "host", "host:port", "[1.2.3.4]", "[1.2.3.4]:port". An IP

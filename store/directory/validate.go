@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"path"
@@ -72,6 +73,8 @@ type checker struct {
 
 	byKind  map[string][]*Object
 	servers map[string]*directoryv1.Server
+	// serversIn has the sorted names of the servers by routing group, and all of them under "".
+	serversIn map[string][]string
 	// virtualServers are those of all servers.
 	virtualServers map[string]*directoryv1.VirtualServer
 	// listeners has them as the servers run them; see [listenersToCheck].
@@ -127,6 +130,12 @@ func newChecker(config []*Object) *checker {
 				key := DomainKey(d.GetDomain())
 				c.domains[key] = c.domains[key] || d.GetShared()
 			}
+		}
+	}
+	c.serversIn = map[string][]string{"": slices.Sorted(maps.Keys(c.servers))}
+	for _, name := range c.serversIn[""] {
+		if group := c.servers[name].GetRoutingGroup(); group != "" {
+			c.serversIn[group] = append(c.serversIn[group], name)
 		}
 	}
 	return c

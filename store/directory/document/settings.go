@@ -18,19 +18,32 @@ type Setting struct{ Field, Value string }
 
 // SenderSettings returns a function that lists the settings by which a virtual server sends,
 // always in the same order. The list leaves out the settings that a connector can override: the
-// next hop, its TLS level and its account.
+// next hop, its TLS level and its account. The function is not safe for concurrent use.
 func SenderSettings() func(*directoryv1.VirtualServer) []Setting {
-	c := schemaComments()
+	d := defaults{schemaComments(), map[protoreflect.FullName]string{}}
 	return func(v *directoryv1.VirtualServer) []Setting {
-		return slices.DeleteFunc(c.settings("", v.ProtoReflect(), "fqdn", "retry", "outbound"), func(s Setting) bool {
+		return slices.DeleteFunc(d.settings("", v.ProtoReflect(), "fqdn", "retry", "outbound"), func(s Setting) bool {
 			return s.Field == "outbound.tls" || strings.HasPrefix(s.Field, "outbound.credentials.")
 		})
 	}
 }
 
+// defaults reads the comment of each field only once, because a preview lists the settings of every server.
+type defaults struct {
+	comments comments
+	read     map[protoreflect.FullName]string
+}
+
+func (d defaults) of(field protoreflect.FullName) string {
+	if d.read[field] == "" {
+		d.read[field] = cmp.Or(ReadComment(d.comments[field]).Default, "none")
+	}
+	return d.read[field]
+}
+
 // settings lists the fields of a message and of its blocks. If only is given, it lists only
 // those fields.
-func (c comments) settings(path string, m protoreflect.Message, only ...protoreflect.Name) []Setting {
+func (d defaults) settings(path string, m protoreflect.Message, only ...protoreflect.Name) []Setting {
 	var all []Setting
 	for i := range m.Descriptor().Fields().Len() {
 		fd := m.Descriptor().Fields().Get(i)
@@ -38,13 +51,13 @@ func (c comments) settings(path string, m protoreflect.Message, only ...protoref
 		switch {
 		case len(only) > 0 && !slices.Contains(only, fd.Name()):
 		case directory.IsBlock(fd) && !fd.IsList():
-			all = append(all, c.settings(name+".", m.Get(fd).Message())...)
+			all = append(all, d.settings(name+".", m.Get(fd).Message())...)
 		case m.Has(fd):
 			all = append(all, Setting{name, valueText(fd, m.Get(fd))})
 		case fd.Kind() == protoreflect.BoolKind:
 			all = append(all, Setting{name, "false"})
 		default:
-			all = append(all, Setting{name, cmp.Or(ReadComment(c[fd.FullName()]).Default, "none")})
+			all = append(all, Setting{name, d.of(fd.FullName())})
 		}
 	}
 	return all
