@@ -242,6 +242,12 @@ func CompleteReasons(checks []Check, table *linkstatev1.ListResponse) {
 
 // islands says of each group with servers which others it does not reach.
 func (m *orgMap) islands() []Detail {
+	// A group that is down reaches none, and a thousand of them would name a million.
+	const mostNamedIfDown = 10
+	runs := make(map[routing.GUID]bool)
+	for _, s := range m.top.Servers {
+		runs[s.Group] = runs[s.Group] || s.Up
+	}
 	var found []Detail
 	for from, g := range m.top.Groups {
 		var missing []string
@@ -250,7 +256,10 @@ func (m *orgMap) islands() []Detail {
 				missing = append(missing, t.Name)
 			}
 		}
-		if len(missing) > 0 {
+		if len(missing) > mostNamedIfDown && !runs[g.GUID] {
+			text := fmt.Sprintf("%s does not reach %d routing groups, because its servers are down", g.Name, len(missing))
+			found = append(found, Detail{Object: g.Name, Text: text})
+		} else if len(missing) > 0 {
 			found = append(found, Detail{Object: g.Name, Text: g.Name + " does not reach " + strings.Join(missing, ", ")})
 		}
 	}

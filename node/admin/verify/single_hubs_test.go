@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/postroad/postroad/internal/testsize"
@@ -210,5 +211,22 @@ func TestSitesThatNoMailPassesAreNotSearched(t *testing.T) {
 	}
 	if few, many := allocations(20), allocations(80); many > 6*few {
 		t.Errorf("%.0f allocations for 20 sites, and %.0f for 80", few, many)
+	}
+}
+
+func TestSitesThatAreDownDoNotEachNameAllOthers(t *testing.T) {
+	for length, want := range map[int]string{
+		3:   "g001 does not reach g000, g002",
+		100: "g001 does not reach 99 routing groups, because its servers are down",
+	} {
+		top := chain(length)
+		for i := range top.Servers {
+			top.Servers[i].Up = i == 0
+		}
+		top.Connectors[0].Bridgeheads[0].Up = false
+		found := newMap(top, nil).islands()
+		if len(found) != length || found[1].Text != want || !strings.HasSuffix(found[0].Text, top.Groups[length-1].Name) {
+			t.Errorf("%d sites: got %d details, which begin with %.80q and %.80q", length, len(found), found[0].Text, found[1].Text)
+		}
 	}
 }
