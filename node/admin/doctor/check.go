@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"time"
 
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
@@ -87,11 +88,15 @@ func BeyondQuick(asked []string, known []*doctorv1.Finding) []*doctorv1.Finding 
 
 // Lookup returns the check with that code.
 func Lookup(code string) (Check, bool) {
-	for _, table := range [][]Check{hostChecks, containerChecks, clusterChecks, backupChecks, singlePointChecks,
-		failedChecks, worldChecks, senderChecks, storeChecks, webhookChecks, channelChecks} {
-		if i := slices.IndexFunc(table, func(c Check) bool { return c.Code == code }); i >= 0 {
-			return table[i], true
-		}
-	}
-	return Check{}, false
+	c, known := checksByCode()[code]
+	return c, known
 }
+
+// checksByCode spares [Fold] a search for each pair of findings.
+var checksByCode = sync.OnceValue(func() map[string]Check {
+	byCode := make(map[string]Check)
+	for _, c := range Checks() {
+		byCode[c.Code] = c
+	}
+	return byCode
+})
