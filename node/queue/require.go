@@ -16,9 +16,15 @@ import (
 
 // required names the require rules that apply to a target. A rule applies if a missing fact leaves its verdict open.
 func required(rules mailrule.Requirements, env *mail.Envelope, t mail.Target, d *details) mail.Names {
+	if len(rules.Rules) == 0 {
+		return ""
+	}
+	// All rules share one record, because making it costs more than most judgements.
+	it := requiredItem(env, t, "", d)
+	record := it.record("", func(schedule.Info) string { return "" })
 	return rules.For(mailrule.Question{Envelope: env}, t, func(r *mailrule.Rule, env *mail.Envelope, to string) filter.Verdict {
-		it := requiredItem(env, t, to, d)
-		return verdictOf(r.Filter.Judge(it.record("", func(schedule.Info) string { return "" })) != filter.No)
+		it.Envelope, it.Recipients[0] = env, to
+		return verdictOf(r.Filter.Judge(&record) != filter.No)
 	})
 }
 
