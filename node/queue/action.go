@@ -99,11 +99,15 @@ func (r *Runner) Act(ctx context.Context, sel Selection, o Action, dry bool) (Ta
 			err = e
 		}
 	}
+	return a.result(), err
+}
+
+func (a *actionRun) result() Tally {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	tally := a.tally
 	tally.Refused = maps.Clone(tally.Refused) // actions on messages in flight may still write to the map
-	return tally, err
+	return tally
 }
 
 // actionRun is the state of one call of Act.
@@ -139,21 +143,23 @@ type actionRun struct {
 
 	handled map[spool.ID]bool // entry has handled these messages in all their queues
 	walked  mail.ID           // walk has handled all messages up to this ID
+
+	parts  []*actionRun // the runs that share this run's pass; see actTogether
+	picked []int        // the parts that may apply to the present entry
 }
 
 func (r *Runner) actionRun(ctx context.Context, sel Selection, o Action, dry bool) *actionRun {
 	return &actionRun{
 		c: r.c, log: r.log, intake: r.intake, dispatcher: r.dispatcher, controlRecord: r.controlRecord, committer: r.committer, reader: r.reader,
 		ctx: ctx, sel: sel, action: o, dry: dry, slots: make(chan struct{}, outstanding),
+		each: map[string]*Action{}, pending: map[*inFlight]struct{}{}, counted: map[mail.ID]bool{},
 	}
 }
 
 // prepare removes finished actions from the control record, and notes the quarantined messages and the state of the stages.
 func (a *actionRun) prepare() error {
-	a.pending = map[*inFlight]struct{}{}
 	a.quarantined = map[mail.ID]bool{}
 	a.handled = map[spool.ID]bool{}
-	a.counted = map[mail.ID]bool{}
 	if a.dry {
 		// A dry run must not write.
 	} else if err := a.controlRecord.forget(); err != nil {
@@ -324,12 +330,9 @@ func (a *actionRun) planned(id mail.ID, st spool.Stored) error {
 func (a *actionRun) chooseAll(id mail.ID, st *spool.Stored) (list []chosenEntry, err error) {
 	m := &candidate{stored: st, details: details{c: a.c, id: id}}
 	for _, e := range st.Entries {
-		c, err := a.choose(e.Queue, spool.QueueEntry{ID: spool.ID(id), Due: e.Due, Tag: bytes.Clone(e.Tag)}, m)
+		list, err = a.chooseParts(list, e.Queue, spool.QueueEntry{ID: spool.ID(id), Due: e.Due, Tag: bytes.Clone(e.Tag)}, m)
 		if err != nil {
 			return nil, err
-		}
-		if len(c.targets) > 0 {
-			list = append(list, c)
 		}
 	}
 	return list, nil
@@ -405,11 +408,11 @@ func (a *actionRun) entry(name string, e spool.QueueEntry) error {
 			return a.planned(id, st)
 		}
 	}
-	c, err := a.choose(name, e, &candidate{details: details{c: a.c, id: id}})
-	if err != nil || len(c.targets) == 0 {
+	list, err := a.chooseParts(nil, name, e, &candidate{details: details{c: a.c, id: id}})
+	if err != nil || len(list) == 0 {
 		return err
 	}
-	return a.give(c)
+	return a.give(list...)
 }
 
 // takesWhole reports whether an entry is handled together with those of its message in the other selected queues. They then
@@ -451,51 +454,52 @@ type chosenEntry struct {
 	ref     schedule.Ref
 	targets []int
 	action  *Action
+	run     *actionRun // counts the result
 }
 
-// choose selects the targets of an entry to which the action applies. A dry run counts them and returns none.
-func (a *actionRun) choose(name string, e spool.QueueEntry, of *candidate) (c chosenEntry, err error) {
+// choose appends an entry to a list if the action applies to some of its targets. A dry run only counts them.
+func (a *actionRun) choose(list []chosenEntry, name string, e spool.QueueEntry, of *candidate) ([]chosenEntry, error) {
 	info, chosen := a.infos[name]
 	if !chosen {
-		return c, nil
+		return list, nil
 	}
 	key, err := ondisk.ParseName(name)
 	if err != nil {
-		return c, err
+		return nil, err
 	}
 	o := a.actionFor(name)
 	id := mail.ID(e.ID)
 	if o.idle(key) {
 		a.recall(name, id)
-		return c, nil
+		return list, nil
 	}
 	t, err := ondisk.DecodeTag(e.Tag, true)
 	if err != nil {
 		a.refuse(err)
-		return c, nil
+		return list, nil
 	}
 	ref := schedule.RefOf(id, e.Due, t, e.Tag)
 	targets, octets, err := a.look(key, info, o, ref, t.Note, of)
 	switch {
 	case errors.Is(err, spool.ErrNotFound) || err == nil && len(targets) == 0:
-		return c, nil
+		return list, nil
 	case err != nil:
 		a.refuse(err)
-		return c, nil
+		return list, nil
 	}
 	if err := a.c.refuses(o, key); err != nil {
 		a.refuse(err)
-		return c, nil
+		return list, nil
 	}
 	if o.Verb == VerbThaw && suspect(t.Note) && a.sel.IDs == nil && !a.sel.releases(t.Note) {
 		a.refuse(errSuspect)
-		return c, nil
+		return list, nil
 	}
 	if a.dry {
 		a.count(ref, len(targets), octets)
-		return c, nil
+		return list, nil
 	}
-	return chosenEntry{name, ref, targets, o}, nil
+	return append(list, chosenEntry{name, ref, targets, o, a}), nil
 }
 
 // recall cancels a pending freeze of a message in flight, if the message is thawed by its ID.
@@ -555,7 +559,7 @@ func (a *actionRun) give(list ...chosenEntry) error {
 	}
 	a.dispatcher.do(func(now int64) {
 		for _, c := range list {
-			a.start(c, sync.OnceFunc(free), now)
+			c.run.start(c, sync.OnceFunc(free), now)
 		}
 	})
 	return nil

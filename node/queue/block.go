@@ -175,18 +175,21 @@ func (r *Runner) Block(ctx context.Context, b ClientBlock, dry bool) (res Blocke
 	res.Existed = r.blocks().index(b.Name) >= 0
 	list := r.blocks().with(b)
 	merged := &list[list.index(b.Name)]
-	if !dry {
-		if err := r.storeBlock(b); err != nil {
-			return res, err
-		}
-		if res.InFlight, err = r.holdQueued(ctx, merged); err != nil {
-			pace.Wake(r.unswept)
-			return res, fmt.Errorf("the block is in force, but the queued mail is not counted yet: %w", err)
-		}
+	if dry {
+		res.Messages, err = r.countQueued(ctx, nil, func(it Item) bool {
+			return it.Key.Hold == merged.hold() || it.Key.Hold == "" && merged.matches(it.Envelope)
+		})
+		return res, err
 	}
-	res.Messages, err = r.countQueued(ctx, func(it Item) bool {
-		return it.Key.Hold == merged.hold() || dry && it.Key.Hold == "" && merged.matches(it.Envelope)
-	})
+	if err := r.storeBlock(b); err != nil {
+		return res, err
+	}
+	tallies, err := r.holdQueued(ctx, blockList{*merged})
+	if res.InFlight = tallies[0].InFlight; err != nil {
+		pace.Wake(r.unswept)
+		return res, fmt.Errorf("the block is in force, but the queued mail is not counted yet: %w", err)
+	}
+	res.Messages, err = r.countQueued(ctx, r.queuesOf(merged), nil)
 	return res, err
 }
 
@@ -209,11 +212,11 @@ func (r *Runner) Unblock(ctx context.Context, name string, dry bool) (res Blocke
 	if res.Existed = i >= 0; !res.Existed {
 		return res, nil
 	}
-	hold, others := list[i].hold(), list.without(name)
+	queues, others := r.queuesOf(&list[i]), list.without(name)
 	var uncounted error
-	res.Messages, uncounted = r.countQueued(ctx, func(it Item) bool { return it.Key.Hold == hold && others.of(it.Envelope) == nil })
+	res.Messages, uncounted = r.countQueued(ctx, queues, func(it Item) bool { return others.of(it.Envelope) == nil })
 	if uncounted == nil && len(others) > 0 {
-		res.Remain, uncounted = r.countQueued(ctx, func(it Item) bool { return it.Key.Hold == hold && others.of(it.Envelope) != nil })
+		res.Remain, uncounted = r.countQueued(ctx, queues, func(it Item) bool { return others.of(it.Envelope) != nil })
 	}
 	if dry {
 		return res, uncounted
@@ -227,26 +230,43 @@ func (r *Runner) Unblock(ctx context.Context, name string, dry bool) (res Blocke
 	return res, fmt.Errorf("the block has ended, but its mail was not counted: %w", uncounted)
 }
 
+// queuesOf returns the IDs of the queues that a block holds. The result is never nil, which would select all queues.
+func (cr *controlRecord) queuesOf(b *ClientBlock) []string {
+	ids := []string{}
+	for _, name := range cr.blockedQueues()[b.Name] {
+		ids = append(ids, ondisk.QueueID(name))
+	}
+	return ids
+}
+
 // countQueued counts messages with the dry run of a deletion, which is the one action that applies to every entry.
-func (r *Runner) countQueued(ctx context.Context, match func(Item) bool) (int, error) {
-	t, err := r.Act(ctx, Selection{ByRule: true, Match: match}, Action{Verb: VerbDelete}, true)
+func (r *Runner) countQueued(ctx context.Context, queues []string, match func(Item) bool) (int, error) {
+	t, err := r.Act(ctx, Selection{Queues: queues, ByRule: true, Match: match}, Action{Verb: VerbDelete}, true)
 	return t.Messages, err
 }
 
-// holdQueued moves the queued mail of a block to its hold.
-func (r *Runner) holdQueued(ctx context.Context, b *ClientBlock) (inFlight int, _ error) {
-	match := func(it Item) bool { return b.matches(it.Envelope) && r.blocks().index(b.Name) >= 0 }
-	t, err := r.Act(ctx, Selection{ByRule: true, Match: match}, *b.action(r.c.now()), false)
-	return t.InFlight, err
+// holdQueued moves the queued mail of some blocks to their holds.
+func (r *Runner) holdQueued(ctx context.Context, list blockList) ([]Tally, error) {
+	actions := make([]Action, len(list))
+	for i, b := range list {
+		actions[i] = *b.action(r.c.now())
+		actions[i].Match = func(it Item) bool { return b.matches(it.Envelope) && r.blocks().index(b.Name) >= 0 }
+	}
+	return r.actTogether(ctx, actions, func(it Item) []int {
+		for i := 0; it.Key.Hold == "" && i < len(actions); i++ {
+			if actions[i].Match(it) {
+				return []int{i}
+			}
+		}
+		return nil
+	})
 }
 
 // blocksLoop finishes the work of a Block that a restart or its caller has interrupted.
 func (r *Runner) blocksLoop(ctx context.Context) {
 	for {
-		for _, b := range r.blocks() {
-			if _, err := r.holdQueued(ctx, &b); err != nil && ctx.Err() == nil {
-				r.log.Error("block_not_applied", zap.String("name", b.Name), zap.Error(err))
-			}
+		if _, err := r.holdQueued(ctx, r.blocks()); err != nil && ctx.Err() == nil {
+			r.log.Error("block_not_applied", zap.Error(err))
 		}
 		select {
 		case <-ctx.Done():

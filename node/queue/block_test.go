@@ -43,7 +43,7 @@ func fromPrinter(e *mail.Envelope) { e.ClientHost = "10.1.0.40" }
 func (g *rig) matching(t *testing.T, text string) int {
 	t.Helper()
 	f := must(filter.Parse(filter.Messages, text))
-	n := must(g.countQueued(t.Context(), Matcher(f, "here", func(schedule.Info) string { return "" })))
+	n := must(g.countQueued(t.Context(), nil, Matcher(f, "here", func(schedule.Info) string { return "" })))
 	listed := map[mail.ID]bool{}
 	for _, m := range must(g.Find(Search{Filter: f, Limit: 1 << 20, Budget: 1 << 20})).Messages {
 		listed[m.ID] = true
@@ -420,6 +420,56 @@ func TestAKeeperWithoutTheBlockHoldsOnlyTheMailThatItTakesOver(t *testing.T) {
 		defer replaced.stop()
 		if err := replaced.RestoreOrders(orders); err != nil || !replaced.IsBlocked(env) {
 			t.Errorf("a new disk has the blocks %v: %v", replaced.Blocks(), err)
+		}
+	})
+}
+
+func TestAllBlocksShareOnePassAtTheStart(t *testing.T) {
+	work := func(blocks int) (passes int64) {
+		synctest.Test(t, func(t *testing.T) {
+			g := deferring().start(noNotice)
+			g.sendAs(1, fromPrinter, "b@x")
+			g.send(2, "b@x")
+			pass(time.Second)
+			g.stop()
+			list := []ClientBlock{printerBlock, blockOn("office", "10.1.0.0/24", "")}
+			for n := range blocks {
+				list = append(list, blockOn(fmt.Sprint(n), fmt.Sprintf("10.2.0.%d/32", n), ""))
+			}
+			for _, b := range list {
+				if err := g.storeBlock(b); err != nil {
+					t.Fatal(err)
+				}
+			}
+			g = g.again()
+			read := g.passes()
+			defer g.start(noNotice).stop()
+			synctest.Wait()
+			passes = read.Load()
+			if held := g.BlockedEntries(); len(held) != 1 || held["printer"] != 1 {
+				t.Errorf("the blocks hold %v", held)
+			}
+		})
+		return passes
+	}
+	if few, many := work(0), work(30); many > few+5 {
+		t.Errorf("32 blocks take %d passes, and 2 take %d", many, few)
+	}
+}
+
+func TestAnUnblockReadsOnlyItsOwnMail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := deferring().start(noNotice)
+		defer g.stop()
+		must(g.Block(t.Context(), printerBlock, false))
+		g.sendAs(1, fromPrinter, "b@x")
+		for n := range 20 {
+			g.send(n+2, fmt.Sprint("b@x", n))
+		}
+		pass(time.Second)
+		read := g.passes()
+		if got := must(g.Unblock(t.Context(), "PRINTER", true)); got.Messages != 1 || read.Load() != 1 {
+			t.Errorf("%+v after reading %d queues", got, read.Load())
 		}
 	})
 }

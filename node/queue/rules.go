@@ -286,15 +286,7 @@ func (r *Runner) rulesLoop(ctx context.Context) {
 		changes := r.ruleSet.changes.Load()
 		list := r.Rules()
 		early := r.routeRulesReady.Load() != r.routeRules.Load()
-		var undecided []Rule
-		for i := range list {
-			if early && dependsOnRoutes(list[i]) {
-				undecided = append(undecided, list[i])
-				continue
-			}
-			r.applyRule(ctx, &list[i], list[:i], undecided)
-		}
-		if undecided == nil && ctx.Err() == nil {
+		if complete := r.applyToQueued(ctx, list, early); complete && ctx.Err() == nil {
 			r.ruleSet.applied.Store(changes)
 			r.recallRedirects(ctx)
 		}
@@ -309,15 +301,15 @@ func (rs *ruleSet) inForce(name string) bool {
 
 // waiting reports whether the rule matches a queued recipient and may act on it.
 func (r *Rule) waiting(it Item) bool {
-	switch {
-	case mailrule.AboveRules(it.Envelope), r.Obstacle != nil:
-		return false
-	case it.Key.Hold != "" && !it.Key.Blocked():
-		return false // an existing hold, of an administrator or of a rule, goes first
-	case r.overruled(it), r.Spent(it.Envelope, it.Target.Address):
+	if it.beyondRules() || r.Obstacle != nil {
 		return false
 	}
-	return r.judge(it) == filter.Yes
+	return !r.overruled(it) && !r.Spent(it.Envelope, it.Target.Address) && r.judge(it) == filter.Yes
+}
+
+// beyondRules reports whether no rule may act on a queued recipient. An existing hold, of an administrator or of a rule, goes first.
+func (it *Item) beyondRules() bool {
+	return mailrule.AboveRules(it.Envelope) || it.Key.Hold != "" && !it.Key.Blocked()
 }
 
 // applyTo applies the rules to a message that is released, because they may have changed while it
@@ -349,23 +341,58 @@ func (rs *ruleSet) applyTo(s *settled) {
 	})
 }
 
-// applyRule applies a rule to the queued recipients for which none of the earlier rules is chosen. It leaves
-// alone the recipients that one of the undecided rules may claim.
-func (r *Runner) applyRule(ctx context.Context, rule *Rule, earlier, undecided []Rule) {
-	if rule.Effect == mailrule.Journal || rule.Over(time.UnixMilli(r.c.now())) {
-		return
+// dueRule is a rule that is being applied to queued mail, with the rules before it. Some of these may wait for the routing table.
+type dueRule struct {
+	*Rule
+	earlier, undecided []Rule
+}
+
+// chosen reports whether a rule acts on a queued recipient. It does not if an earlier rule is chosen, or if an undecided one may be.
+func (rs *ruleSet) chosen(d *dueRule, it Item) bool {
+	return d.waiting(it) && !mayClaim(d.undecided, it) && !rs.preceded(d.Rule, d.earlier, it)
+}
+
+// applyToQueued applies the rules to queued mail. If it is early, it leaves out those that depend on routes, and is then not complete.
+func (r *Runner) applyToQueued(ctx context.Context, list []Rule, early bool) (complete bool) {
+	var undecided []Rule
+	var due []*dueRule
+	var actions []Action
+	for i := range list {
+		switch rule := &list[i]; {
+		case early && dependsOnRoutes(*rule):
+			undecided = append(undecided, *rule)
+		case rule.Effect != mailrule.Journal && !rule.Over(time.UnixMilli(r.c.now())):
+			d, o := &dueRule{rule, list[:i], undecided}, rule.Action
+			o.Match = func(it Item) bool { return r.chosen(d, r.c.rematched(it)) && r.inForce(rule.Name) }
+			due, actions = append(due, d), append(actions, o)
+		}
 	}
-	o := rule.Action
-	match := func(it Item) bool {
-		it = r.c.rematched(it)
-		return rule.waiting(it) && !mayClaim(undecided, it) && !r.preceded(rule, earlier, it) && r.inForce(rule.Name)
-	}
-	tally, err := r.Act(ctx, Selection{ByRule: true, Match: match}, o, false)
+	tallies, err := r.actTogether(ctx, actions, func(it Item) []int { return r.pickRules(due, it) })
 	if err != nil && ctx.Err() == nil {
-		r.log.Error("rule_not_applied", zap.String("rule", rule.Name), zap.Error(err))
+		r.log.Error("rule_not_applied", zap.Error(err))
 	}
-	if tally.Messages > 0 {
-		r.log.Info("rule_applied", zap.String("rule", rule.Name), zap.Stringer("action", o.Verb),
-			zap.Int("messages", tally.Messages), zap.Int64("bytes", tally.Octets))
+	for i, tally := range tallies {
+		if tally.Messages > 0 {
+			r.log.Info("rule_applied", zap.String("rule", due[i].Name), zap.Stringer("action", actions[i].Verb),
+				zap.Int("messages", tally.Messages), zap.Int64("bytes", tally.Octets))
+		}
 	}
+	return undecided == nil
+}
+
+// pickRules returns the indexes of the rules that act on a queued recipient.
+func (rs *ruleSet) pickRules(due []*dueRule, it Item) (picked []int) {
+	if it.beyondRules() {
+		return nil
+	}
+	it = rs.c.rematched(it)
+	for i, d := range due {
+		if !rs.chosen(d, it) {
+			continue
+		}
+		if picked = append(picked, i); d.Action.Verb != VerbRedirect { // only a redirect to a route leaves room for another rule
+			break
+		}
+	}
+	return picked
 }

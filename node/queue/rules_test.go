@@ -2,11 +2,15 @@ package queue
 
 import (
 	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/ondisk"
 )
@@ -232,5 +236,84 @@ func TestChoosingARuleAllocatesNothing(t *testing.T) {
 	var chosen *Rule
 	if n := testing.AllocsPerRun(10, func() { chosen, _ = rs.firstRule(list, it) }); n != 0 || chosen != &list[1] {
 		t.Errorf("%v allocations to choose %v", n, chosen)
+	}
+}
+
+// passes counts how often the queued mail is read from the spool, by queue or as a whole.
+func (g *rig) passes() *atomic.Int64 {
+	n := new(atomic.Int64)
+	g.store.mu.Lock()
+	defer g.store.mu.Unlock()
+	g.store.fail = func(call string) error {
+		if call == "entries" || call == "walk" {
+			n.Add(1)
+		}
+		return nil
+	}
+	return n
+}
+
+func TestAllRulesShareOnePassOverTheQueue(t *testing.T) {
+	work := func(rules int) (passes, classified int64) {
+		synctest.Test(t, func(t *testing.T) {
+			g := newRig()
+			away(g)
+			var asked atomic.Int64 // each answer costs a judgement of all require rules
+			defer g.start(noNotice, func(c *Config) {
+				c.Requirements = func() mailrule.Requirements { asked.Add(1); return mailrule.Requirements{} }
+			}).stop()
+			for n := range 20 {
+				g.send(n+1, []string{"a@x", "b@x"}[n%2])
+			}
+			pass(time.Second)
+			var list []Rule
+			for n := range rules {
+				list = append(list, rule(fmt.Sprint(n), withReport, "nobody"))
+			}
+			read := g.passes()
+			asked.Store(0)
+			g.SetRules(append(list, rule("last", Action{Verb: VerbFreeze}, "b")))
+			synctest.Wait()
+			passes, classified = read.Load(), asked.Load()
+			if n := g.seen("FREEZE"); n != 10 {
+				t.Errorf("%d messages are held", n)
+			}
+		})
+		return passes, classified
+	}
+	passes, classified := work(1)
+	if p, c := work(50); p > passes+2 || c > 2*classified {
+		t.Errorf("50 rules take %d passes and %d classifications, and one rule takes %d and %d", p, c, passes, classified)
+	}
+}
+
+// The recipients of one entry may each have another rule. The queue is looked up if it is short, and scanned if it is long.
+func TestEachQueuedRecipientMeetsItsOwnRule(t *testing.T) {
+	for _, others := range []int{0, 1001} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newRig()
+			away(g)
+			defer g.start(noNotice).stop()
+			g.send(1, "moved@x", "held@x", "bounced@x", "free@x", "held@y", "bounced@y")
+			for n := range others {
+				g.send(n+2, "dropped@z")
+			}
+			pass(time.Second)
+			g.SetRules([]Rule{
+				rule("1", Action{Verb: VerbRedirect, To: RouteOverride{Host: "other", Name: "other"}}, "moved"),
+				rule("2", Action{Verb: VerbFreeze}, "held"), rule("3", withReport, "bounced"), rule("4", withReport, "held"),
+				rule("5", Action{Verb: VerbDelete, Diverts: true}, "dropped"), rule("6", withReport, "moved"),
+			})
+			pass(time.Minute)
+			g.agent.mu.Lock()
+			g.agent.dial = nil
+			g.agent.mu.Unlock()
+			pass(2 * time.Hour)
+			equal(t, "delivered", slices.Sorted(slices.Values(g.agent.got())), []string{"local delivery a@here", "other moved@x", "x free@x"})
+			reports := g.reporter.got()
+			if len(reports) != 1 || strings.Count(reports[0], "bounced@") != 2 || g.seen("FREEZE") != 2 || g.store.len() != 1 {
+				t.Errorf("%d messages are left, %d entries are held, and the bounces are %q", g.store.len(), g.seen("FREEZE"), reports)
+			}
+		})
 	}
 }
