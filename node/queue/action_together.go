@@ -3,13 +3,14 @@ package queue
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/store/spool"
 )
 
 // actTogether applies the actions of rules or blocks to all routed mail in one pass, and returns a tally for each. pick returns the
-// indexes of the actions that may apply to a recipient, and their Match then decides. The actions on one entry run in order.
+// indexes of the actions that may apply to a recipient, and their Match then decides.
 func (r *Runner) actTogether(ctx context.Context, actions []Action, pick func(Item) []int) ([]Tally, error) {
 	tallies := make([]Tally, len(actions))
 	if len(actions) == 0 {
@@ -33,10 +34,14 @@ func (r *Runner) actTogether(ctx context.Context, actions []Action, pick func(It
 		err = a.queues()
 	}
 	a.wait()
+	var waiting sync.WaitGroup // at once, or the waits for stalled deliveries would add up
 	for i, part := range a.parts {
-		part.wait()
-		tallies[i] = part.result()
+		waiting.Go(func() {
+			part.wait()
+			tallies[i] = part.result()
+		})
 	}
+	waiting.Wait()
 	return tallies, err
 }
 
@@ -47,7 +52,14 @@ func (a *actionRun) chooseParts(list []chosenEntry, name string, e spool.QueueEn
 	if err != nil {
 		return nil, err
 	}
-	slices.Sort(a.picked)
+	// Bounces go last, because an action that waits behind one ends the collection of the message's report.
+	place := func(i int) int {
+		if a.parts[i].action.Report {
+			return len(a.parts) + i
+		}
+		return i
+	}
+	slices.SortFunc(a.picked, func(i, j int) int { return place(i) - place(j) })
 	for _, i := range slices.Compact(a.picked) {
 		part := a.parts[i]
 		part.infos = a.infos

@@ -184,14 +184,14 @@ func (r itemRecord) Verdicts(f filter.Field) map[filter.Compare]filter.Verdict {
 
 // Matcher turns a filter into the Match function of an action. A nil filter gives nil, which matches all. A recipient
 // matches if the message matches both as a whole and with this recipient alone, so an action never affects a message that
-// `queue messages` does not show.
+// `queue messages` does not show. A rule tests only the recipient, as it does for new mail.
 func Matcher(f *filter.Filter, node string, destination func(schedule.Info) string) func(Item) bool {
 	if f == nil {
 		return nil
 	}
 	return func(it Item) bool {
 		r := it.record(node, destination)
-		if !f.Match(r) {
+		if !it.ruled && !f.Match(r) {
 			return false
 		}
 		r.to = []string{it.Recipient()}

@@ -13,6 +13,7 @@ import (
 	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/ondisk"
+	"github.com/postroad/postroad/node/queue/schedule"
 )
 
 // A rule that came while a message was held meets it when it is let go, before a
@@ -301,7 +302,7 @@ func TestEachQueuedRecipientMeetsItsOwnRule(t *testing.T) {
 			pass(time.Second)
 			g.SetRules([]Rule{
 				rule("1", Action{Verb: VerbRedirect, To: RouteOverride{Host: "other", Name: "other"}}, "moved"),
-				rule("2", Action{Verb: VerbFreeze}, "held"), rule("3", withReport, "bounced"), rule("4", withReport, "held"),
+				rule("2", withReport, "bounced"), rule("3", Action{Verb: VerbFreeze}, "held"), rule("4", withReport, "held"),
 				rule("5", Action{Verb: VerbDelete, Diverts: true}, "dropped"), rule("6", withReport, "moved"),
 			})
 			pass(time.Minute)
@@ -316,4 +317,23 @@ func TestEachQueuedRecipientMeetsItsOwnRule(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A rule tests each recipient separately, whichever others are queued with it.
+func TestANegatedRuleHoldsTheOtherRecipientsOfAnEntry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig()
+		away(g)
+		defer g.start(noNotice).stop()
+		g.send(1, "free@x", "held@x")
+		pass(time.Second)
+		match := Matcher(must(filter.Parse(filter.Messages, "recipient != free@x")), "here", func(schedule.Info) string { return "" })
+		g.SetRules([]Rule{NewRule(mailrule.Rule{Name: "others", Effect: mailrule.Hold}, match)})
+		pass(time.Minute)
+		g.agent.mu.Lock()
+		g.agent.dial = nil
+		g.agent.mu.Unlock()
+		pass(2 * time.Hour)
+		equal(t, "delivered", g.agent.got(), []string{"x free@x"})
+	})
 }
