@@ -185,7 +185,8 @@ func (r *Runner) Block(ctx context.Context, b ClientBlock, dry bool) (res Blocke
 		return res, err
 	}
 	tallies, err := r.holdQueued(ctx, blockList{*merged})
-	if res.InFlight = tallies[0].InFlight; err != nil {
+	res.InFlight = tallies[0].InFlight
+	if err != nil {
 		pace.Wake(r.unswept)
 		return res, fmt.Errorf("the block is in force, but the queued mail is not counted yet: %w", err)
 	}

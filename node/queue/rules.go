@@ -390,7 +390,8 @@ func (rs *ruleSet) pickRules(due []*dueRule, it Item) (picked []int) {
 		if !rs.chosen(d, it) {
 			continue
 		}
-		if picked = append(picked, i); d.Action.Verb != VerbRedirect { // only a redirect to a route leaves room for another rule
+		picked = append(picked, i)
+		if d.Action.Verb != VerbRedirect { // only a redirect to a route leaves room for another rule
 			break
 		}
 	}
