@@ -140,7 +140,7 @@ var (
 	labelName  = regexp.MustCompile(`[{,]([a-zA-Z_]+)="`)
 	scaledUnit = regexp.MustCompile(`_(ms|us|ns|millis|milliseconds|microseconds|minutes|hours|days|kb|mb|kib|mib|kilobytes|megabytes|percent)(_|$)`)
 	// bounded are the labels whose values are few: not an address, a message, a domain. "mx" is a rule's pattern.
-	bounded = []string{"action", "bound", "by", "carrier", "check", "connector", "event", "frame", "kind", "le", "level", "line", "mx", "node", "outcome", "resource", "result", "state", "status", "unit", "version", "virtual_server"}
+	bounded = []string{"action", "bound", "by", "carrier", "check", "connector", "event", "frame", "kind", "le", "level", "line", "mx", "node", "outcome", "resource", "result", "state", "status", "tls", "unit", "version", "virtual_server"}
 )
 
 func (f *family) faults(name string) []string {

@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/emersion/go-msgauth/dkim"
+
 	"pgregory.net/rapid"
 )
 
@@ -39,6 +41,8 @@ func TestDMARCRecords(t *testing.T) {
 // SPF passes for the sender, and a signature for the signer.
 func TestDMARC(t *testing.T) {
 	reject := dmarc("a.test", "p=reject")
+	// Without a list, the signer would take a stray line for the name of a field, and break its own signature field.
+	namedFields := func(o *dkim.SignOptions) { o.HeaderKeys = []string{"From", "From", "Subject"} }
 	three := dmarc("a.test", "p=none; sp=quarantine; np=reject")
 	for name, k := range map[string]struct{ from, sender, signer, zone, want string }{
 		"by SPF":                 {"a@A.test", "a.test", "b.test", reject, "pass none"},
@@ -79,7 +83,7 @@ func TestDMARC(t *testing.T) {
 		"nobody":                 {"Undisclosed:;", "a.test", "a.test", reject, "permerror none"},
 	} {
 		z := zoneOf(k.zone, k.sender+" TXT v=spf1 +all", keyOf(k.signer))
-		if r := checked(t, z, clientOf(k.sender), sign(t, k.signer, letter(k.from))); outcome(r) != k.want {
+		if r := checked(t, z, clientOf(k.sender), sign(t, k.signer, letter(k.from), namedFields)); outcome(r) != k.want {
 			t.Errorf("%s: %s, want %s\n%s", name, outcome(r), k.want, r.Field("id"))
 		}
 	}
