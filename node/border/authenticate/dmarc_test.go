@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/emersion/go-msgauth/dkim"
-
 	"pgregory.net/rapid"
 )
 

@@ -259,15 +259,16 @@ func TestLargeAnswersCannotFillMemory(t *testing.T) {
 		return int64(m.HeapAlloc)
 	}
 	for name, k := range map[string]struct {
-		texts   []string
-		answers int
+		texts            []string
+		records, answers int
 	}{
-		"long":    {slices.Repeat([]string{strings.Repeat("x", 255)}, 60), 2000},
-		"escaped": {slices.Repeat([]string{strings.Repeat(`\001`, 255)}, 20), 2000},
-		"empty":   {make([]string, 1100), 2000},
-		"huge":    {make([]string, 60000), 40},
+		"long":    {slices.Repeat([]string{strings.Repeat("x", 255)}, 60), 1, 2000},
+		"escaped": {slices.Repeat([]string{strings.Repeat(`\001`, 255)}, 20), 1, 2000},
+		"empty":   {make([]string, 550), 2, 2000},
+		"huge":    {make([]string, 1000), 60, 40}, // the library refuses a record of over 1,024 strings
 	} {
-		wire, err := (&dns.Msg{Answer: []dns.RR{&dns.TXT{Hdr: dns.RR_Header{Name: "x.", Rrtype: dns.TypeTXT}, Txt: k.texts}}}).Pack()
+		record := &dns.TXT{Hdr: dns.RR_Header{Name: "x.", Rrtype: dns.TypeTXT}, Txt: k.texts}
+		wire, err := (&dns.Msg{Answer: slices.Repeat([]dns.RR{record}, k.records)}).Pack()
 		if err != nil {
 			t.Fatal(err)
 		}
