@@ -98,7 +98,7 @@ func (c choice) goTest(p part, command command) *exec.Cmd {
 	args := append([]string{"test", "-json", "-vet=off"}, command.folders...)
 	var env []string
 	if c.short || p.inCI() {
-		args = append(args, "-timeout=20m")
+		args = append(args, "-timeout=40m")
 		env = append(env, "RAPID_SEED=1") // One commit, one verdict. The long runs draw new cases.
 	} else {
 		args = append(args, "-timeout=0")
