@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/postroad/postroad/node/admin/operator"
@@ -67,6 +68,7 @@ func (w *protectedRelay) publishTo(n int) {
 		w.start()
 		return
 	}
+	synctest.Wait() // The mail that was just sent is queued before the change.
 	for _, r := range w.relays[:n] {
 		r.directory <- w.objects()
 	}
