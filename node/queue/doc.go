@@ -36,9 +36,9 @@
 //   - block.go has the blocks of clients, which the control record stores, and block_hold.go holds their mail.
 //   - reader lists, searches, samples and forecasts (list.go, search.go, sample.go, forecast.go).
 //
-// [Runner.Act] applies an action, and an actionRun is the state of one such call (action.go). The rules share one pass over the
-// spool, and so do the blocks (action_together.go). For second copies, [Progress] describes a message's state, [Runner.Inherit]
-// continues from that state at the keeper, and [Runner.Relinquish] removes the message at the old owner.
+// [Runner.Act] applies an action, and an actionRun is the state of one such call (action.go, action_pass.go, action_choose.go).
+// The rules share one pass over the spool, and so do the blocks (action_together.go). For second copies, [Progress] describes a
+// message's state, [Runner.Inherit] continues from that state at the keeper, and [Runner.Relinquish] removes the message at the old owner.
 //
 // # Locks
 //
