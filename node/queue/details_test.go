@@ -102,7 +102,7 @@ func TestFiltersSeeTheSource(t *testing.T) {
 		{mail.Envelope{FromNode: node, Account: "ada"}, "submitter = user and account = ada", filter.Yes},
 		{mail.Envelope{FromNode: node}, "submitter = stranger or virtualserver != mx or client != ::1", filter.Unknown},
 	} {
-		if got := messageFilter(t, c.text).Judge(itemRecord{Item: &Item{Envelope: &c.env, details: d}}); got != c.want {
+		if got := messageFilter(t, c.text).Judge(&itemRecord{Item: &Item{Envelope: &c.env, details: d}}); got != c.want {
 			t.Errorf("%s: %v, want %v", c.text, got, c.want)
 		}
 	}

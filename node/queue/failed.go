@@ -31,7 +31,7 @@ func (r *Runner) FailedMatcher(f *filter.Filter, node string, destination func(s
 		it := &Item{Envelope: env, Target: targets[i], Created: env.Created.UnixMilli(), details: d, shared: shared}
 		it.Queue = schedule.Info{ID: mail.QueueFailed, Destination: targets[i].Destination, Connector: outcomes[i].Connector}
 		// As in [Matcher], the message has to match as a whole, and with this recipient alone.
-		rec := itemRecord{it, QueueRecord{node, &it.Queue, destination}, all, []string{outcomes[i].Explained()}, now}
+		rec := &itemRecord{it, QueueRecord{node, &it.Queue, destination}, all, []string{outcomes[i].Explained()}, now}
 		if !f.Match(failedRecord{rec}) {
 			return false
 		}
@@ -41,7 +41,7 @@ func (r *Runner) FailedMatcher(f *filter.Filter, node string, destination func(s
 }
 
 // failedRecord is an itemRecord whose state is always mail.QueueFailed.
-type failedRecord struct{ itemRecord }
+type failedRecord struct{ *itemRecord }
 
 func (r failedRecord) Text(f filter.Field) ([]string, bool) {
 	if f == filter.State {

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"sync"
 	"time"
 
 	"github.com/postroad/postroad/filter"
@@ -138,30 +139,30 @@ func (it *Item) record(node string, destination func(schedule.Info) string) item
 	return itemRecord{it, QueueRecord{node, &it.Queue, destination}, it.Recipients, it.Errors, time.Now()}
 }
 
-func (r itemRecord) envelope() *mail.Envelope { return r.Envelope }
-func (r itemRecord) recipients() []string     { return r.to }
-func (r itemRecord) errors() []string         { return r.failed }
-func (r itemRecord) holds() []string          { return holdWords(r.Key.Hold, r.note, r.Queue.AlsoFrozen) }
-func (r itemRecord) created() time.Time       { return time.UnixMilli(r.Created) }
-func (r itemRecord) attempts() (int, string)  { return r.Attempts, r.LastErr }
+func (r *itemRecord) envelope() *mail.Envelope { return r.Envelope }
+func (r *itemRecord) recipients() []string     { return r.to }
+func (r *itemRecord) errors() []string         { return r.failed }
+func (r *itemRecord) holds() []string          { return holdWords(r.Key.Hold, r.note, r.Queue.AlsoFrozen) }
+func (r *itemRecord) created() time.Time       { return time.UnixMilli(r.Created) }
+func (r *itemRecord) attempts() (int, string)  { return r.Attempts, r.LastErr }
 
-func (r itemRecord) size() int64 {
+func (r *itemRecord) size() int64 {
 	if r.ruled {
 		return r.Envelope.JudgedSize()
 	}
 	return r.Envelope.Size
 }
 
-func (r itemRecord) alsoWaits() schedule.State { return r.Queue.AlsoWaits }
+func (r *itemRecord) alsoWaits() schedule.State { return r.Queue.AlsoWaits }
 
-func (r itemRecord) state() string {
+func (r *itemRecord) state() string {
 	if (r.Attempts > 0 || r.Item.failed != 0) && r.Due > r.now.UnixMilli() {
 		return schedule.Retry.String()
 	}
 	return r.Queue.Word()
 }
 
-func (r itemRecord) Text(f filter.Field) ([]string, bool) {
+func (r *itemRecord) Text(f filter.Field) ([]string, bool) {
 	if r.require && mailrule.Lost(r.Envelope, f) {
 		return nil, false
 	}
@@ -171,10 +172,10 @@ func (r itemRecord) Text(f filter.Field) ([]string, bool) {
 	return r.queue.Text(f)
 }
 
-func (r itemRecord) Number(f filter.Field) (int64, bool) { return messageNumber(f, r, r.now) }
+func (r *itemRecord) Number(f filter.Field) (int64, bool) { return messageNumber(f, r, r.now) }
 
 // Verdicts implements [filter.ListRecord]. Each recipient is matched with the whole lists too, which must not be searched again.
-func (r itemRecord) Verdicts(f filter.Field) map[filter.Compare]filter.Verdict {
+func (r *itemRecord) Verdicts(f filter.Field) map[filter.Compare]filter.Verdict {
 	isList := f == filter.Recipient || f == filter.Addressee || f == filter.Error && len(r.failed) > 1
 	if r.shared == nil || len(r.to) == 1 || !isList {
 		return nil
@@ -190,12 +191,24 @@ func Matcher(f *filter.Filter, node string, destination func(schedule.Info) stri
 		return nil
 	}
 	return func(it Item) bool {
-		r := it.record(node, destination)
-		if !it.ruled && !f.Match(r) {
+		m := judgements.Get().(*judgement)
+		defer judgements.Put(m)
+		m.item = it
+		m.record = m.item.record(node, destination)
+		if !it.ruled && !f.Match(&m.record) {
 			return false
 		}
-		r.to = []string{it.Recipient()}
-		r.failed = []string{it.LastErr}
-		return f.Match(r)
+		m.to[0], m.failed[0] = addressOf(it.Target), it.LastErr
+		m.record.to, m.record.failed = m.to[:], m.failed[:]
+		return f.Match(&m.record)
 	}
 }
+
+// judgement is the memory for one call of a [Matcher]. Each rule judges each recipient, and allocating costs more than most filters.
+type judgement struct {
+	item       Item
+	record     itemRecord
+	to, failed [1]string
+}
+
+var judgements = sync.Pool{New: func() any { return new(judgement) }}

@@ -111,5 +111,6 @@ func (h *Rehearsal) Journals(env *mail.Envelope, p Plan) (met []mailrule.Met) {
 
 // Record returns the item as a filter sees it, without the header.
 func (it Item) Record(node string, destination func(schedule.Info) string) filter.Record {
-	return struct{ filter.Record }{it.record(node, destination)}
+	r := it.record(node, destination)
+	return struct{ filter.Record }{&r}
 }

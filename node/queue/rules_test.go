@@ -240,6 +240,15 @@ func TestChoosingARuleAllocatesNothing(t *testing.T) {
 	}
 }
 
+func TestAFilterAllocatesOnlyTheAddress(t *testing.T) {
+	match := Matcher(messageFilter(t, "recipient = b@x and size > 1"), "here", noName)
+	it := Item{Envelope: envelope(1, "b@x"), Target: mail.Target{Address: mail.Address{Local: "b", Domain: "x"}}, ruled: true}
+	var matches bool
+	if n := testing.AllocsPerRun(100, func() { matches = match(it) }); n > 1 || !matches {
+		t.Errorf("%v allocations for the verdict %v", n, matches)
+	}
+}
+
 // passes counts how often the queued mail is read from the spool, by queue or as a whole.
 func (g *rig) passes() *atomic.Int64 {
 	n := new(atomic.Int64)

@@ -48,7 +48,7 @@ func (c *Config) notes(typ mail.DeliveryEventType, env *mail.Envelope, o mail.Ou
 	}
 	for _, t := range targets {
 		e := mail.DeliveryEvent{Type: typ, Envelope: env, Recipient: addressOf(t), Outcome: o, Round: round}
-		r := itemRecord{Item: &Item{Envelope: env, details: &details{c: c}}, to: []string{e.Recipient}, queue: QueueRecord{Queue: &schedule.Info{}, Destination: noName}}
+		r := &itemRecord{Item: &Item{Envelope: env, details: &details{c: c}}, to: []string{e.Recipient}, queue: QueueRecord{Queue: &schedule.Info{}, Destination: noName}}
 		if _, original, err := mail.ParseOriginal(t.Original); err == nil && original != e.Recipient {
 			e.Original = original
 			r.to = append(r.to, original)
