@@ -17,12 +17,13 @@ var passing = map[string]bool{
 	"smtpAddress": true, "gossipAddress": true, "adminAddress": true, "bindings": true, "revision": true,
 	"oldest_age_ms": true, "last_attempt_unix_ms": true, "next_attempt_unix_ms": true, "leaves_unix_ms": true, "retry_after_ms": true, "until_unix_ms": true,
 	"expires_unix_ms": true, "delay_notice_unix_ms": true, "connection_window": true, "looked_at": true, "checked_unix_ms": true, "catalog_age_ms": true,
+	"added_unix_ms": true, "removed_unix_ms": true,
 }
 
 // grows reports whether a field is a list to which a node adds while it runs. Some counts have the same names.
 func grows(name string, value any) bool {
 	_, isList := value.([]any)
-	return isList && slices.Contains([]string{"changes", "events", "entries"}, name)
+	return isList && slices.Contains([]string{"changes", "events", "entries", "records"}, name)
 }
 
 // reworded turns the sentences of earlier releases into those of today.

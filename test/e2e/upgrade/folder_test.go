@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,6 +25,12 @@ const (
 	closed = "127.66.0.9:2526"
 )
 
+// The clients with a block and with a rate limit.
+const (
+	scanner = "127.66.0.20"
+	hasty   = "127.66.0.21"
+)
+
 const alice = "alice@example.test"
 
 // questions are the commands whose answers are kept with a folder.
@@ -33,8 +40,19 @@ var questions = []string{
 	"route explain everyone@example.test --from north-1 --at 1", "route explain someone@closed.test --from north-1 --at 1",
 	"message show later@outside.test", "message show moved@outside.test", "message show moved@closed.test",
 	"message show early.frozen@outside.test", "message show early.moved@outside.test",
-	"directory log",
+	"directory log", auditRecords, dailyTraffic,
+	"track find --since 2000000h --tls none", "queue messages --filter hold=limit",
+	"message show secret@outside.test", "message show large@secure.test",
 }
+
+// These questions read the daily files, which unpack dates three days back.
+const (
+	auditRecords = "directory log --since 2000000h"
+	dailyTraffic = "top --since 6d --until 2d --limit 100"
+)
+
+// ofToday are the fields of those answers that depend on the day of the question.
+var ofToday = map[string][]string{auditRecords: {"begin_unix_ms"}, dailyTraffic: {"since_unix_ms", "series", "gaps"}}
 
 // filling is an organisation that gets mail in every state.
 type filling struct {
@@ -48,8 +66,8 @@ func makeFolder(t *testing.T, name string) {
 	startHost(t)
 	organization, err := filepath.Abs("testdata/organization.yaml")
 	harness.Must(t, err)
-	data := t.TempDir()
-	f := &filling{t, harness.UpAgain(t, data, "--file", organization, "--no-restart")}
+	data, day := t.TempDir(), today()
+	f := &filling{t, harness.UpAgain(t, data, "--file", organization, "--file", filepath.Join(filepath.Dir(organization), "removed.yaml"), "--no-restart")}
 
 	// Delivered here and there, returned, and neither deliverable nor returnable.
 	f.send("north-1", alice, alice)
@@ -65,21 +83,34 @@ func makeFolder(t *testing.T, name string) {
 		return nil
 	})
 
+	// A device's mail leaves without TLS, which tracking and the daily tables record.
+	f.sendAs(scanner, "clear@outside.test")
+	harness.Shows(t, soon, f.Prints("track", "find", "--tls", "none"), "clear@outside.test")
+
 	// Deferred by its host, and for a host that is away.
 	f.send("north-1", alice, "later@outside.test")
 	f.await("messages", "recipient = later@outside.test and attempts > 0")
 	f.send("north-1", alice, "someone@closed.test")
 	f.await("list", "nexthop ~ *unreachable and messages > 0")
 
+	// A removed host has handed over its traffic tables and its audit records.
+	f.send("north-2", alice, "someone@inherited.test")
+	harness.Shows(t, soon, f.Prints("track", "find", "--tls", "none"), "someone@inherited.test")
+	f.order("north-2", "queue", "freeze", "--destination", "*.inherited.test", "--reason", "its last order")
+	f.Ctl("node", "remove", "north-2", "--yes").OK(t)
+
 	// What comes before a restart lies in tables of the stores, what comes later in their logs.
 	f.Stop()
-	f.Cluster = harness.UpAgain(t, data, "--no-restart")
+	harness.Must(t, os.RemoveAll(filepath.Join(data, "nodes/north-2")))
+	f.Cluster = harness.UpAgain(t, data, "--file", organization, "--no-restart")
 
 	// A private key, and a change with a reason in the directory's log.
 	f.Ctl("dkim", "create", "--reason", "sign soon").OK(t)
 
 	// The log says that a password has changed.
 	f.Pipe("another-demo-password\n", "patch", "Account", "alice", "password=-").OK(t)
+
+	f.removeAPIKeys()
 
 	// A link was degraded for a while, which only the routing history remembers.
 	f.Apply(`{kind: SMTPConnector, name: sick, spec: {routingGroup: north, smartHosts: ["[127.66.0.9]:2527"], addressSpaces: ["SMTP:sick.test"]}}`)
@@ -122,6 +153,8 @@ func makeFolder(t *testing.T, name string) {
 	f.Apply(`{kind: SMTPConnector, name: tenant, spec: {routingGroup: north, smartHosts: ["[127.66.0.9]:2525"], addressSpaces: ["SMTP:tenant.test"], senders: [shop@example.test]}}`)
 	f.await("messages", "recipient = tenant@tenant.test and connector = tenant")
 
+	f.fillWithWaitingMail()
+
 	// The same before routing.
 	f.order("north-1", "queue", "freeze", "pre-submission", "--reason", "look first")
 	for _, to := range []string{"early@outside.test", "early.frozen@outside.test", "early.moved@outside.test"} {
@@ -139,12 +172,53 @@ func makeFolder(t *testing.T, name string) {
 	})
 	f.order("south-1", "message", "redirect", "--filter", "recipient = slow@slow.test", "--to", closed, "--reason", "their host hangs")
 	f.order("south-1", "node", "outbound", "disable", "--reason", "line is down")
+	f.Change("group", "drain", "south", "--reason", "power work").OK(t)
 	f.Kill("south-1")
 	f.Stop()
+	if today() != day {
+		t.Fatal("midnight UTC has passed, and unpack can move only the files of one day; run the test again")
+	}
 
 	archive := filepath.Join("testdata", name+".tar.gz")
 	pack(t, data, archive)
 	write(t, filepath.Join("testdata", name+".json"), archive)
+}
+
+// removeAPIKeys leaves two keys of which only a mark in etcd says whether an undo may bring them back.
+func (f *filling) removeAPIKeys() {
+	f.Apply(`[{kind: Account, name: shop, spec: {password: shop-Tr0ub4dor}}, {kind: Account, name: fax, spec: {password: fax-Tr0ub4dor}}]`).OK(f.T)
+	f.Ctl("api-keys", "shop", "--add", "valid").OK(f.T)
+	f.Ctl("api-keys", "shop", "--add", "leaked").OK(f.T)
+	f.Ctl("patch", "Account", "shop", "disabled=true", "--reason", "a key has leaked").OK(f.T)
+	f.Ctl("api-keys", "shop", "--withdraw", "leaked").OK(f.T)
+	f.Ctl("delete", "Account", "shop").OK(f.T)
+
+	f.Ctl("api-keys", "fax", "--add", "dropped", "--reason", "a first key").OK(f.T)
+	f.undo("a first key", "--reason", "too early")
+}
+
+// fillWithWaitingMail queues the mail that rules, connectors, a rate limit and a block keep back or send elsewhere.
+func (f *filling) fillWithWaitingMail() {
+	for _, to := range []string{"secret@outside.test", "steered@outside.test"} {
+		f.send("north-1", alice, to)
+		f.await("messages", "recipient = "+to+" and nexthop ~ *unreachable")
+	}
+	f.send("north-1", alice, "fallen@optional.test")
+	f.await("messages", "recipient = fallen@optional.test and connector = internet")
+
+	// A change takes the route of a queued message away.
+	f.sendLarge("large@secure.test")
+	f.await("messages", "recipient = large@secure.test and connector = partner")
+	f.Change("patch", "SMTPConnector", "partner", "restrictions.maxMessageSize=100000", "--reason", "a slow line").OK(f.T)
+	f.await("messages", "recipient = large@secure.test and nexthop ~ *unreachable")
+
+	f.sendAs(hasty, "within@outside.test")
+	f.sendAs(hasty, "above@outside.test")
+	f.await("messages", "hold = limit")
+
+	f.Ctl("device", "block", "scanner", "--reason", "scans in a loop").OK(f.T)
+	f.sendAs(scanner, "blocked@outside.test")
+	f.await("messages", "recipient = blocked@outside.test and hold != none")
 }
 
 // pack leaves out keys, logs, sockets, and files that etcd and nodes make anew.
@@ -163,6 +237,9 @@ func write(t *testing.T, file, archive string) {
 	said := answers{mailFolders: folders(t, f.Data), privateKeys: keys(t, f.Cluster)}
 	for _, command := range append(slices.Clone(questions), f.explainDegraded("sick"), f.explainDegraded("denied")) {
 		said[command] = kept(answer(t, f.Cluster, command), packed)
+		for _, field := range ofToday[command] {
+			delete(said[command].(map[string]any), field)
+		}
 	}
 	f.Stop()
 	b, err := json.MarshalIndent(said, "", " ")
@@ -216,6 +293,9 @@ func earlier(e map[string]any, than time.Time) bool {
 	if text, ok := e["time"].(string); ok {
 		return text < than.UTC().Format(time.RFC3339)
 	}
+	if ms, ok := e["last_unix_ms"].(string); ok { // An audit record. Those from etcd's log have only whole seconds, and are in no node's file.
+		return e["origin"] != "ORIGIN_ETCD" && ms < fmt.Sprint(than.UnixMilli())
+	}
 	return fmt.Sprint(e["time_unix_ms"]) < fmt.Sprint(than.UnixMilli()) || fmt.Sprint(e["time_unix_us"]) < fmt.Sprint(than.UnixMicro())
 }
 
@@ -248,6 +328,16 @@ func (f *filling) send(node, from, to string) {
 	harness.Eventually(f.T, soon, func() error {
 		return f.Send(node, from, to, "text", to)
 	})
+}
+
+// sendAs sends a message to north-1 from the IP address of a client.
+func (f *filling) sendAs(client, to string) {
+	f.Helper()
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(client)}}
+	conn, err := dialer.DialContext(f.Context(), "tcp", f.Node("north-1").SMTP)
+	harness.Must(f.T, err)
+	defer conn.Close()
+	harness.Must(f.T, smtp.NewClient(conn).SendMail(alice, []string{to}, strings.NewReader(harness.Letter(alice, to, to, "text"))))
 }
 
 // sendLarge sends a message whose body has a file of its own.
@@ -285,6 +375,19 @@ func (f *filling) await(list, filter string) {
 		}
 		return nil
 	})
+}
+
+// undo takes back the change that has a reason in the directory's log.
+func (f *filling) undo(reason string, flags ...string) {
+	f.Helper()
+	log := answer(f.T, f.Cluster, "directory log --limit 0").(map[string]any)
+	for _, e := range log["entries"].([]any) {
+		if entry := e.(map[string]any); entry["reason"] == reason {
+			f.Change(append([]string{"directory", "undo", fmt.Sprint(entry["revision"])}, flags...)...).OK(f.T)
+			return
+		}
+	}
+	f.Fatalf("the directory's log has no change with the reason %q: %v", reason, log)
 }
 
 // order is given over TCP: as the operator of the certificate, not a user of this machine.

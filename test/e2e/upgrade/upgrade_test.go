@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -68,6 +69,11 @@ func TestFoldersOfReleases(t *testing.T) {
 					})
 				})
 			}
+			if want[auditRecords] != nil { // from 0.10.0 on
+				t.Run("API keys", func(t *testing.T) { (&filling{t, c}).bringsKeysBack() })
+				t.Run("waiting mail", func(t *testing.T) { (&filling{t, c}).releasesWaitingMail() })
+				t.Run("drain", func(t *testing.T) { (&filling{t, c}).endsTheDrain() })
+			}
 			c.Stop()
 			if err := errors.Join(compare("", want[mailFolders], folders(t, c.Data))...); err != nil {
 				t.Error(err)
@@ -77,6 +83,35 @@ func TestFoldersOfReleases(t *testing.T) {
 			}
 		})
 	}
+}
+
+// bringsKeysBack undoes changes from the time when the accounts had all their API keys. The revoked key must not return.
+func (f *filling) bringsKeysBack() {
+	f.undo("a key has leaked", "--force")
+	harness.Must(f.T, f.Ctl("api-keys", "shop").Says(0, "valid", "!leaked"))
+	f.undo("too early")
+	harness.Must(f.T, f.Ctl("api-keys", "fax").Says(0, "dropped"))
+}
+
+// releasesWaitingMail removes the cause for which each message waits. The message must get its usual route.
+func (f *filling) releasesWaitingMail() {
+	f.undo("a slow line")
+	f.await("messages", "recipient = large@secure.test and connector = partner and not nexthop ~ *unreachable")
+	f.Change("delete", "MailRule", "protect").OK(f.T)
+	f.Change("delete", "MailRule", "steer").OK(f.T)
+	f.Ctl("device", "unblock", "scanner").OK(f.T)
+	f.order("north-1", "message", "thaw", "--filter", "hold = limit")
+	for _, name := range []string{"secret", "steered", "blocked", "above"} {
+		f.await("messages", "recipient = "+name+"@outside.test and connector = internet and hold = none")
+	}
+}
+
+// endsTheDrain finds no route to the drained routing group until it is undrained.
+func (f *filling) endsTheDrain() {
+	route := f.Prints("route", "explain", "bruno@example.test", "--from", "north-1")
+	harness.Shows(f.T, soon, route, "drained")
+	f.Change("group", "undrain", "south").OK(f.T)
+	harness.Shows(f.T, soon, route, "north-south", "!drained", "!unreachable")
 }
 
 // takeOver starts the organisation without south-1's spool. Its waiting message has to come from
@@ -125,10 +160,39 @@ func unpack(t *testing.T, archive string) string {
 	}
 	for _, path := range tracking {
 		dir, name := filepath.Split(path)
-		harness.Must(t, os.Rename(path, dir+time.Now().UTC().Format(time.DateOnly)+name[len(time.DateOnly):]))
+		harness.Must(t, os.Rename(path, dir+today()+name[len(time.DateOnly):]))
 	}
+	redateHistory(t, data)
 	return data
 }
+
+// redateHistory moves audit records, traffic tables and the removals of hosts, which nodes forget after 400 days.
+// They become three days old, and so stay apart from what the test adds.
+func redateHistory(t *testing.T, data string) {
+	t.Helper()
+	then := time.Now().UTC().AddDate(0, 0, -3)
+	for _, pattern := range []string{"audit/*.jsonl", "audit/*/*.jsonl", "top/days/*.day", "top/days/*/*.day"} {
+		days, err := filepath.Glob(filepath.Join(data, "nodes/*", pattern))
+		harness.Must(t, err)
+		for _, path := range days {
+			harness.Must(t, os.Rename(path, filepath.Join(filepath.Dir(path), then.Format(time.DateOnly)+filepath.Ext(path))))
+		}
+	}
+	books, err := filepath.Glob(filepath.Join(data, "nodes/*/handover.json"))
+	harness.Must(t, err)
+	for _, path := range books {
+		moved := unixMs.ReplaceAllStringFunc(harness.ReadFile(t, path), func(quoted string) string {
+			ms, _ := strconv.ParseInt(strings.Trim(quoted, `"`), 10, 64)
+			const day = 24 * time.Hour
+			return fmt.Sprintf(`"%d"`, then.Truncate(day).UnixMilli()+ms%day.Milliseconds())
+		})
+		harness.Must(t, os.WriteFile(path, []byte(moved), 0o600))
+	}
+}
+
+var unixMs = regexp.MustCompile(`"\d{13}"`)
+
+func today() string { return time.Now().UTC().Format(time.DateOnly) }
 
 // open starts the organisation of a data folder on ports of its own. It is as the release left it, and so not strict.
 func open(t *testing.T, data string) *harness.Cluster {

@@ -6,6 +6,7 @@ spec:
   postmaster: alice@example.test
   distrustOwnAddress: true
   forwarding: true
+  security: "off"
   failedMail: {keep: false} # so that the refused bounce goes to badmail
 ---
 kind: RecipientPolicy
@@ -42,6 +43,7 @@ spec:
   bindings: ["127.66.0.1:2501"]
   completeAddresses: true
   tls: {hiddenFrom: [192.0.2.7]}
+  rateLimits: [{per: client, messages: 1, action: hold, only: [127.66.0.21]}]
   relay: {networks: [127.0.0.0/8]}
   retry: {first: 1s, second: 700000h, third: 700000h, subsequent: 700000h, delayNotice: 800000h, expiration: 876000h}
 ---
@@ -58,6 +60,8 @@ name: south-2-smtp
 spec:
   server: south-2
   bindings: ["127.66.0.3:2501"]
+  senderPolicy: {refuseOwnDomains: false}
+  outbound: {mtaSts: false}
   retry: {first: 1s, second: 700000h, third: 700000h, subsequent: 700000h, delayNotice: 800000h, expiration: 876000h}
 ---
 kind: RoutingGroupConnector
@@ -96,6 +100,24 @@ spec:
   smartHosts: ["[127.66.0.9]:2525"]
   addressSpaces: ["SMTP:slow.test;1"]
 ---
+kind: SMTPConnector
+name: partner
+spec:
+  routingGroup: north
+  smartHosts: ["[127.66.0.9]:2525"]
+  addressSpaces: ["SMTP:secure.test;1"]
+  tls: required
+---
+kind: SMTPConnector
+name: optional
+spec:
+  routingGroup: north
+  smartHosts: ["[127.66.0.9]:2525"]
+  addressSpaces: ["SMTP:optional.test;1"]
+  tls: required
+  disabled: true
+  fallback: less-specific
+---
 kind: Recipient
 name: alice
 spec:
@@ -125,6 +147,19 @@ spec:
 kind: MailRule
 name: audit
 spec: {match: recipient = ruled@outside.test, action: hold, reason: audit}
+---
+# The connector does not serve the recipients of these two rules, so their mail waits.
+kind: MailRule
+name: protect
+spec: {match: recipient = secret@outside.test, action: require, connectors: [partner], tls: verified}
+---
+kind: MailRule
+name: steer
+spec: {match: recipient = steered@outside.test, action: redirect, to: "connector:partner"}
+---
+kind: Device
+name: scanner
+spec: {addresses: [127.66.0.20]}
 ---
 kind: Account
 name: alice
