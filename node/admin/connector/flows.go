@@ -105,8 +105,12 @@ func (s Flows) outcomeOf(k *topologyv1.Connector, faults []*doctorv1.Finding) *d
 		return other != name && (unproven || s.hasFault(other, faults))
 	}
 	carried := outcome.GetKind() == doctor.Sent || outcome.GetKind() == doctor.Routed
-	if carried && outcome.GetTargetGroup() == "" && !slices.ContainsFunc(outcome.GetConnectors(), func(c string) bool { return !isDoubtful(c) }) {
+	switch sound := slices.DeleteFunc(slices.Clone(outcome.GetConnectors()), isDoubtful); {
+	case !carried, outcome.GetTargetGroup() != "":
+	case len(sound) == 0:
 		outcome.Kind, outcome.SentAgoMs = doctor.BackupFails, 0
+	case outcome.GetKind() == doctor.Routed && len(sound) < len(outcome.GetConnectors()): // Routing gives some of the mail to one that fails.
+		outcome.Kind, outcome.Connectors = doctor.Depends, sound
 	}
 	return outcome
 }

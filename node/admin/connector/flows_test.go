@@ -23,6 +23,10 @@ func toBackup() *doctorv1.Outcome {
 	return &doctorv1.Outcome{Kind: doctor.Routed, Connectors: []string{"ses.eu"}, Backup: true}
 }
 
+func twoBackups() *doctorv1.Outcome {
+	return &doctorv1.Outcome{Kind: doctor.Routed, Connectors: []string{"ses.eu", "ses.us"}, Backup: true}
+}
+
 // outage is a connector "out" that is degraded on the node a, with a backup that has just delivered its mail on the node b.
 type outage struct {
 	route          *doctorv1.Outcome
@@ -94,8 +98,11 @@ func TestAFindingSaysWhatHasHappenedToTheMail(t *testing.T) {
 		"the backup has a quota":           {changes{noMail, beside(doctor.ProviderHold, doctor.Fail, "ses.eu")}, doubted},
 		"the backup has only refused mail": {changes{noMail, beside(doctor.SpareRefuses, doctor.Warn, "ses.eu")}, doubted},
 		"the backup has refused some mail": {changes{beside(doctor.SpareRefuses, doctor.Warn, "ses.eu")}, using},
-		"one host of the backup fails":     {changes{beside(doctor.SmartHost, doctor.Warn, "ses.eu")}, using},
-		"other connectors fail":            {changes{beside(doctor.SmartHost, doctor.Fail, "out"), beside(doctor.SmartHost, doctor.Fail, "ses")}, using},
+		"one of two backups fails": {changes{noMail, routing(twoBackups()), beside(doctor.SmartHost, doctor.Fail, "ses.eu")},
+			"Mail for the connector out is queued unless another connector serves its sender, recipient and size"},
+		"two healthy backups":          {changes{noMail, routing(twoBackups())}, routed + " or ses.us"},
+		"one host of the backup fails": {changes{beside(doctor.SmartHost, doctor.Warn, "ses.eu")}, using},
+		"other connectors fail":        {changes{beside(doctor.SmartHost, doctor.Fail, "out"), beside(doctor.SmartHost, doctor.Fail, "ses")}, using},
 		"a later smart host": {changes{func(o *outage) { o.outAtB.Failovers[0] = &doctorv1.Failover{Connector: "out", SmartHost: "gw2.test"} }},
 			"Mail is using the smart host gw2.test"},
 		"an idle second bridgehead": {changes{noMail, routing(&doctorv1.Outcome{Kind: doctor.Routed, Connectors: []string{"out"}, Bridgeheads: []string{"b", "c"}})},
