@@ -20,7 +20,7 @@ var screenEpisodes = flag.Int("screens", 10, "how many random episodes to judge 
 func TestScreensAgreeWithTheMail(t *testing.T) {
 	var seeds []int
 	if *firstEpisode == 0 { // These have found faults that the first few miss.
-		seeds = []int{11, 54}
+		seeds = []int{11, 54, 69, 81}
 	}
 	for n := range testsize.Cases(*screenEpisodes) {
 		seeds = append(seeds, *firstEpisode+n)
@@ -172,4 +172,33 @@ func (w *world) openAlerts() (open []string) {
 		}
 	}
 	return open
+}
+
+func TestANewConnectorInheritsNoWarningFromItsNamesake(t *testing.T) {
+	for name, deleted := range map[string]bool{"changed": false, "deleted and made again": true} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				w := newWorld(t)
+				w.do("diagnosis")
+				w.do("connector main smartHosts: [main.example]")
+				w.do("host main at dot replies 451 4.3.0 Queue file write error")
+				w.do("mail to first@office.example")
+				w.do("mail to second@office.example")
+				w.wait(time.Second)
+				w.do("queue freeze")
+				if deleted {
+					w.do("delete connector main")
+				}
+				w.do("connector main smartHosts: [main.example], fallback: less-specific")
+				w.wait(10 * time.Minute)
+				s := w.status()
+				warns := func(f *doctorv1.Finding) bool {
+					return f.GetCode() == doctor.LinkDegraded && f.GetResult() == doctor.Warn
+				}
+				if slices.ContainsFunc(s.findings, warns) == deleted {
+					t.Errorf("status has:\n%s", s.text)
+				}
+			})
+		})
+	}
 }

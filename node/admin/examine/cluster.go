@@ -120,8 +120,10 @@ func (n *Node) degraded(m *topologyv1.ShowResponse) []doctor.Finding {
 	}
 	found := doctor.DegradedLinks(n.Host.Name, m)
 	for _, h := range n.Stages.Queues.DeferringHosts() {
-		host := doctor.DeferringHost{Connector: h.Connector, Reply: h.Reply, Messages: h.Messages}
-		found = doctor.WithDeferringHost(found, host, m)
+		// The connector may have been deleted since, and another may have its name.
+		if name, exists := n.Stages.Catalog.Config().ConnectorName(h.Connector); exists {
+			found = doctor.WithDeferringHost(found, doctor.DeferringHost{Connector: name, Reply: h.Reply, Messages: h.Messages}, m)
+		}
 	}
 	return found
 }

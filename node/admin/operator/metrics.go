@@ -68,7 +68,7 @@ func (tp *topology) DegradedLinks() map[string]string {
 	}
 	causes := make(map[string]string)
 	for _, h := range tp.stages.Queues.DeferringHosts() { // They pass probes, so link state alone would end the alert every minute.
-		if c, known := conf.SMTPConnector(h.Connector); known && !c.Spec.GetDisabled() {
+		if c, known := conf.SMTPConnectorByGUID(h.Connector); known && !c.Spec.GetDisabled() {
 			causes[c.Name] = verify.DegradationWord(linkstatev1.Degradation_DEGRADATION_DEFERRING)
 		}
 	}

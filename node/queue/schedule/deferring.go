@@ -35,8 +35,9 @@ func (q *queue) excused(now int64) int64 {
 // DeferringHost describes the new messages that a connector's first smart host has failed since it last accepted one. Such a host
 // passes probes, and on a quiet relay it is never suspended. This is only for alerts, and moves no mail.
 type DeferringHost struct {
-	Connector, Reply string
-	Messages         int
+	Connector mail.GUID
+	Reply     string
+	Messages  int
 	// Backup is the connector, and LaterHost the smart host, that has taken its mail meanwhile. Both may be empty.
 	Backup, LaterHost string
 
@@ -72,7 +73,7 @@ func (j *judged) noteFailure(c *conn, o *mail.Outcome, f fault, domain string, n
 	case domain != d.domain:
 		d.weight++
 	}
-	d.Connector, d.Reply, d.Messages, d.domain = j.hop.ConnectorName, replyText(o), d.Messages+1, domain
+	d.Connector, d.Reply, d.Messages, d.domain = j.hop.Connector, replyText(o), d.Messages+1, domain
 	if !ToBackup(&c.link.hop) { // a backup may get no further mail that would clear it
 		d.at = now
 	}
