@@ -109,8 +109,8 @@ func (s Flows) outcomeOf(k *topologyv1.Connector, faults []*doctorv1.Finding) *d
 	case !carried, outcome.GetTargetGroup() != "":
 	case len(sound) == 0:
 		outcome.Kind, outcome.SentAgoMs = doctor.BackupFails, 0
-	case outcome.GetKind() == doctor.Routed && len(sound) < len(outcome.GetConnectors()): // Routing gives some of the mail to one that fails.
-		outcome.Kind, outcome.Connectors = doctor.Depends, sound
+	case outcome.GetKind() == doctor.Routed: // As in Outbound, a connector that fails is not named as a way out.
+		outcome.Connectors = sound
 	}
 	return outcome
 }
