@@ -86,13 +86,25 @@ func ByRule() GUID { return GUID{0: 0xff, 15: 0xd9} }
 // redirects without any mark, and those must hold.
 func Chosen() GUID { return GUID{0: 0xff, 15: 0xd8} }
 
+// readPrefix takes the place of the first octets of a connector's GUID in [ReadBy].
+const readPrefix = "\xff\x00\x00\xda"
+
+// ReadBy stands among the visited groups of mail whose content a gateway of the connector has deferred.
+func ReadBy(connector GUID) GUID {
+	copy(connector[:], readPrefix)
+	return connector
+}
+
+// IsReadMark reports whether an entry of a visited list comes from [ReadBy].
+func IsReadMark(g GUID) bool { return string(g[:len(readPrefix)]) == readPrefix }
+
 // SentBack reports whether a backup has sent mail back to the exit that its destination names.
 func SentBack(to Destination, visited []GUID) bool {
 	return slices.Contains(visited, NoDetour()) && slices.Contains(visited, to.Connector)
 }
 
-// Marked returns the visited list of a message with the marks that the next node needs to know.
-func (h *Hop) Marked(visited []GUID) []GUID {
+// Marked returns the visited list of a message with the marks that the next node needs to know: its own, and those of the hop.
+func (h *Hop) Marked(visited []GUID, marks ...GUID) []GUID {
 	var back, rule GUID
 	if h.ByRule {
 		rule = ByRule()
@@ -104,7 +116,7 @@ func (h *Hop) Marked(visited []GUID) []GUID {
 	}
 	// The hop says whether these marks still hold.
 	visited = slices.DeleteFunc(slices.Clone(visited), func(g GUID) bool { return g == NoDetour() || g == ByRule() })
-	for _, mark := range [...]GUID{h.RefusedFrom, h.Around, back, rule} {
+	for _, mark := range append([]GUID{h.RefusedFrom, h.Around, back, rule}, marks...) {
 		if !mark.IsZero() && !slices.Contains(visited, mark) {
 			visited = append(slices.Clip(visited), mark)
 		}

@@ -198,6 +198,8 @@ type Transaction struct {
 	// Excused: an administrator has thawed it after a filter failed, so another failure does not
 	// freeze it again. What a filter finds still counts.
 	Excused bool
+	// ReadMarks name the gateways that have deferred it, for the next node; see [ReadBy].
+	ReadMarks []GUID
 }
 
 // Mailboxes is asked before each call to a provider that limits each sending mailbox separately.

@@ -130,6 +130,6 @@ func (p *Pipeline) passport(t *mail.Transaction, h mail.Hop) string {
 		pass.Requirements = p.Table.Requirements().Version
 	}
 	pass.Resolved = !slices.ContainsFunc(t.Targets, func(to mail.Target) bool { return to.Destination.Inside() })
-	pass.Visited = h.Marked(pass.Visited)
+	pass.Visited = h.Marked(pass.Visited, t.ReadMarks...)
 	return codec.EncodePassport(pass)
 }

@@ -416,6 +416,7 @@ func (se *settler) assemble(taken []schedule.Taken) (*delivery, error) {
 	d.Released = !slices.ContainsFunc(taken, func(t schedule.Taken) bool { return !t.Ref.Released })
 	d.Excused = !slices.ContainsFunc(taken, func(t schedule.Taken) bool { return !t.Ref.Excused && !t.Ref.Released })
 	for _, t := range taken {
+		d.ReadMarks = append(d.ReadMarks, t.ReadMarks...)
 		p := part{queue: t.Queue, ref: t.Ref, from: len(d.Targets)}
 		if p.plan, err = targetsOf(t.Ref, len(m.targets)); err != nil {
 			return nil, err

@@ -308,6 +308,18 @@ func (s *snapshot) decide(dest mail.Destination, class mail.Class, visited []mai
 	if dest.Place == mail.PlaceServer {
 		return s.table.ToServer(s.destinationServer(dest, &m), &m)
 	}
+	d := s.toAddress(dest, m, visited)
+	if exits := s.exitsUpToReader(d, dest, class, visited); exits != nil {
+		permits := m.Permits
+		m.Permits = func(g routing.GUID) bool {
+			return slices.Contains(exits, mail.GUID(g)) && (permits == nil || permits(g))
+		}
+		return s.toAddress(dest, m, visited)
+	}
+	return d
+}
+
+func (s *snapshot) toAddress(dest mail.Destination, m routing.Message, visited []mail.GUID) routing.Decision {
 	d := s.table.ToAddress(dest.Type, dest.Domain, &m)
 	if d.Kind == routing.Unreachable && !m.NoDetour && slices.ContainsFunc(visited, s.isExitConnector) {
 		m.Connector = routing.GUID{} // A backup with onLinkDown: hold keeps only its own mail.

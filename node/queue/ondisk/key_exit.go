@@ -75,16 +75,10 @@ func (k Key) WithUnanswered(is bool) Key {
 	return k.without(unanswered())
 }
 
-// readBy is a mark like unanswered, with most of a connector's GUID.
-func readBy(connector mail.GUID) mail.GUID {
-	copy(connector[:], []byte{0xff, 0, 0, 0xda})
-	return connector
-}
-
 // WasReadBy reports whether a gateway of a connector has deferred the mail after reading it.
 func (k Key) WasReadBy(connector mail.GUID) bool {
-	return slices.Contains(k.Visited, readBy(connector))
+	return slices.Contains(k.Visited, mail.ReadBy(connector))
 }
 
 // ReadBy returns the key for such mail.
-func (k Key) ReadBy(connector mail.GUID) Key { return k.with(readBy(connector)) }
+func (k Key) ReadBy(connector mail.GUID) Key { return k.with(mail.ReadBy(connector)) }

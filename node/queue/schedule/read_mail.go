@@ -9,6 +9,7 @@ import (
 
 // A smart host may be a scanner or a DLP gateway. A message whose content it defers is the one that most needs the scan, so that
 // reply is no reason for a later connector. The message takes one only when all mail does. A provider's service scans nothing for us.
+// Once the mail has left the gateway's queue, its mark tells routing on each node to offer no exit after that one.
 
 const readText = "it takes no backup unless its connector fails or is drained, because the host has read it"
 
@@ -30,11 +31,17 @@ func (l *link) keepsRead(e *entry) bool {
 	return wasRead && l.mayBeGateway() && l.addresses.verdict().Cause == mail.Sound
 }
 
-// endsAt reports whether mail may not pass an exit that takes none now, because that has read it and has not failed. to is the
-// mail's queue for that exit.
-func (s *Scheduler) endsAt(exit mail.GUID, to *queue) bool {
-	j := s.judges[exit]
-	return to.key.WasReadBy(exit) && exitOf(&to.hop) == exit && (j == nil || j.told.Cause == mail.Sound)
+// readMarks returns the marks of the gateways that have read an entry. In the middle of an attempt, the latest is not stored yet.
+func (e *entry) readMarks() (marks []mail.GUID) {
+	for _, g := range e.queue.key.Visited {
+		if mail.IsReadMark(g) {
+			marks = append(marks, g)
+		}
+	}
+	if !e.readBy.IsZero() {
+		marks = append(marks, mail.ReadBy(e.readBy))
+	}
+	return marks
 }
 
 // storeRead makes sure that neither a restart nor a later failure of another kind takes an entry past its gateway.

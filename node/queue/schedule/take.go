@@ -11,7 +11,9 @@ type Taken struct {
 	Ref   Ref
 	// Connecting is how long (ms) the entry has waited for its connection to open.
 	Connecting int64
-	Redial     bool // see [mail.Transaction]
+	// For these, see [mail.Transaction].
+	Redial    bool
+	ReadMarks []mail.GUID
 }
 
 // Take returns a connection's next message: one entry, and the due entries of the same message in other queues of the link.
@@ -63,7 +65,7 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 // carry gives an entry in flight to a connection.
 func (c *conn) carry(e *entry, now int64) Taken {
 	e.conn, e.hop = c.id, e.queue.hops
-	t := Taken{Queue: e.queue.name, Ref: e.Ref, Redial: c.needsRedial(e, now)}
+	t := Taken{Queue: e.queue.name, Ref: e.Ref, Redial: c.needsRedial(e, now), ReadMarks: e.readMarks()}
 	if !c.worked && !c.handedOver {
 		t.Connecting = max(c.began-max(c.dialledAt, e.at), 0)
 	}
