@@ -54,6 +54,15 @@ func (cs *connections) judgeOf(h mail.Hop) *judged {
 	return j
 }
 
+// judgeWithoutLink is like judgeOf for a hop that may have had no mail yet.
+func (s *Scheduler) judgeWithoutLink(h mail.Hop) *judged {
+	j := s.judgeOf(h)
+	if j != nil {
+		j.setPause(&link{hop: h, by: s.sender(h)})
+	}
+	return j
+}
+
 // outside reports whether the addresses give the verdict. That includes a smart host that proves to be a node.
 func (j *judged) outside() bool { return j.estimate != nil && j.hop.Kind != mail.HopNode }
 
@@ -197,8 +206,11 @@ func (s *Scheduler) faultOfProbe(j *judged, failure *mail.Outcome) fault {
 func (s *Scheduler) Probed(h mail.Hop, failure *mail.Outcome, now int64) {
 	s.holds.Probed(s.smartHost(&h, nil), failure == nil, now)
 	j := s.judges[h.Connector]
-	if j == nil {
-		return
+	if j == nil { // It has been down since the start, and so has had no link. New mail needs its judge to ask for the next probe.
+		if j = s.judgeWithoutLink(h); j == nil {
+			return
+		}
+		j.dropped = true
 	}
 	j.lastErr, j.askedAt = "", now
 	if failure != nil {
@@ -297,12 +309,11 @@ func (cs *connections) joinJudge(l *link) {
 
 // Warn records that another bridgehead has found the connector of a hop degraded.
 func (s *Scheduler) Warn(h mail.Hop, cause mail.Degradation, now int64) {
-	j := s.judgeOf(h)
+	j := s.judgeWithoutLink(h)
 	if j == nil || s.closed {
 		return
 	}
 	defer s.publish(j)
-	j.setPause(&link{hop: h, by: s.sender(h)})
 	if !j.outside() {
 		j.Warned(now)
 		return
