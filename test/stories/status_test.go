@@ -19,7 +19,7 @@ var (
 
 func TestStatusAndAlertsAgreeWithTheMail(t *testing.T) {
 	// These seeds have found faults that the first few miss.
-	all := []int{16, 17, 21, 27, 30, 31, 48, 58, 68, 97, 105, 185, 212, 281}
+	all := []int{16, 17, 21, 27, 30, 31, 45, 48, 58, 68, 97, 105, 185, 212, 281}
 	if *firstIncident > 0 {
 		all = nil
 	}

@@ -136,6 +136,11 @@ func (w *Watch) lastingFaults(now time.Time) lastingFaults {
 	for _, s := range w.seen {
 		note(s.finding)
 	}
+	for _, f := range w.faults { // The queues of two connectors for one domain have the same name, so only one has a sighting.
+		if f.GetCode() == doctor.MailStalled {
+			note(f)
+		}
+	}
 	return all
 }
 

@@ -118,16 +118,26 @@ func TestAWarningDelaysTheEndOfAFailureOnlyForAWhile(t *testing.T) {
 	h.expect("over fail a", handedOver)
 }
 
-func TestStalledQueuesOfAConnectorAreOneAlert(t *testing.T) {
-	queues := func(connector string, domains ...string) []doctor.Finding {
-		var all []doctor.Queue
-		for _, domain := range domains {
-			q := stalled(domain, 1, false)
-			q.Exit = connector
-			all = append(all, q)
-		}
-		return foundOn("a", doctor.Queues("a", all, nil, nil))
+func queues(connector string, domains ...string) []doctor.Finding {
+	var all []doctor.Queue
+	for _, domain := range domains {
+		q := stalled(domain, 1, false)
+		q.Exit, q.Id = connector, connector+" "+domain
+		all = append(all, q)
 	}
+	return foundOn("a", doctor.Queues("a", all, nil, nil))
+}
+
+func TestAStallLastsInAQueueThatHasTheNameOfAnother(t *testing.T) {
+	h := newHearing(t)
+	h.expect("fail a", queues("out", "x"))
+	h.expect("fail a", queues("out", "x"), queues("partner", "y"))
+	h.expect("", queues("out", "x"), queues("partner", "x"))
+	h.expect("over fail a", queues("out", "x"))
+	h.expect("over fail a")
+}
+
+func TestStalledQueuesOfAConnectorAreOneAlert(t *testing.T) {
 	h := newHearing(t)
 	h.expect("fail a", queues("out", "x", "y", "z"))
 	if it := h.items[0]; !strings.Contains(it.Finding.GetText(), "2 other queues") || !slices.Contains(it.Affects, "queue z") {
