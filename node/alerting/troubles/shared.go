@@ -137,8 +137,10 @@ func (w *Watch) lastingFaults(now time.Time) lastingFaults {
 		note(s.finding)
 	}
 	for _, f := range w.faults { // The queues of two connectors for one domain have the same name, so only one has a sighting.
-		if f.GetCode() == doctor.MailStalled {
-			note(f)
+		for _, node := range f.GetNodes() {
+			if f.GetCode() == doctor.MailStalled {
+				note(&doctorv1.Finding{Code: f.GetCode(), Result: f.GetResult(), Object: f.GetObject(), Fault: f.GetFault(), Nodes: []string{node}})
+			}
 		}
 	}
 	return all
