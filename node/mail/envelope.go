@@ -197,7 +197,7 @@ type Envelope struct {
 
 	// What travels between nodes (the XPOSTROAD parameter).
 	Hops      int    // number of Received header fields seen, this node's included
-	Visited   []GUID // routing groups the message has been in, oldest first, and bridgeheads that a smart host refused it from
+	Visited   []GUID // routing groups the message has been in, oldest first, bridgeheads that a smart host refused it from, and marks
 	Connector GUID   // connector chosen by an earlier node; zero: choose here
 	Notified  bool   // an earlier node sent the delay notice
 	TakenOver bool   // a node has taken it over from a second copy, so it may come twice

@@ -27,29 +27,6 @@ func (s *snapshot) backups(own mail.GUID, dest mail.Destination, class mail.Clas
 		s.routingMessage(mail.Destination{Place: dest.Place}, class, nil))
 }
 
-// exitsUpToReader returns the exits to which mail must keep if a decision would take it past a working backup that has read it, and
-// otherwise nil. Routing avoids a site that the mail has visited, so it would prefer any later exit.
-func (s *snapshot) exitsUpToReader(d routing.Decision, dest mail.Destination, class mail.Class, visited []mail.GUID) []mail.GUID {
-	if !slices.ContainsFunc(visited, mail.IsReadMark) {
-		return nil
-	}
-	own := s.ownExit(d, dest, class, visited)
-	if own.IsZero() {
-		return nil
-	}
-	exits := []mail.GUID{own}
-	for _, backup := range s.backups(own, dest, class) {
-		if exits = append(exits, backup); slices.Contains(exits, mail.GUID(d.Connector)) {
-			break
-		}
-		dest.Connector = backup
-		if slices.Contains(visited, mail.ReadBy(backup)) && s.isWell(backup) && s.leadsTo(dest, class, visited) {
-			return exits
-		}
-	}
-	return nil
-}
-
 // backupsIn lists the backups in the order of a table in which no exit is down. It needs no table if the mail may not fail over.
 func (s *snapshot) backupsIn(table func() *routing.Table, own mail.GUID, typ, address string, m routing.Message) (backups []mail.GUID) {
 	m.NoDetour = true

@@ -310,11 +310,7 @@ func (s *snapshot) decide(dest mail.Destination, class mail.Class, visited []mai
 	}
 	d := s.toAddress(dest, m, visited)
 	if exits := s.exitsUpToReader(d, dest, class, visited); exits != nil {
-		permits := m.Permits
-		m.Permits = func(g routing.GUID) bool {
-			return slices.Contains(exits, mail.GUID(g)) && (permits == nil || permits(g))
-		}
-		return s.toAddress(dest, m, visited)
+		return s.decideAmong(exits, dest, m, visited)
 	}
 	return d
 }

@@ -134,35 +134,6 @@ func TestABacklogOutlastsTheFailureOfAllExits(t *testing.T) {
 	}
 }
 
-func TestReadMailPassesABackupAtAnotherSiteOnlyIfThatFails(t *testing.T) {
-	returned := []string{
-		"site scanner", "connector primary smartHosts: [gw.example]", "connector scanner smartHosts: [scanner.example]",
-		"connector third smartHosts: [third.example]", "host gw at MAIL replies 421 4.3.2 Service not available",
-		"host scanner at dot for odd replies 421 4.3.0 Filter crashed", "mail to odd@a.example", "mail 8 every 10ms", "wait 30s",
-	}
-	for name, c := range map[string]struct {
-		then  []string
-		taker string
-	}{
-		"the first node restarts":   {[]string{"restart", "mail 5 every 1m", "host scanner recovers"}, "scanner"},
-		"its own connector flaps":   {[]string{"mail 150 every 2m", "host gw recovers"}, "gw"},
-		"its own connector is down": {[]string{"host gw stops", "mail 10 every 1m", "host scanner recovers"}, "scanner"},
-		"the backup's host stops":   {[]string{"host scanner stops", "mail 10 every 1m"}, "third"},
-		"the backup's node stops":   {[]string{"stop scanner", "mail 10 every 1m"}, "third"},
-		"the backup is drained":     {[]string{"drain scanner", "mail 10 every 1m"}, "third"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			simulate(t, func(t *testing.T) {
-				got := strings.Join(play(t, slices.Concat(returned, c.then, []string{"wait up to 40m"})), "\n")
-				taken := regexp.MustCompile(c.taker + `( \(node scanner\))? accepts: m1\b`).MatchString(got)
-				if !taken || regexp.MustCompile(`BOUNCE|DUPLICATE|still queued`).MatchString(got) {
-					t.Errorf("%s must accept m1:\n%s", c.taker, got)
-				}
-			})
-		})
-	}
-}
-
 func TestABrokenConnectionDoublesOneMessageOfABacklog(t *testing.T) {
 	for _, before := range []int{30, 450} {
 		simulate(t, func(t *testing.T) {

@@ -18,8 +18,8 @@ import (
 type Key struct {
 	Destination mail.Destination
 	Class       mail.Class
-	// Visited lists the routing groups that the messages have passed, and the bridgeheads from which a smart host has
-	// refused them. The list is sorted, has no duplicates, and is empty for local delivery.
+	// Visited lists the routing groups that the messages have passed, the bridgeheads from which a smart host has
+	// refused them, and marks. The list is sorted, has no duplicates, and is empty for local delivery.
 	Visited []mail.GUID
 	// Held is set for deferred delivery (RFC 4865). At the requested time a message moves to the queue without this flag.
 	Held bool

@@ -1,6 +1,8 @@
 package schedule
 
 import (
+	"slices"
+
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codes"
 )
@@ -12,7 +14,7 @@ func (q *queue) excused(now int64) int64 {
 	if j == nil || !l.toSmartHost() || j.blamed() || j.told.Avoided() {
 		return 0
 	}
-	if q.key.WasReadBy(l.hop.Connector) { // a backup would take that mail, so somebody must decide
+	if slices.ContainsFunc(q.key.Visited, mail.IsReadMark) { // a backup would take that mail, so somebody must decide
 		return 0
 	}
 	if l.nextTry > now || l.failures > 0 && l.attempting(now) {

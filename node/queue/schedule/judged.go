@@ -206,7 +206,7 @@ func (s *Scheduler) faultOfProbe(j *judged, failure *mail.Outcome) fault {
 func (s *Scheduler) Probed(h mail.Hop, failure *mail.Outcome, now int64) {
 	s.holds.Probed(s.smartHost(&h, nil), failure == nil, now)
 	j := s.judges[h.Connector]
-	if j == nil { // It has been down since the start, and so has had no link. New mail needs its judge to ask for the next probe.
+	if j == nil { // A connector that has been down since the start has had no link. New mail needs its judge to ask for a probe.
 		if j = s.judgeWithoutLink(h); j == nil {
 			return
 		}

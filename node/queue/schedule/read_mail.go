@@ -9,7 +9,7 @@ import (
 
 // A smart host may be a scanner or a DLP gateway. A message whose content it defers is the one that most needs the scan, so that
 // reply is no reason for a later connector. The message takes one only when all mail does. A provider's service scans nothing for us.
-// Once the mail has left the gateway's queue, its mark tells routing on each node to offer no exit after that one.
+// The mark travels with the message, and routing on each node offers no exit after a working backup that has read it.
 
 const readText = "it takes no backup unless its connector fails or is drained, because the host has read it"
 

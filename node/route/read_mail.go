@@ -1,0 +1,53 @@
+package route
+
+import (
+	"slices"
+
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/routing"
+)
+
+// A reader is a backup whose gateway has deferred a message after reading it; see [mail.ReadBy]. While it works, the message takes no
+// later exit. Routing would otherwise prefer such an exit, because it avoids the sites that the message has visited.
+
+// exitsUpToReader returns the exits that remain if a decision leads past a working reader, which is the last of them. Otherwise
+// it returns nil.
+func (s *snapshot) exitsUpToReader(d routing.Decision, dest mail.Destination, class mail.Class, visited []mail.GUID) []mail.GUID {
+	if !slices.ContainsFunc(visited, mail.IsReadMark) {
+		return nil
+	}
+	own := s.ownExit(d, dest, class, visited)
+	if own.IsZero() {
+		return nil
+	}
+	exits := []mail.GUID{own}
+	for _, backup := range s.backups(own, dest, class) {
+		if exits = append(exits, backup); slices.Contains(exits, mail.GUID(d.Connector)) {
+			break
+		}
+		dest.Connector = backup
+		if slices.Contains(visited, mail.ReadBy(backup)) && s.works(backup) && s.leadsTo(dest, class, visited) {
+			return exits
+		}
+	}
+	return nil
+}
+
+// works reports whether some bridgehead of a connector takes normal mail, if only on trial.
+func (s *snapshot) works(connector mail.GUID) bool {
+	takesMail := func(b routing.Bridgehead) bool { return b.Up && b.Degraded <= routing.DegradedOnTrial }
+	return slices.ContainsFunc(s.table.Connector(routing.GUID(connector)).Bridgeheads, takesMail)
+}
+
+// decideAmong chooses one of the exits of [snapshot.exitsUpToReader].
+func (s *snapshot) decideAmong(exits []mail.GUID, dest mail.Destination, m routing.Message, visited []mail.GUID) routing.Decision {
+	permits := m.Permits
+	m.Permits = func(g routing.GUID) bool {
+		return slices.Contains(exits, mail.GUID(g)) && (permits == nil || permits(g))
+	}
+	if d := s.toAddress(dest, m, visited); slices.Contains(exits, mail.GUID(d.Connector)) {
+		return d
+	}
+	m.Connector = routing.GUID(exits[len(exits)-1]) // A connector whose scope is another group takes only mail that names it.
+	return s.toAddress(dest, m, visited)
+}
