@@ -103,7 +103,7 @@ func SentBack(to Destination, visited []GUID) bool {
 	return slices.Contains(visited, NoDetour()) && slices.Contains(visited, to.Connector)
 }
 
-// Marked returns the visited list of a message with what the next node needs to know: the given marks and the hop's marks.
+// Marked returns the visited list of a message for the next node, with the given marks and the hop's marks.
 func (h *Hop) Marked(visited []GUID, marks ...GUID) []GUID {
 	var back, rule GUID
 	if h.ByRule {

@@ -7,13 +7,14 @@ import (
 	"github.com/postroad/postroad/routing"
 )
 
-// A reader is a backup whose gateway has deferred a message after reading it; see [mail.ReadBy]. While it works, the message takes no
-// later exit. Routing would otherwise prefer such an exit, because it avoids the sites that the message has visited.
+// A reader is a backup whose gateway has deferred a message after reading it; see [mail.ReadBy]. While the reader works, link state
+// moves the message to no later exit. Routing would prefer such an exit, because it avoids the routing groups that the message has visited.
 
 // exitsUpToReader returns the exits that remain if a decision leads past a working reader, which is the last of them. Otherwise
 // it returns nil.
 func (s *snapshot) exitsUpToReader(d routing.Decision, dest mail.Destination, class mail.Class, visited []mail.GUID) []mail.GUID {
-	if !slices.ContainsFunc(visited, mail.IsReadMark) {
+	// Mail that has passed a failed reader stays with its exit. Each trial of the reader would otherwise cost it two hops.
+	if mail.GUID(d.Connector) == dest.Connector || !slices.ContainsFunc(visited, mail.IsReadMark) {
 		return nil
 	}
 	own := s.ownExit(d, dest, class, visited)
@@ -33,7 +34,7 @@ func (s *snapshot) exitsUpToReader(d routing.Decision, dest mail.Destination, cl
 	return nil
 }
 
-// works reports whether some bridgehead of a connector takes normal mail, if only on trial.
+// works reports whether some bridgehead of a connector accepts mail of normal priority, which it also does on trial.
 func (s *snapshot) works(connector mail.GUID) bool {
 	takesMail := func(b routing.Bridgehead) bool { return b.Up && b.Degraded <= routing.DegradedOnTrial }
 	return slices.ContainsFunc(s.table.Connector(routing.GUID(connector)).Bridgeheads, takesMail)
@@ -48,6 +49,7 @@ func (s *snapshot) decideAmong(exits []mail.GUID, dest mail.Destination, m routi
 	if d := s.toAddress(dest, m, visited); slices.Contains(exits, mail.GUID(d.Connector)) {
 		return d
 	}
-	m.Connector = routing.GUID(exits[len(exits)-1]) // A connector whose scope is another group takes only mail that names it.
-	return s.toAddress(dest, m, visited)
+	// A connector whose scope is another group takes only mail that names it. A detour could now end in delivery by DNS.
+	m.Connector, m.NoDetour = routing.GUID(exits[len(exits)-1]), true
+	return s.table.ToAddress(dest.Type, dest.Domain, &m)
 }

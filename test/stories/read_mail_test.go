@@ -31,7 +31,10 @@ func TestReadMailPassesABackupAtAnotherSiteOnlyIfThatFails(t *testing.T) {
 		"the backup's host stops":   {returned, []string{"host scanner stops", "mail 10 every 1m"}, "third"},
 		"the backup's node stops":   {returned, []string{"stop scanner", "mail 10 every 1m"}, "third"},
 		"the backup is drained":     {returned, []string{"drain scanner", "mail 10 every 1m"}, "third"},
-		"a scoped backup recovers":  {passed, []string{"host scanner recovers"}, "scanner"},
+		"a passed backup recovers":  {passed, []string{"host scanner recovers", "wait 5m", "host third recovers"}, "third"},
+		"a passed backup flaps": {passed, []string{
+			"host scanner recovers", "host scanner at MAIL replies 421 4.3.2 Service not available", "mail 60 every 2m", "host third recovers",
+		}, "third"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {

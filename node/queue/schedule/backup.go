@@ -65,6 +65,9 @@ func (s *Scheduler) firstOpen(q *queue, exits []mail.GUID, own mail.GUID, mayTra
 		if leads && !s.frozen(to) && s.takesMail(&to.hop, now) {
 			return to
 		}
+		if s.endsAt(exits[i], to) {
+			break
+		}
 	}
 	return nil
 }

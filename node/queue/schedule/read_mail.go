@@ -9,7 +9,7 @@ import (
 
 // A smart host may be a scanner or a DLP gateway. A message whose content it defers is the one that most needs the scan, so that
 // reply is no reason for a later connector. The message takes one only when all mail does. A provider's service scans nothing for us.
-// The mark travels with the message, and routing on each node offers no exit after a working backup that has read it.
+// The mark travels with the message to other nodes. Package route obeys it where link state moves the mail.
 
 const readText = "it takes no backup unless its connector fails or is drained, because the host has read it"
 
@@ -29,6 +29,13 @@ func (l *link) noteRead(e *entry, outcomes []mail.Outcome, faults []fault) {
 func (l *link) keepsRead(e *entry) bool {
 	wasRead := e.readBy == l.hop.Connector || e.queue.key.WasReadBy(l.hop.Connector)
 	return wasRead && l.mayBeGateway() && l.addresses.verdict().Cause == mail.Sound
+}
+
+// endsAt reports whether mail may not pass an exit that takes none now, because that has read it and has not failed. to is the
+// mail's queue for that exit.
+func (s *Scheduler) endsAt(exit mail.GUID, to *queue) bool {
+	j := s.judges[exit]
+	return to.key.WasReadBy(exit) && exitOf(&to.hop) == exit && (j == nil || j.told.Cause == mail.Sound)
 }
 
 // readMarks returns the marks of the gateways that have read an entry. In the middle of an attempt, the latest is not stored yet.
