@@ -35,7 +35,9 @@ func (c readerSetup) topology() routing.Topology {
 	own, reader := place("internet", "paris", c.own), place("dns", "oslo", c.reader)
 	reader.Targets, reader.AddressSpaces = nil, []routing.AddressSpace{{Type: "SMTP", Pattern: "*.net", Cost: 20}}
 	place("list", "paris", c.third).AddressSpaces = []routing.AddressSpace{{Type: "SMTP", Pattern: "*.net", Cost: 90}}
-	place("paris-oslo", "paris", c.link).OnLinkDown = routing.Hold
+	if link := place("paris-oslo", "paris", c.link); !link.Bridgeheads[0].Up {
+		link.OnLinkDown = routing.Hold
+	}
 	if c.scoped {
 		place("internet", "oslo", c.own)
 		own.Scope, reader.Scope = routing.ScopeGroup, routing.ScopeGroup
