@@ -7,13 +7,13 @@ import (
 	"github.com/postroad/postroad/routing"
 )
 
-// A reader is a backup whose gateway has deferred a message after reading it; see [mail.ReadBy]. While the reader works, link state
-// moves the message to no later exit. Routing would prefer such an exit, because it avoids the routing groups that the message has visited.
+// A reader is a backup whose gateway has deferred a message after reading it; see [mail.ReadBy]. While the reader works, routing
+// chooses no later exit. It would prefer such an exit, because it avoids the routing groups that the message has visited.
 
 // exitsUpToReader returns the exits that remain if a decision leads past a working reader, which is the last of them. Otherwise
 // it returns nil.
 func (s *snapshot) exitsUpToReader(d routing.Decision, dest mail.Destination, class mail.Class, visited []mail.GUID) []mail.GUID {
-	// Mail that has passed a failed reader stays with its exit. Each trial of the reader would otherwise cost it two hops.
+	// Mail that names a later exit has passed a failed reader. It stays, or each recovery of the reader would cost it two hops.
 	if mail.GUID(d.Connector) == dest.Connector || !slices.ContainsFunc(visited, mail.IsReadMark) {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (s *snapshot) decideAmong(exits []mail.GUID, dest mail.Destination, m routi
 	if d := s.toAddress(dest, m, visited); slices.Contains(exits, mail.GUID(d.Connector)) {
 		return d
 	}
-	// A connector whose scope is another group takes only mail that names it. A detour could now end in delivery by DNS.
+	// A connector whose scope is another group takes only mail that names it. Avoiding a degraded link could end in delivery by DNS.
 	m.Connector, m.NoDetour = routing.GUID(exits[len(exits)-1]), true
 	return s.table.ToAddress(dest.Type, dest.Domain, &m)
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // readerSetup has three exits in their order: internet, dns in Oslo, and list in Paris. internet is in Paris too, unless both of the
-// first two are scoped to Oslo. link is the way from Paris to Oslo, which holds its mail while it is down.
+// first two are scoped to Oslo. link is the connector from Paris to Oslo, which holds its mail while it is down.
 type readerSetup struct {
 	self                     string
 	scoped                   bool

@@ -57,16 +57,13 @@ func (s *Scheduler) exits(q *queue, own mail.GUID) []mail.GUID {
 
 // firstOpen describes the queue for the first of some exits that would take the mail of q now. It returns nil if none would.
 func (s *Scheduler) firstOpen(q *queue, exits []mail.GUID, own mail.GUID, mayTravel bool, now int64) *queue {
-	for i := 0; i < len(exits) && s.Routes.Backups != nil; i++ {
+	for i := 0; i < len(exits) && s.Routes.Backups != nil && !s.passesReader(q, exits[i], own); i++ {
 		to := &queue{key: q.key.At(exits[i], own)}
 		to.name, to.hop = to.key.Name(), s.Routes.Hop(to.key)
 		leads := exitOf(&to.hop) == exits[i] && (mayTravel || to.hop.Kind != mail.HopNode)
 		s.matchPattern(to)
 		if leads && !s.frozen(to) && s.takesMail(&to.hop, now) {
 			return to
-		}
-		if s.endsAt(exits[i], to) {
-			break
 		}
 	}
 	return nil

@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codes"
@@ -31,11 +32,26 @@ func (l *link) keepsRead(e *entry) bool {
 	return wasRead && l.mayBeGateway() && l.addresses.verdict().Cause == mail.Sound
 }
 
-// endsAt reports whether mail may not pass an exit that takes none now, because that has read it and has not failed. to is the
-// mail's queue for that exit.
-func (s *Scheduler) endsAt(exit mail.GUID, to *queue) bool {
-	j := s.judges[exit]
-	return to.key.WasReadBy(exit) && exitOf(&to.hop) == exit && (j == nil || j.told.Cause == mail.Sound)
+// passesReader reports whether an exit comes after a backup that has read the mail of a queue and has not failed. That backup may be
+// unable to take the mail now, for example because of a sending limit.
+func (s *Scheduler) passesReader(q *queue, exit, own mail.GUID) bool {
+	if exit == own || !slices.ContainsFunc(q.key.Visited, mail.IsReadMark) {
+		return false
+	}
+	for _, backup := range s.exits(q, own)[1:] {
+		if backup == exit {
+			break
+		}
+		if !q.key.WasReadBy(backup) {
+			continue
+		}
+		h, j := s.Routes.Hop(q.key.At(backup, own)), s.judges[backup]
+		failsHere := h.Kind != mail.HopNode && j != nil && j.told.Cause != mail.Sound
+		if exitOf(&h) == backup && !failsHere {
+			return true
+		}
+	}
+	return false
 }
 
 // readMarks returns the marks of the gateways that have read an entry. In the middle of an attempt, the latest is not stored yet.
