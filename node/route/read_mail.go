@@ -13,7 +13,7 @@ import (
 // exitsUpToReader returns the exits that remain if a decision leads past a working reader, which is the last of them. Otherwise
 // it returns nil.
 func (s *snapshot) exitsUpToReader(d routing.Decision, dest mail.Destination, class mail.Class, visited []mail.GUID) []mail.GUID {
-	// Mail that names a later exit has passed a failed reader. It stays, or each recovery of the reader would cost it two hops.
+	// Mail that names a later exit has passed a failed reader, and keeps that exit. Otherwise each recovery would cost two hops.
 	if mail.GUID(d.Connector) == dest.Connector || !slices.ContainsFunc(visited, mail.IsReadMark) {
 		return nil
 	}

@@ -56,6 +56,7 @@ func (s *Scheduler) exits(q *queue, own mail.GUID) []mail.GUID {
 }
 
 // firstOpen describes the queue for the first of some exits that would take the mail of q now. It returns nil if none would.
+// It stops after a working backup that has read the mail.
 func (s *Scheduler) firstOpen(q *queue, exits []mail.GUID, own mail.GUID, mayTravel bool, now int64) *queue {
 	for i := 0; i < len(exits) && s.Routes.Backups != nil && !s.passesReader(q, exits[i], own); i++ {
 		to := &queue{key: q.key.At(exits[i], own)}
